@@ -17,7 +17,11 @@ import {
 import type { ClientCore } from "./cluster/core.ts";
 import type { WaitOptions } from "./common/options.ts";
 import { JobBatch } from "./job_batch.ts";
-import { type BatchMember, batchMembers, type BatchMembersOptions } from "./jobs/batch_members.ts";
+import {
+  type BatchMember,
+  batchMembers,
+  type BatchMembersOptions,
+} from "./batches/batch_members.ts";
 import type { Queue } from "./queue.ts";
 import type { MessageBody } from "./typed/message_body.ts";
 

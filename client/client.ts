@@ -45,9 +45,9 @@ import type { Explanation } from "./manage/explanation.ts";
 import { LiveReports } from "./manage/live_reports.ts";
 import {
   findMessage,
+  findPlace,
   messageHistory,
   type MessageHistoryReport,
-  messagePlace,
   type MessageReport,
   promoteMessage,
   type Promotion,
@@ -400,7 +400,7 @@ export class Client implements AsyncDisposable {
   /**
    * Inspects one message without consuming it.
    *
-   * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`.
+   * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options Timeout and abort signal.
    * @returns The state of the message, even if it has left the queue.
    * @throws {TypeError} when `id` is not a message id.
@@ -409,7 +409,7 @@ export class Client implements AsyncDisposable {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async message(id: string, options: WaitOptions = {}): Promise<MessageReport> {
-    return await findMessage(this.#core, messagePlace(id), options);
+    return await findMessage(this.#core, await findPlace(this.#core, id, options), options);
   }
 
   /**
@@ -447,7 +447,7 @@ export class Client implements AsyncDisposable {
    * Removes a ready or delayed message, so that it is never delivered. Use it to cancel a delayed
    * message. Idempotent.
    *
-   * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param message The id, `QUEUE/PARTITION/OFFSET` or `QUEUE/jobs/ID`, or the parts of the first.
    * @param options Timeout and abort signal.
    * @returns Whether this call removed the message, or it had already left the queue.
    * @throws {TypeError} when the string is not a message id.
@@ -468,7 +468,9 @@ export class Client implements AsyncDisposable {
     message: string | MessagePlace,
     options: WaitOptions = {},
   ): Promise<Removal> {
-    const place = typeof message === "string" ? messagePlace(message) : message;
+    const place = typeof message === "string"
+      ? await findPlace(this.#core, message, options)
+      : message;
     return await removeMessage(this.#core, place, options);
   }
 
@@ -478,7 +480,7 @@ export class Client implements AsyncDisposable {
    * Needs the `cancel` or `manage` permission.
    *
    * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts. `QUEUE/jobs/ID` cancels all
-   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived.
+   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived, or one is in transit.
    * @param options Timeout and abort signal.
    * @returns Whether this call canceled the job, and in which state.
    * @throws {TypeError} when the string is not a job id.
@@ -501,7 +503,7 @@ export class Client implements AsyncDisposable {
   /**
    * Runs a delayed message now, or skips its retry backoff. Rate limits, key order and a pause still apply.
    *
-   * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param message The id, `QUEUE/PARTITION/OFFSET` or `QUEUE/jobs/ID`, or the parts of the first.
    * @param options Timeout and abort signal.
    * @returns `promoted`, or the state of a message that was not delayed.
    * @throws {TypeError} when the string is not a message id.
@@ -521,7 +523,9 @@ export class Client implements AsyncDisposable {
     message: string | MessagePlace,
     options: WaitOptions = {},
   ): Promise<Promotion> {
-    const place = typeof message === "string" ? messagePlace(message) : message;
+    const place = typeof message === "string"
+      ? await findPlace(this.#core, message, options)
+      : message;
     return await promoteMessage(this.#core, place, options);
   }
 
@@ -529,7 +533,7 @@ export class Client implements AsyncDisposable {
    * Returns the history of a message, even after it was acked. Requires the queue setting
    * `historyMs`.
    *
-   * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`.
+   * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options Timeout and abort signal.
    * @returns The history events, oldest first. Empty if the queue keeps no history.
    * @throws {TypeError} when `id` is not a message id.
@@ -544,7 +548,7 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async messageHistory(id: string, options: WaitOptions = {}): Promise<MessageHistoryReport> {
-    return await messageHistory(this.#core, messagePlace(id), options);
+    return await messageHistory(this.#core, await findPlace(this.#core, id, options), options);
   }
 
   /**
@@ -552,7 +556,7 @@ export class Client implements AsyncDisposable {
    * next message of each partition. Also works while shards have no leader, as long as any node
    * responds.
    *
-   * @param target A queue, or the id of a message: `QUEUE/PARTITION/OFFSET`.
+   * @param target A queue, or the id of a message: `QUEUE/PARTITION/OFFSET` or `QUEUE/jobs/ID`.
    * @param options Timeout and abort signal.
    * @returns One explanation for a message. For a queue, one per partition that has waiting
    *   messages.

@@ -22,7 +22,13 @@ export { parseServer } from "./cluster/servers.ts";
 export { createTemporaryQueue, ownerChecked, ownsQueue } from "./cluster/temporary_queues.ts";
 export { Deadline } from "./common/deadline.ts";
 export { hasCode, ifQueueExists, isForbidden, withPermission } from "./common/errors.ts";
-export { jobIdProblem, type JobTarget, jobTarget, parseJobId } from "./common/job_id.ts";
+export {
+  jobIdProblem,
+  type JobTarget,
+  jobTarget,
+  parseJobId,
+  withNewerThan,
+} from "./common/job_id.ts";
 export { type Extent, mayLimit } from "./common/option_names.ts";
 export { clientLimits } from "./common/options.ts";
 export { ignoredTags } from "./common/reserved_tags.ts";
@@ -35,7 +41,7 @@ export { LeaseRenewer } from "./consume/lease_renewer.ts";
 export { PartitionConsumer } from "./consume/partition_consumer.ts";
 export { JSON_TYPE } from "./consume/reply.ts";
 export { plainSettle, type SettleBatch, type SettleOptions } from "./consume/settle_batch.ts";
-export { batchMembers } from "./jobs/batch_members.ts";
+export { batchMembers } from "./batches/batch_members.ts";
 export { failureOf, finishedJob, jobStatus } from "./jobs/job_status.ts";
 export { cancelJob } from "./manage/cancel_job.ts";
 export { type DeadLetterLocation, deadLetterLocationVia } from "./manage/dead_letter_location.ts";

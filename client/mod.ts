@@ -18,6 +18,7 @@ export { BatchSettleError, ConsumerBatch } from "./consume/consumer_batch.ts";
 export type { DeadLetter, DeadLettersOptions } from "./manage/dead_letters.ts";
 export {
   type AckOptions,
+  type CooldownResult,
   Delivery,
   type MessageToQueue,
   type NackOptions,
@@ -48,6 +49,14 @@ export type {
   Verdict,
 } from "../queue/format/resources.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
+export type { CooldownList } from "./manage/queue_report.ts";
+export type { Cooldown } from "../queue/format/machine_snapshot.ts";
+export type {
+  CooldownOptions,
+  CooldownTime,
+  JobCooldownOptions,
+  LiftCooldownsOptions,
+} from "./cluster/cooldowns.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
 export type {
@@ -187,7 +196,7 @@ export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 export type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
-export type { BatchMember, BatchMembersOptions } from "./jobs/batch_members.ts";
+export type { BatchMember, BatchMembersOptions } from "./batches/batch_members.ts";
 export { JobBatch, type SealOptions } from "./job_batch.ts";
 export type {
   BatchCompletion,

@@ -32,6 +32,8 @@ import { type PeekedMessage, peekOptionNames, type PeekOptions, peekQueue } from
 import { type PurgeOptions, purgeQueue } from "./manage/purge_queue.ts";
 import type { PublishMessageOptions, PublishOptions } from "./publish/publisher.ts";
 import {
+  type CooldownList,
+  listCooldowns,
   type PartitionActivity,
   type PartitionStorageReport,
   queueActivity,
@@ -68,10 +70,18 @@ import {
   waitForJob,
   type WaitForJobOptions,
 } from "./jobs/job_status.ts";
-import { reportLeaseProgress } from "./receive/lease_progress.ts";
+import { storeForLease } from "./receive/lease_progress.ts";
 import type { Subscription } from "../queue/format/topic.ts";
 import { listSubscriptions, type ListSubscriptionsOptions } from "./topics/topic_requests.ts";
 import { jobTarget } from "./common/job_id.ts";
+import type { Cooldown } from "../queue/format/machine_snapshot.ts";
+import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
+import {
+  type CooldownOptions,
+  liftCooldowns,
+  type LiftCooldownsOptions,
+  startCooldown,
+} from "./cluster/cooldowns.ts";
 
 /**
  * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
@@ -401,7 +411,23 @@ export class Queue<
     value: unknown,
     options: WaitOptions = {},
   ): Promise<Exclude<SettleResult["status"], "gone">> {
-    return await reportLeaseProgress(this.#host.core, this.name, leaseId, value, options);
+    return await storeForLease(this.#host.core, this.name, leaseId, "progress", value, options);
+  }
+
+  /**
+   * Like `Delivery.saveCheckpoint()`, for a job from {@linkcode receive}.
+   *
+   * @param leaseId The `leaseId` of the message.
+   * @param value Any JSON value of up to 64 KiB.
+   * @param options The timeout and abort signal.
+   * @returns `ok`, or why the lease is no longer valid.
+   */
+  async saveCheckpoint(
+    leaseId: string,
+    value: unknown,
+    options: WaitOptions = {},
+  ): Promise<Exclude<SettleResult["status"], "gone">> {
+    return await storeForLease(this.#host.core, this.name, leaseId, "checkpoint", value, options);
   }
 
   /**
@@ -426,6 +452,17 @@ export class Queue<
    */
   async waitForJob(id: string | number, options: WaitForJobOptions = {}): Promise<Result> {
     return await waitForJob(this.#host.core, jobTarget(id, this.name), options, this.#resultSchema);
+  }
+
+  /**
+   * Like `Client.cancelJob()`.
+   *
+   * @param id The id of a job in this queue, or the `jobId` of its publish.
+   * @param options The timeout and abort signal.
+   * @returns Whether this call canceled the job, and in which state.
+   */
+  async cancelJob(id: string | number, options: WaitOptions = {}): Promise<Cancellation> {
+    return await cancelJob(this.#host.core, jobTarget(id, this.name), options);
   }
 
   /**
@@ -669,6 +706,38 @@ export class Queue<
    */
   async resume(options: WaitOptions = {}): Promise<void> {
     await this.#host.core.queues.edit(this.name, { paused: false }, options);
+  }
+
+  /**
+   * Pauses the deliveries of one key, or of the whole queue, until a time. It never shortens a
+   * longer cooldown. A handler uses `job.cooldown()`, which also releases its job.
+   *
+   * @param options The duration or the end, and the key.
+   * @returns The cooldown, which ends later than requested if a longer one was running.
+   * @throws {FlowMQError} with code `invalidArgument` when the queue ignores keys.
+   */
+  async cooldown(options: CooldownOptions): Promise<Cooldown> {
+    return await startCooldown(this.#host.core, this.name, options);
+  }
+
+  /**
+   * Lists the running cooldowns.
+   *
+   * @param options Timeout and abort signal.
+   * @returns The longest cooldowns, and the number of others.
+   */
+  async cooldowns(options: WaitOptions = {}): Promise<CooldownList> {
+    return await listCooldowns(this.#host.core, this.name, options);
+  }
+
+  /**
+   * Ends the cooldown of one key, or all cooldowns of the queue. Needs the `manage` permission.
+   *
+   * @param options The key, timeout and abort signal.
+   * @returns Whether a cooldown was running.
+   */
+  async liftCooldowns(options: LiftCooldownsOptions = {}): Promise<boolean> {
+    return await liftCooldowns(this.#host.core, this.name, options);
   }
 
   /**

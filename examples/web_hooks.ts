@@ -1,9 +1,10 @@
 /**
- * Delivers webhooks. It honors `Retry-After`, retries failures with backoff, and dead-letters
- * permanent failures.
+ * Delivers webhooks. It pauses a customer for the time of `Retry-After`, retries failures with
+ * backoff, and dead-letters permanent failures.
  *
  *     flowmq dev
- *     deno run -A web_hooks.ts
+ *     deno run -A web_hooks.ts           # a demo, with its own endpoints
+ *     deno run -A web_hooks.ts --worker  # only a worker: start as many as you like
  */
 
 import * as z from "npm:zod@4";
@@ -18,23 +19,15 @@ await client.ensureQueue("hooks", {
   backoffFirstMs: 1_000,
   backoffFactor: 4,
   backoffMaxMs: 600_000,
+  // The key is the customer, who gets up to four requests at a time.
+  keyConcurrency: 4,
 });
 const hooks = client.queue("hooks", { schema: Hook });
 
-// Test endpoints: one rate limits its first request, and one returns 410 Gone.
-let calls = 0;
-const receivers = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
-  if (url.endsWith("/gone")) return new Response("gone", { status: 410 });
-  if (calls++ > 0) return new Response("thank you");
-  return new Response("too many requests", { status: 429, headers: { "retry-after": "1" } });
-});
-for (const path of ["busy", "gone"]) {
-  const url = `http://127.0.0.1:${receivers.addr.port}/${path}`;
-  await hooks.publish({ url, event: { type: "order.paid", order: 17 } });
-}
-
 const end = new AbortController();
 Deno.addSignalListener("SIGINT", () => end.abort());
+await using _endpoints = Deno.args.includes("--worker") ? undefined : await startDemo();
+
 await hooks.work(async (job, signal) => {
   const { url, event } = job.value;
   const response = await fetch(url, {
@@ -49,15 +42,30 @@ await hooks.work(async (job, signal) => {
   console.log(`${job.id}: ${response.status} ${answer}`);
   if (response.status === 410) throw new UnrecoverableError("the endpoint is gone");
   if (response.status === 429) {
-    // A release does not count as a failed attempt.
-    const delayMs = Number(response.headers.get("retry-after")) * 1_000;
-    await job.release({ delayMs, reason: answer });
+    // No worker gets this customer's jobs until then. It does not count as a failed attempt.
+    const forMs = (Number(response.headers.get("retry-after")) || 30) * 1_000;
+    await job.cooldown({ forMs, reason: answer });
   } else if (!response.ok) {
     throw new Error(`the endpoint returned ${response.status}`);
-  } else {
-    end.abort(); // End the example after the last webhook.
   }
 }, { concurrency: 10, timeoutMs: 10_000, signal: end.signal });
 
 for (const { death } of await hooks.deadLetters()) console.log(`dead-lettered: ${death?.detail}`);
-await receivers.shutdown();
+
+/** Serves two endpoints, and publishes a webhook for each. One rate limits, and one is gone. */
+async function startDemo(): Promise<Deno.HttpServer> {
+  let calls = 0;
+  const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
+    if (url.endsWith("/gone")) return new Response("gone", { status: 410 });
+    if (calls++ === 0) {
+      return new Response("too many requests", { status: 429, headers: { "retry-after": "1" } });
+    }
+    end.abort(); // The last webhook ends the demo.
+    return new Response("thank you");
+  });
+  for (const key of ["busy", "gone"]) {
+    const url = `http://127.0.0.1:${server.addr.port}/${key}`;
+    await hooks.publish({ url, event: { type: "order.paid", order: 17 } }, { key });
+  }
+  return server;
+}

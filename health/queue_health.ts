@@ -15,7 +15,7 @@ import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
  * - `noConsumer`: messages are ready, and the queue has no consumer;
  * - `stalled`: messages are ready and the queue has consumers, but it has made no progress for a long time;
  * - `active`: messages are being published or acked;
- * - `throttled`: ready messages wait for a rate limit;
+ * - `throttled`: ready messages wait for a rate limit or a cooldown;
  * - `busy`: consumers have messages to process, but none was published or acked recently;
  * - `delayed`: all messages are delayed;
  * - `deadLetters`: a dead-letter queue, or a queue that collects routed dead letters, has messages
@@ -48,7 +48,7 @@ export interface QueueFacts extends Pick<PartitionCounts, "ready" | "leased" | "
   readonly collectsDeadLetters?: boolean;
   readonly partitions: readonly Pick<
     PartitionCounts,
-    "consumers" | "receivers" | "progressAtMs" | "isQuarantined"
+    "consumers" | "receivers" | "progressAtMs" | "hasCooldown" | "isQuarantined"
   >[];
   readonly isHalted?: boolean;
 }
@@ -93,7 +93,8 @@ export function conditionOf(
       ? "deadLetters"
       : "noConsumer";
   }
-  const hasRateLimit = settings.ratePerSecond > 0 || settings.keyRatePerSecond > 0;
+  const hasRateLimit = settings.ratePerSecond > 0 || settings.keyRatePerSecond > 0 ||
+    queue.partitions.some((one) => one.hasCooldown);
   if (ready > 0 && rates.acked === 0) {
     if (leased === 0 && hasRateLimit) return "throttled";
     if (isStalled(queue, nowMs)) return "stalled";

@@ -90,6 +90,7 @@ const constants = new Set([
   "ROUTING_KEY_HEADER",
   "TOPIC_HEADER",
   "JOB_ID_HEADER",
+  "CHECKPOINT_HEADER",
   "JOB_STATES",
   "jobSettingsOf",
   "placeOfId",

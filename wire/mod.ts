@@ -14,6 +14,7 @@ export * from "./format/cbor.ts";
 export * from "./messages/client_messages.ts";
 export { clientProtocolVersion } from "./messages/cluster_messages.ts";
 export type * from "./messages/cluster_messages.ts";
+export * from "./commands/checkpoints.ts";
 export * from "./commands/command_codec.ts";
 export * from "./commands/command_header.ts";
 export * from "./commands/dead_letter.ts";

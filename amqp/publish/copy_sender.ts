@@ -14,10 +14,13 @@ import {
 import { type Client, MessageTooLargeError } from "../../client/mod.ts";
 import { requestedDelayMs, withAppliedDelay } from "../../queue/ports/exchange_delay.ts";
 import {
+  COMMAND_BOUNDS,
   encodeMessageOptions,
+  keyBytesMax,
   measureMessage,
   type MessageOptions,
   messageTimeMsMax,
+  utf8Length,
 } from "../../wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority, X_DELAY } from "../messages/mod.ts";
@@ -65,11 +68,11 @@ export class CopySender {
       message = { ...message, headers: { ...message.headers, ...target.headers } };
     }
     const priority = nativePriority(message.priority ?? 0);
-    const checked = target.isDelayed
-      ? this.#checkDelayed(message, priority)
+    const checked = target.isDelayed || target.keyHeader || target.uniqueHeader
+      ? this.#checkFor(target, message, priority)
       : this.#check(message, priority);
     const bytesMax = coreOf(this.#client).cluster.messageBytesMax;
-    const bytes = measureMessage(body, undefined, checked.headers, bytesMax);
+    const bytes = measureMessage(body, checked.key, checked.headers, bytesMax);
     if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
     const copy = new Copy(publication, this.#listener, !target.waitsWhenFull);
     const host = hostOf(this.#client);
@@ -93,22 +96,47 @@ export class CopySender {
     return checked;
   }
 
-  #checkDelayed(message: EncodedMessage, priority: number): CheckedMessage {
-    if (message.hasInvalidDelay) {
+  /** For a target that delays its copy, or takes keys from the headers. */
+  #checkFor(target: Target, message: EncodedMessage, priority: number): CheckedMessage {
+    if (target.isDelayed && message.hasInvalidDelay) {
       throw new AmqpError(
         "PRECONDITION_FAILED",
         `invalid x-delay '${message.headers[X_DELAY]}': it must be a whole number of milliseconds`,
       );
     }
-    const delayMs = requestedDelayMs(message.headers);
-    if (delayMs === undefined) return this.#check(message, priority);
-    const headers = withAppliedDelay(message.headers, delayMs);
+    const delayMs = target.isDelayed ? requestedDelayMs(message.headers) : undefined;
+    const key = keyIn(message, target.keyHeader, keyBytesMax);
+    const unique = keyIn(message, target.uniqueHeader, COMMAND_BOUNDS.uniqueBytesMax);
+    if ((delayMs ?? key ?? unique) === undefined) return this.#check(message, priority);
+    const { headers } = message;
     return {
-      ...checkMessage(coreOf(this.#client), "", { headers }),
+      ...checkMessage(coreOf(this.#client), "", {
+        headers: delayMs === undefined ? headers : withAppliedDelay(headers, delayMs),
+        key,
+        unique,
+      }),
       // The client would reject a TTL below the delay, but this message's TTL starts after it.
-      options: encodeMessageOptions({ ...optionsOf(message, priority), delayMs }),
+      options: encodeMessageOptions({
+        ...optionsOf(message, priority),
+        ...(delayMs !== undefined && { delayMs }),
+        ...(unique !== undefined && { unique }),
+      }),
     };
   }
+}
+
+/** The value of a header that a queue takes as a key. An empty one counts as absent. */
+function keyIn(
+  { headers }: EncodedMessage,
+  name: string | undefined,
+  bytesMax: number,
+): string | undefined {
+  const value = name && Object.hasOwn(headers, name) ? headers[name]! : "";
+  if (utf8Length(value) <= bytesMax) return value || undefined;
+  throw new AmqpError(
+    "PRECONDITION_FAILED",
+    `header '${name}' has ${utf8Length(value)} bytes, but as a key it can have at most ${bytesMax}`,
+  );
 }
 
 function optionsOf({ ttlMs }: EncodedMessage, priority: number): MessageOptions {

@@ -33,6 +33,9 @@ export interface Target {
   readonly name: string;
   /** Native headers to add. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** The queue's settings: the headers that become the key and the deduplication key of the copy. */
+  readonly keyHeader?: string;
+  readonly uniqueHeader?: string;
   /** Set if `name` is `topic:NAME`. */
   readonly isTopic?: boolean;
   /** Set if the message reaches it through a delayed exchange. */

@@ -10,7 +10,7 @@
  */
 
 import { coreOf, ifQueueExists } from "../../client/internal.ts";
-import { type Route, TopicNotFoundError } from "../../client/mod.ts";
+import { type QueueInfo, type Route, TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { forEachConcurrently } from "../../runtime/waiting.ts";
 import type { ChannelContext, PortContext } from "../common/context.ts";
@@ -36,6 +36,10 @@ const HINTS_MAX = 256;
 
 /** A lookup takes far more memory than a small message. Beyond this, a channel gets only one. */
 const LOOKUPS_PER_USER_MAX = 256;
+
+/** How old the settings of a queue may get while a channel publishes to it by its name. */
+const SETTINGS_AGE_MS_MAX = 30_000;
+
 const lookupsByPort = new WeakMap<PortContext, Map<string, number>>();
 
 function keysOf({ method, message }: Publication): readonly string[] {
@@ -55,7 +59,12 @@ function union(routes: readonly (readonly Target[])[]): readonly Target[] {
 /** The queues of a route; `undefined` without the permission for all, when only the topic reaches them. */
 function targetsOf({ queues, delayed, canPublish }: Route): readonly Target[] | undefined {
   if (!canPublish) return undefined;
-  return delayed ? queues.map(({ name }) => ({ name, isDelayed: delayed.has(name) })) : queues;
+  return delayed ? queues.map((one) => ({ ...one, isDelayed: delayed.has(one.name) })) : queues;
+}
+
+/** Adds the settings with which a queue takes keys from headers, if it does. */
+function withMapping(target: Target, { settings: { keyHeader, uniqueHeader } }: QueueInfo): Target {
+  return keyHeader || uniqueHeader ? { ...target, keyHeader, uniqueHeader } : target;
 }
 
 export class Routing {
@@ -65,11 +74,14 @@ export class Routing {
   /** The exchanges whose messages go to their topics. Once it is full, all do. */
   readonly #usingTopic = new Set<string>();
   readonly #copiesStored: () => Promise<void>;
+  /** A channel never uses settings from before its time, which other channels may have cached. */
+  readonly #sinceMs: number;
 
   /** @param copiesStored Resolves when the copies of all earlier batches have an outcome. */
   constructor(channel: ChannelContext, copiesStored: () => Promise<void>) {
     this.#channel = channel;
     this.#copiesStored = copiesStored;
+    this.#sinceMs = coreOf(channel.client).nowMs;
   }
 
   /**
@@ -80,8 +92,11 @@ export class Routing {
     const { method, message } = publication;
     if (method.exchange !== "" || message.extraRoutingKeys.length > 0) return undefined;
     const target = this.#targetNamed(method.routingKey);
-    const queue = coreOf(this.#channel.client).queues.cached(target.name);
-    return queue !== undefined && queue.topic === undefined ? target : undefined;
+    const { queues } = coreOf(this.#channel.client);
+    const queue = queues.cachedSince(target.name, this.#sinceMs);
+    if (queue === undefined || queue.topic !== undefined) return undefined;
+    queues.refreshIfOlder(target.name, SETTINGS_AGE_MS_MAX);
+    return withMapping(target, queue);
   }
 
   /** The queue that a routing key of the default exchange names. */
@@ -140,7 +155,7 @@ export class Routing {
     const { queues } = coreOf(this.#channel.client);
     const queue = await ifQueueExists(queues.refresh(target.name, WAIT, "publish"), undefined);
     if (!this.#channel.connection.quota.admitsPublisher()) queues.evict(target.name);
-    return queue !== undefined && queue.topic === undefined ? [target] : [];
+    return queue !== undefined && queue.topic === undefined ? [withMapping(target, queue)] : [];
   }
 
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
@@ -183,6 +198,13 @@ export class Routing {
     }
     return answersOf.map((answers) => {
       if (typeof answers === "number") {
+        // A topic's copies would silently lack their keys.
+        if (reply.routes[answers]!.mapsHeaders) {
+          return routes[answers] ?? new AmqpError(
+            "ACCESS_REFUSED",
+            `a keyHeader or uniqueHeader needs the permission to publish to each queue of ${described}`,
+          );
+        }
         return usesTopic && routes[answers]?.length !== 0 ? viaTopic : routes[answers]!;
       }
       const own = answers.map((at) => routes[at]);

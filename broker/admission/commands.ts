@@ -5,6 +5,8 @@
  * @module
  */
 
+import { CHECKPOINT_BYTES } from "../../queue/features/checkpoints.ts";
+import { cooldownBytes } from "../../queue/features/cooldowns.ts";
 import { type QueueSettings, textSettingsBytes } from "../../queue/format/settings.ts";
 import { normalSubscription, subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
 import { CONSUMER_BYTES } from "../../queue/messages/consumer.ts";
@@ -32,6 +34,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(FREES, "removeProducers"),
   ...all(IN_PLACE, "promoteMessage", "sealBatch", "attachSession", "tick"),
   ...all(IN_PLACE, "pauseSchedule", "resumeSchedule", "planSchedule", "throttlePartition"),
+  ...all(FREES, "liftCooldowns"),
   // The memory of deliveries is limited by the sources `lease`, `record` and `delivery`.
   ...all(CONTINUES, "receive", "reportProgress"),
   ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
@@ -39,6 +42,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
   // The source `arrival` limits moves and restores.
   ...all(CONTINUES, "moveQueue", "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
+  ...all(CONTINUES, "arriveCheckpoint"),
   ...all(ADMIN, "endRestoration", "commitRestoration", "recordBackup", "setPolicy", "deletePolicy"),
   ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
   ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
@@ -52,6 +56,15 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   inheritTexts: ({ partitionId, texts: { texts: { length: count } } }) =>
     count === 0 ? undefined : { source: "inheritance", partitionId, count, hasOptions: true },
   shortenWindows: ({ partitionId }) => ({ source: "cleanup", partitionId }),
+  // Jobs need both in order to finish, so they have more room than publishes.
+  saveCheckpoint: ({ partitionId, offset }, machine) =>
+    machine.checkpointsOf(partitionId)?.get(offset)
+      ? undefined
+      : { source: "cleanup", partitionId, memoryBytes: CHECKPOINT_BYTES },
+  setCooldown: ({ partitionId, key }, machine) =>
+    key === undefined || machine.partition(partitionId)?.cooldowns?.get(key)
+      ? undefined
+      : { source: "cleanup", partitionId, memoryBytes: cooldownBytes(key) },
   replay: ({ partitionId }) => ({ source: "cleanup", partitionId }),
   openSession({ user = "", producer }, { memory }) {
     if (producer !== undefined && memory.sessions.named(producer)) return undefined;

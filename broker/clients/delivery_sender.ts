@@ -242,7 +242,11 @@ export class DeliverySender {
   #notifyIfCorrupt(link: ClientLink, batch: DeliveryBatch): void {
     const { consumerId, partitionId, next } = batch;
     if (next === batch.count || batch.corruptOffset === batch.offset(next)) return;
-    if (!this.#shard.repair.hasFailedFor(batch.entryIndex(next))) return;
+    const { machine, repair } = this.#shard;
+    const checkpoint = machine.checkpointsOf(partitionId)?.get(batch.offset(next));
+    if (
+      ![batch.entryIndex(next), checkpoint?.entryIndex ?? 0].some((one) => repair.hasFailedFor(one))
+    ) return;
     const offset = batch.corruptOffset = batch.offset(next);
     const notice = { kind: "deliveryCorrupt", consumerId, partitionId, offset } as const;
     link.send(encodePush(notice, this.#shard.id));
@@ -330,7 +334,11 @@ export class DeliverySender {
     }
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
-      const copier = new MessageCopier(this.#shard, this.#readTimes.of(link.tokenHash));
+      const copier = new MessageCopier(
+        this.#shard,
+        partitionId,
+        this.#readTimes.of(link.tokenHash),
+      );
       if (this.#withhold(link, copier.pauseBefore(batch.entryIndex(batch.next)))) return false;
       const firstBytes = this.#sizeOfNext(batch, copier);
       if (firstBytes === undefined) return true;
@@ -366,7 +374,8 @@ export class DeliverySender {
   /** The size of a batch's next message; `undefined` if it is corrupt. */
   #sizeOfNext(batch: DeliveryBatch, copier: MessageCopier): number | undefined {
     try {
-      return copier.sizeOf(batch.entryIndex(batch.next), batch.position(batch.next));
+      const { next } = batch;
+      return copier.sizeOf(batch.offset(next), batch.entryIndex(next), batch.position(next));
     } catch (error) {
       return void this.#stall(batch, error);
     }

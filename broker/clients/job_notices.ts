@@ -1,6 +1,6 @@
 /**
- * Keeps consumers informed of what they need to run jobs: whether to send results, and which
- * delivery is the last attempt. A notice precedes the deliveries that it is about.
+ * Keeps consumers informed of what they need to run jobs: whether to send results, and how
+ * often a job has failed. A notice precedes the deliveries that it is about.
  *
  * @module
  */
@@ -44,15 +44,10 @@ export class JobNotices {
     }
   }
 
-  /**
-   * Corrects a delivery count that looks like the last attempt, but includes releases, which are
-   * not failures.
-   */
+  /** Corrects a delivery count that includes releases, which are not failures. */
   sendReleases(consumer: ConsumerRef, offset: number, deliveryCount: number): void {
-    const { machine } = this.#shard;
-    const { maxDeliveries = 0 } = machine.identity(consumer.partitionId)?.settings ?? {};
-    if (maxDeliveries === 0 || deliveryCount < maxDeliveries) return;
-    const releases = machine.partition(consumer.partitionId)?.releasesOf(offset) ?? 0;
+    if (deliveryCount === 1) return;
+    const releases = this.#shard.machine.partition(consumer.partitionId)?.releasesOf(offset) ?? 0;
     if (releases === 0) return;
     this.#send(consumer, this.#settingsOf(consumer.partitionId)!, [[offset, releases]]);
   }

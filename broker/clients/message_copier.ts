@@ -1,10 +1,16 @@
 /**
- * Copies messages from their log entries directly into frames.
+ * Copies messages from their log entries directly into frames, each with its checkpoint.
  *
  * @module
  */
 
-import { commandTimestampMs, type DeliverBuilder, movedPublishTime } from "../../wire/mod.ts";
+import type { Checkpoints } from "../../queue/features/checkpoints.ts";
+import {
+  commandTimestampMs,
+  type DeliverBuilder,
+  movedPublishTime,
+  withCheckpoint,
+} from "../../wire/mod.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { TimeShare } from "../common/slices.ts";
@@ -13,17 +19,19 @@ import type { TimeShare } from "../common/slices.ts";
 export class MessageCopier {
   readonly #shard: RunningShard;
   readonly #reader: MessageReader;
+  readonly #checkpoints: Pick<Checkpoints, "get"> | undefined;
   /** The index of the last message's entry. */
   #index = 0;
   #publishedAtMs = 0;
   /** The message that `sizeOf()` has read, so that `add()` need not read it again. */
-  #next: { index: number; position: number; data: Uint8Array } | undefined;
+  #next: { offset: number; data: Uint8Array } | undefined;
   /** Whether the entry's messages moved here from another shard, each with its own publish time. */
   #hasMoved = false;
 
-  constructor(shard: RunningShard, time?: TimeShare) {
+  constructor(shard: RunningShard, partitionId: number, time?: TimeShare) {
     this.#shard = shard;
     this.#reader = new MessageReader(shard.store, time);
+    this.#checkpoints = shard.machine.checkpointsOf(partitionId);
   }
 
   /** See {@linkcode MessageReader.pauseBefore}. */
@@ -31,9 +39,9 @@ export class MessageCopier {
     return this.#reader.pauseBefore(index);
   }
 
-  /** The stored size of the message at a position of an entry. */
-  sizeOf(index: number, position: number): number {
-    this.#next = { index, position, data: this.#reader.read(index, position) };
+  /** The size of the message at a position of an entry. */
+  sizeOf(offset: number, index: number, position: number): number {
+    this.#next = { offset, data: this.#read(offset, index, position) };
     const { start, end } = this.#reader.bounds;
     return end - start;
   }
@@ -49,18 +57,28 @@ export class MessageCopier {
   ): boolean {
     const next = this.#next;
     this.#next = undefined;
-    const data = next?.index === index && next.position === position
-      ? next.data
-      : this.#reader.read(index, position);
+    const data = next?.offset === offset ? next.data : this.#read(offset, index, position);
+    const { term, bounds: { start, end } } = this.#reader;
+    if (frame.byteLength + end - start > bytesMax) return false;
+    frame.add(offset, deliveryCount, term, index, this.#publishedAtMs, data, start, end);
+    return true;
+  }
+
+  /** Returns bytes that have the message within the reader's `bounds`, and sets its publish time. */
+  #read(offset: number, index: number, position: number): Uint8Array {
+    const saved = this.#checkpoints?.get(offset);
+    const checkpoint = saved && this.#reader.checkpoint(saved.entryIndex);
+    const data = this.#reader.read(index, position);
     if (this.#index !== index) {
       this.#index = index;
       this.#hasMoved = movedPublishTime(data, position) !== undefined;
       this.#publishedAtMs = this.#shard.dateOf(commandTimestampMs(data));
     }
     if (this.#hasMoved) this.#publishedAtMs = movedPublishTime(data, position)!;
-    const { term, bounds: { start, end } } = this.#reader;
-    if (frame.byteLength + end - start > bytesMax) return false;
-    frame.add(offset, deliveryCount, term, index, this.#publishedAtMs, data, start, end);
-    return true;
+    if (checkpoint === undefined) return data;
+    const { bounds } = this.#reader;
+    const record = withCheckpoint(data.subarray(bounds.start, bounds.end), checkpoint);
+    [bounds.start, bounds.end] = [0, record.length];
+    return record;
   }
 }

@@ -28,9 +28,10 @@ function commandAt(index: number): Uint8Array {
 
 /** Copies messages out of log order into a frame. */
 function copyScattered(store: unknown): Uint8Array {
-  const shard = { store, dateOf: (ms: number) => ms + 1 } as unknown as RunningShard;
+  const machine = { checkpointsOf: () => undefined };
+  const shard = { store, machine, dateOf: (ms: number) => ms + 1 } as unknown as RunningShard;
   const frame = new DeliverBuilder({ shard: 0, term: 1, consumerId: 1, partitionId: 1 }, 1);
-  const copier = new MessageCopier(shard);
+  const copier = new MessageCopier(shard, 1);
   for (let i = 0; i < 60; i++) copier.add(frame, i, 1, 1 + i % 5, i * 233 % COUNT);
   return frame.finish();
 }

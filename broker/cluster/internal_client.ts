@@ -141,6 +141,8 @@ export interface ClusterClient {
   findQueue(name: string): Promise<QueueInfo | undefined>;
   /** Returns the policies that cover a queue. */
   policiesOf(queue: string): Promise<readonly Policy[]>;
+  /** Returns whether a shard may have a job with a custom id in transit to one of the targets. */
+  searchTransit(shardId: number, targets: readonly string[], customId: string): Promise<boolean>;
   /** Returns the counts of all partitions of a queue. */
   queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
 }
@@ -253,6 +255,18 @@ export class InternalClient implements ClientLink, ClusterClient {
     const reply = decodeReply(frame.type, frame.payload);
     if (reply.kind === "policyList") return reply.policies;
     throw new Error(`The policies of queue ${JSON.stringify(queue)} are not available`);
+  }
+
+  async searchTransit(
+    shard: number,
+    targets: readonly string[],
+    customId: string,
+  ): Promise<boolean> {
+    const request = { kind: "searchTransit", targets, customId } as const;
+    const frame = await this.#request(shard, (id) => encodeRequest(request, shard, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "jobInTransit") return reply.mayBeInTransit;
+    throw new Error(`Shard ${shard} is not available`);
   }
 
   async queueStats({ name, partitions }: QueueInfo): Promise<readonly PartitionCounts[]> {

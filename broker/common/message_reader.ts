@@ -13,6 +13,7 @@ import type { Entry } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { PagedEntry } from "../../storage/mod.ts";
 import {
+  checkpointIn,
   commandHeaderBytes,
   type MessageBounds,
   messageBoundsIn,
@@ -64,6 +65,13 @@ export class MessageReader {
     const time = this.#timeFor(index);
     if (time === undefined) return this.#read(index, position);
     return time.measureUnless(() => this.#read(index, position), () => this.#wasLarge);
+  }
+
+  /** Reads the JSON of a checkpoint. Call it before the read of its message, which it would end. */
+  checkpoint(index: number): Uint8Array {
+    this.#entry = undefined;
+    const read = () => checkpointIn(this.#store.entry(index).data);
+    return this.#timeFor(index)?.measure(read) ?? read();
   }
 
   /** Whether the last message was a large part of its read. The limits on bytes sent bound those. */

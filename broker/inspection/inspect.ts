@@ -28,6 +28,10 @@ const CONSUMERS_MAX = 1_000;
 /** The maximum number of consumers listed per response, so that it fits into a frame. */
 const CONSUMERS_TOTAL_MAX = 65_536;
 
+/** The cooldowns of keys that are listed per partition, and the longest such key. */
+const COOLDOWNS_MAX = 100;
+const LISTED_KEY_LENGTH_MAX = 256;
+
 /** A partition waits for memory if it would reject 1,000 messages with keys. */
 const TYPICAL_BATCH_BYTES = 300_000;
 
@@ -77,6 +81,24 @@ export function withRefusal(
     ...refusal.resource === "memory" && { memoryShortage: shortage },
     ...refusal.resource === "disk" && { diskShortage: shortage },
   };
+}
+
+/** Adds a partition's longest cooldowns. Keys are part of messages, so not every user sees them. */
+export function withCooldowns(
+  { machine, authorizer }: Shard,
+  caller: ClientLink,
+  found: PartitionInspection,
+): PartitionInspection {
+  const partition = machine.partition(found.partitionId);
+  if (partition?.cooldowns === undefined) return found;
+  const { cooldowns: table, identity: { queueName } } = partition;
+  const seesKeys = authorizer.allows(caller, "consume", queueName) ||
+    authorizer.allows(caller, "manage", queueName);
+  const ofKeys = (seesKeys ? table.list() : [])
+    .filter(({ key }) => key !== undefined && key.length <= LISTED_KEY_LENGTH_MAX);
+  const cooldowns = [table.get() ?? [], ofKeys.slice(-COOLDOWNS_MAX).reverse()].flat();
+  const unlistedCooldowns = table.size - cooldowns.length;
+  return { ...found, cooldowns, ...(unlistedCooldowns > 0 && { unlistedCooldowns }) };
 }
 
 /** Adds the shard's memory for job records to the first partition that depends on it. */

@@ -273,7 +273,10 @@ class EntryReader {
   show({ view, term, publishedAtMs, record }: ReadMessage, partitionId: number): PeekedRecord {
     const { offset, state, deliveryCount, entryIndex, lease, dueAtMs, block } = view;
     const uniqueTime = this.#uniqueTimeOf(record, offset, partitionId);
-    const expiresAtMs = this.#shard.machine.partition(partitionId)!.expiryOf(offset);
+    const partition = this.#shard.machine.partition(partitionId)!;
+    const expiresAtMs = partition.expiryOf(offset);
+    const startedAtMs = partition.leaseStartOf(offset);
+    const progress = partition.results?.noteOf(offset)?.progress;
     return {
       offset,
       state,
@@ -282,6 +285,8 @@ class EntryReader {
       index: entryIndex,
       publishedAtMs,
       ...(lease === undefined ? {} : { lease: this.#reportOf(lease, partitionId) }),
+      ...(startedAtMs === undefined ? {} : { startedAtMs }),
+      ...(progress === undefined ? {} : { progress }),
       ...(dueAtMs === undefined ? {} : { dueAtMs }),
       ...(block === undefined ? {} : {
         block: block.by === "leased"

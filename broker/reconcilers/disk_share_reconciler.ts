@@ -340,7 +340,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return partition && {
       name: partition.identity.queueName,
       bytesPublished: partition.stats().bytesPublished,
-      resultBytes: partition.results?.storedBytes ?? 0,
+      resultBytes: partition.storedBytes,
     };
   }
 
@@ -369,7 +369,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const resultBytes = partition.results?.storedBytes ?? 0;
     return {
       name,
-      bytes: restBytes + resultBytes,
+      bytes: restBytes + partition.storedBytes,
       resultBytes,
       resultCount: partition.results?.recordCount ?? 0,
       historyBytes: Math.floor(restBytes * acked / (count || 1)),

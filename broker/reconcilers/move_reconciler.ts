@@ -33,7 +33,7 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
-import { packMessages, packResults, packState } from "./packed_partition.ts";
+import { packCheckpoints, packMessages, packResults, packState } from "./packed_partition.ts";
 import { refusalMessage } from "../common/demand.ts";
 
 /** The maximum number of messages per round of copying. */
@@ -192,7 +192,7 @@ class Move {
     if (partition === undefined) return 0;
     const { ready, leased, delayed, published, bytesPublished } = partition.stats();
     const count = ready + leased + delayed + (partition.history?.replayable ?? 0);
-    const resultBytes = Math.max(0, (partition.results?.storedBytes ?? 0) - this.#results.bytes);
+    const resultBytes = Math.max(0, partition.storedBytes - this.#results.bytes);
     return resultBytes + (1 - this.#copiedFraction) * count *
         (RECORD_BYTES + bytesPublished / Math.max(1, published));
   }
@@ -238,6 +238,7 @@ class Move {
     }
     const { revision, shard } = this.#move;
     while (!await this.#copy());
+    await this.#copyCheckpoints();
     await this.#awaitOutbox();
     await this.#copyState();
     const moved = { partitionId, revision, shard };
@@ -373,6 +374,17 @@ class Move {
     this.#copiedTo = last.copiedTo;
     this.#onProgress();
     return count === places.length && count < countMax && last.copiedTo === end;
+  }
+
+  /** The partition must be closed, so that every leader sends the same checkpoints. */
+  async #copyCheckpoints(): Promise<void> {
+    const { partitionId, shard, revision } = this.#move;
+    const checkpoints = this.#partition!.checkpoints?.values() ?? [];
+    for (const round of packCheckpoints(this.#shard, checkpoints, { partitionId, revision })) {
+      await Promise.all(round.map((one) => this.#client.arrive(shard, one)));
+      // The entries of a partition that was deleted meanwhile may be gone.
+      if (this.#move.revision !== revision) throw new Error("The partition has moved");
+    }
   }
 
   /** Checks that the new shard accepts the partition, by sending an empty command. */

@@ -35,6 +35,7 @@ import {
   PublishArena,
   PublishBatch,
 } from "../../wire/mod.ts";
+import { needsAnyOf } from "../../queue/format/transfer.ts";
 import { describeCorruptTransit } from "../../text/corruption_advice.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
@@ -308,7 +309,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
         transfers.length = at;
         break;
       }
-      const data = this.#readMessage(reader, transfer, at === 0);
+      const data = this.#readMessage(reader, transfer, at === 0)?.data;
       if (data === undefined) {
         transfers.length = at;
         break;
@@ -436,8 +437,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       if (ids.length > 0 && reader.pauseBefore(entryIndex)) break;
       lastIndex = entryIndex;
-      const data = this.#readMessage(reader, transfer, ids.length === 0);
-      if (data === undefined) break;
+      const read = this.#readMessage(reader, transfer, ids.length === 0);
+      if (read === undefined) break;
+      const { data, checkpoint } = read;
       addTransferred(
         messages,
         this.shard,
@@ -446,6 +448,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
         reader.bounds,
         firstPartitionId,
         this.#delayedCopies,
+        checkpoint,
       );
       ids.push(id);
       const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
@@ -470,15 +473,18 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   /** Returns `undefined` for a corrupt entry, so that the transfers before it can still be sent. */
   #readMessage(
     reader: MessageReader,
-    { entryIndex, position, target }: Transfer,
+    transfer: Transfer,
     isFirst: boolean,
-  ): Uint8Array | undefined {
+  ): { data: Uint8Array; checkpoint: Uint8Array | undefined } | undefined {
+    const { entryIndex, position, target, death } = transfer;
     try {
-      return reader.read(entryIndex, position);
+      const index = death?.checkpointIndex;
+      const checkpoint = index === undefined ? undefined : reader.checkpoint(index);
+      return { data: reader.read(entryIndex, position), checkpoint };
     } catch (error) {
       if (!isFirst && this.shard.reportDamage(error)) return undefined;
       this.shard.failOnCorruption(error);
-      if (!this.shard.repair.lostIndexes.has(entryIndex)) throw error;
+      if (!needsAnyOf(transfer, this.shard.repair.lostIndexes)) throw error;
       throw new Error(describeCorruptTransit(target.queue), { cause: error });
     }
   }

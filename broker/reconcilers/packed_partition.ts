@@ -1,18 +1,21 @@
 /**
- * Encodes a partition's messages, job results and state as commands for another shard's log, for a
+ * Encodes a partition's messages, job results, checkpoints and state as commands for another shard's log, for a
  * move or a restore.
  *
  * @module
  */
 
+import type { Checkpoint } from "../../queue/features/checkpoints.ts";
 import type { MessageLocation, ShardMachine, SnapshotPart, StoredResult } from "../../queue/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
 import {
   type ArriveStateHead,
+  checkpointIn,
   COMMAND_BOUNDS,
   encodeArriveMessages,
   encodeArriveResults,
   encodeArriveState,
+  encodeCommand,
   encodePart,
   endedRecord,
   type MessageBounds,
@@ -25,6 +28,7 @@ import { publishedAtMs } from "../time/published_at.ts";
 /** The size limits of one round of copying. */
 const ROUND_BYTES_MAX = 1 << 20;
 const ROUND_COMMANDS_MAX = 64;
+const ROUND_CHECKPOINTS_MAX = 256;
 
 /** One round of results reads about this much at most, because their entries may be much larger. */
 const READ_BYTES_MAX = 4 << 20;
@@ -155,6 +159,24 @@ export function packResults(
     end,
     isAll,
   };
+}
+
+/** Encodes checkpoints, one per command, and yields the commands of one round at a time. */
+export function* packCheckpoints(
+  source: Pick<MessageSource, "entry">,
+  checkpoints: Iterable<Checkpoint>,
+  { partitionId, revision }: Omit<PackedTarget, "after">,
+): Generator<Uint8Array[]> {
+  let [round, bytes]: [Uint8Array[], number] = [[], 0];
+  for (const { offset, entryIndex } of checkpoints) {
+    const value = checkpointIn(source.entry(entryIndex).data);
+    round.push(encodeCommand({ kind: "arriveCheckpoint", partitionId, revision, offset, value }));
+    bytes += value.length;
+    if (bytes < ROUND_BYTES_MAX && round.length < ROUND_CHECKPOINTS_MAX) continue;
+    yield round;
+    [round, bytes] = [[], 0];
+  }
+  if (round.length > 0) yield round;
 }
 
 function addUnchanged(

@@ -27,6 +27,7 @@ import {
   freeCapacity,
   messageContentBytes,
   type MessageHeaders,
+  otherIdsOf,
   parseDeadLetterHeaders,
   partitionOfKey,
   withoutDeadLetterHeaders,
@@ -206,8 +207,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       if (wanted !== undefined) {
         // A leased dead letter is reported with the IDs that were not found.
         if (state === "leased") continue;
-        const original = death ? [`${death.queue}/${death.partition}/${death.offset}`] : [];
-        ids = [`${queueName}/${partitionNumber}/${offset}`, ...original]
+        ids = [`${queueName}/${partitionNumber}/${offset}`, ...otherIdsOf(headers, queueName)]
           .filter((id) => wanted.delete(id));
         if (ids.length === 0) continue;
       }

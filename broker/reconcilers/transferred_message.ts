@@ -4,6 +4,7 @@
  * @module
  */
 
+import { CHECKPOINT_HEADER } from "../../queue/format/job_record.ts";
 import { TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { originOf, type Transfer, type TransferKind } from "../../queue/format/transfer.ts";
 import { declarationOf, isReplyQueue } from "../../queue/mod.ts";
@@ -13,6 +14,7 @@ import {
   commandTimestampMs,
   decodeCommand,
   decodeMessage,
+  decodeUtf8,
   encodeHeaders,
   encodeMessageOptions,
   findBody,
@@ -81,6 +83,7 @@ export function isReturn(transfer: Transfer): boolean {
  * @param data The log entry that holds the message.
  * @param firstPartitionId The id of the target queue's partition 0; see `redrivenHeaders()`.
  * @param delayedCopies Without it, no copy gets the delay of an AMQP exchange.
+ * @param checkpoint For a dead letter: the checkpoint that its `checkpointIndex` names.
  */
 export function addTransferred(
   messages: PublishBatch,
@@ -90,6 +93,7 @@ export function addTransferred(
   bounds: MessageBounds,
   firstPartitionId = 0,
   delayedCopies?: DelayedCopies,
+  checkpoint?: Uint8Array,
 ): void {
   const origin = originOf(transfer);
   const kept = KEPT[origin.kind];
@@ -127,7 +131,10 @@ export function addTransferred(
       const publishedAtMs = movedPublishTime(data, transfer.position) ??
         source.dateOf(commandTimestampMs(data));
       const before = { ttlMs, publishedAtMs, unique, partitionId: partitionIdOf(data) };
-      const annotated = withDeadLetterHeaders(headers, origin.from, before);
+      // A redriven job that has saved no checkpoint since has its last one as a header.
+      const saved = checkpoint ? decodeUtf8(checkpoint) : headers[CHECKPOINT_HEADER];
+      const kept = isReplyQueue(queue) ? undefined : saved;
+      const annotated = withDeadLetterHeaders(headers, origin.from, before, kept);
       headers = withRouteHeaders(annotated, transfer, headers, ttlMs);
       break;
     }

@@ -5,6 +5,7 @@
  */
 
 import { topicTarget } from "../../queue/format/topic.ts";
+import { needsAnyOf } from "../../queue/format/transfer.ts";
 import type { Transfer, TransferLane } from "../../queue/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { commandPartitionId, type TransitBacklog, type TransitStatus } from "../../wire/mod.ts";
@@ -87,7 +88,7 @@ export class TransitReports {
   corruptTransfers(queue: string, countMax: number): number[] {
     const lost = this.#shard.repair.lostIndexes;
     return this.#shard.machine.outbox.lanesTo(queue).flatMap(({ transfers }) => transfers.values())
-      .filter(({ entryIndex }) => lost.has(entryIndex)).map(({ id }) => id).take(countMax)
+      .filter((one) => needsAnyOf(one, lost)).map(({ id }) => id).take(countMax)
       .toArray();
   }
 
@@ -102,7 +103,7 @@ export class TransitReports {
       return backlog;
     };
     const lost = this.#shard.repair.lostIndexes;
-    const isLost = ({ entryIndex }: Transfer) => lost.has(entryIndex);
+    const isLost = (one: Transfer) => needsAnyOf(one, lost);
     for (const { target, transfers } of machine.outbox.lanes) {
       const backlog = add(target.queue, transfers.size);
       backlog.obstacle ??= this.#outbox.failureTo(target);

@@ -15,6 +15,7 @@ import { listIncoming } from "../inspection/incoming.ts";
 import {
   inspectPartitions,
   messageHistory,
+  withCooldowns,
   withJobMemory,
   withRefusal,
 } from "../inspection/inspect.ts";
@@ -157,7 +158,7 @@ async function responseOf(
         nowMs,
         index,
         partitions: withJobMemory(shard, caller, partitions).map((one) =>
-          withRefusal(shard, caller, one)
+          withCooldowns(shard, caller, withRefusal(shard, caller, one))
         ),
       };
     }

@@ -197,7 +197,7 @@ function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers"
     const view = machine.partition(partitionId)!;
     const countMax = Math.max(1, Math.min(limit, PAGE_COUNT_MAX));
     const members: FoundJob[] = [];
-    const reader = new JobReader(call.shard);
+    const reader = new JobReader(call.shard, partitionId);
     let bytes = 0;
     for (const offset of offsets) {
       if (members.length >= countMax || bytes >= PAGE_BYTES_SOFT || reader.isExhausted) {

@@ -1,5 +1,5 @@
 /**
- * Serves the status of jobs, waits for them, and stores their progress.
+ * Serves the status of jobs, waits for them, and stores their progress, checkpoints and cooldowns.
  *
  * @module
  */
@@ -8,15 +8,25 @@ import {
   type FoundJob,
   isPendingJob,
   type LocatedJob,
+  type PartitionView,
   type StoredResult,
 } from "../../queue/mod.ts";
-import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
+import {
+  COMMAND_BOUNDS,
+  decodeUtf8,
+  keyBytesMax,
+  type RequestOf,
+  utf8Length,
+} from "../../wire/mod.ts";
 import type { jobRequests } from "../../wire/messages/job_messages.ts";
 import type { Entry } from "../../raft/mod.ts";
 import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import type { Applied } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
 
 export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   findJob: {
@@ -37,7 +47,57 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
     belowLevel: "unknown",
     serve: reportProgress,
   },
+  saveCheckpoint: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: saveCheckpoint,
+  },
+  setCooldown: {
+    permission: ["partition", "consume", "manage"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: setCooldown,
+  },
+  liftCooldowns: {
+    permission: ["partition", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: (call, request) =>
+      call.propose(request, ({ reply }) => {
+        if (reply.kind === "cooldownsLifted") call.respond(reply);
+        else call.rejectWithReply(reply);
+      }),
+  },
+  findJobInTransit: {
+    permission: ["queue", "publish", "consume"],
+    belowLevel: "unknown",
+    serve: findInTransit,
+  },
+  searchTransit: { permission: ["cluster", "admin"], belowLevel: "served", serve: findInTransit },
 };
+
+function findInTransit(
+  call: ShardCall,
+  request: RequestOf<"findJobInTransit" | "searchTransit">,
+): void {
+  const { machine, reconcilers: { jobsInTransit } } = call.shard;
+  if (request.kind === "findJobInTransit" && machine.catalog === undefined) {
+    return call.reject("invalidArgument", "Wrong shard: only shard 0 finds jobs in transit");
+  }
+  call.read(() => {
+    const search = request.kind === "searchTransit"
+      ? jobsInTransit.search(request.targets, request.customId)
+      : jobsInTransit.find(request.queue, request.customId);
+    // Not awaited: a response's memory would stay reserved while other shards need it for theirs.
+    search.then(
+      (mayBeInTransit) => call.respond({ kind: "jobInTransit", mayBeInTransit }),
+      (error) =>
+        call.reject("overloaded", `Cannot search the jobs in transit: ${messageOf(error)}`),
+    );
+  });
+}
 
 function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
   const { link, shard } = call;
@@ -82,7 +142,7 @@ function respond(call: ShardCall, partitionId: number, job: LocatedJob | undefin
       ? call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`)
       : call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
   }
-  call.respond({ kind: "jobFound", ...new JobReader(call.shard).read(job) });
+  call.respond({ kind: "jobFound", ...new JobReader(shard, partitionId).read(job) });
 }
 
 /** A response reads about this much of the log at most, because reads block the shard. */
@@ -91,11 +151,13 @@ const READ_BYTES_MAX = 8 << 20;
 /** Prepares jobs for one response: reads their results, and converts their log times to dates. */
 export class JobReader {
   readonly #shard: Pick<Shard, "entry" | "dateOf">;
+  readonly #partition: PartitionView | undefined;
   #entry: Entry | undefined;
   #readBytes = 0;
 
-  constructor(shard: Pick<Shard, "entry" | "dateOf">) {
+  constructor(shard: Pick<Shard, "entry" | "dateOf" | "machine">, partitionId: number) {
     this.#shard = shard;
+    this.#partition = shard.machine.partition(partitionId);
   }
 
   /** Whether a page of jobs should end. */
@@ -104,9 +166,13 @@ export class JobReader {
   }
 
   read({ storedResult, ...job }: LocatedJob): FoundJob {
-    const { dueAtMs, finishedAtMs } = job;
+    const { state, offset, dueAtMs, finishedAtMs } = job;
+    const startMs = state === "running" ? this.#partition?.leaseStartOf(offset) : undefined;
+    const customId = state === "unknown" ? undefined : this.#partition?.results?.customIdOf(offset);
     return {
       ...job,
+      ...(startMs === undefined ? {} : { startedAtMs: this.#shard.dateOf(startMs) }),
+      ...(customId === undefined ? {} : { customId }),
       ...(storedResult && { result: this.#resultAt(storedResult) }),
       ...(dueAtMs === undefined ? {} : { dueAtMs: this.#shard.dateOf(dueAtMs) }),
       ...(finishedAtMs === undefined ? {} : { finishedAtMs: this.#shard.dateOf(finishedAtMs) }),
@@ -131,16 +197,48 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
   const { partitionId } = request;
   const demand = machine.throttles.has(partitionId) && throttles.recordDemand(partitionId);
   if (demand && !call.admit(demand)) return;
-  call.propose(request, ({ reply, term, index }) => {
-    if (reply.kind !== "settled") return call.rejectWithReply(reply);
-    call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });
+  call.propose(request, (applied) => respondWithStatuses(call, applied));
+}
+
+function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
+  const { partitionId, value, value: { length: bytes } } = request;
+  if (rejectCheckpoint(call, value)) return;
+  // Small ones pass on a full disk, as acks do, so that the jobs that would free it can finish.
+  const isSmall = bytes <= COMMAND_BOUNDS.progressBytesMax;
+  if (!isSmall && !call.admit({ source: "result", partitionId, bytes })) return;
+  call.propose(request, (applied) => respondWithStatuses(call, applied));
+}
+
+/** Rejects a request whose checkpoint is invalid, and returns whether it did. */
+export function rejectCheckpoint(call: ShardCall, value: Uint8Array): boolean {
+  const { checkpointBytesMax } = COMMAND_BOUNDS;
+  if (value.length <= checkpointBytesMax && isJson(value)) return false;
+  call.reject("invalidArgument", `A checkpoint must be JSON of up to ${checkpointBytesMax} bytes`);
+  return true;
+}
+
+function respondWithStatuses(call: ShardCall, { reply, term, index }: Applied): void {
+  if (reply.kind !== "settled") return call.rejectWithReply(reply);
+  call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });
+}
+
+function setCooldown(call: ShardCall, request: RequestOf<"setCooldown">): void {
+  if (utf8Length(request.key ?? "") > keyBytesMax) {
+    return call.reject("invalidArgument", `A key can have at most ${keyBytesMax} bytes`);
+  }
+  call.propose(request, ({ reply }) => {
+    if (reply.kind !== "cooldown") return call.rejectWithReply(reply);
+    call.respond({ kind: "cooldownSet", untilMs: call.shard.dateOf(reply.untilMs) });
   });
 }
 
 function isProgress(text: string): boolean {
-  if (utf8Length(text) > COMMAND_BOUNDS.progressBytesMax) return false;
+  return utf8Length(text) <= COMMAND_BOUNDS.progressBytesMax && isJson(text);
+}
+
+function isJson(text: string | Uint8Array): boolean {
   try {
-    JSON.parse(text);
+    JSON.parse(typeof text === "string" ? text : decodeUtf8(text));
     return true;
   } catch {
     return false;

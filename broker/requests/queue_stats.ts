@@ -123,7 +123,7 @@ const oldestCache = new WeakMap<PartitionIdentity, Oldest>();
 function timesOf(
   shard: Shard,
   partitionId: number,
-): Pick<PartitionCounts, "oldestAtMs" | "progressAtMs"> {
+): Pick<PartitionCounts, "oldestAtMs" | "progressAtMs" | "hasCooldown"> {
   const partition = shard.machine.partition(partitionId);
   const place = partition?.oldest;
   if (partition === undefined || place === undefined) return {};
@@ -141,5 +141,6 @@ function timesOf(
   return {
     oldestAtMs: shard.dateOf(oldest.atMs),
     ...(progressAtMs !== undefined && { progressAtMs }),
+    ...(partition.cooldowns !== undefined && { hasCooldown: true }),
   };
 }

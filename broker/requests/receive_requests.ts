@@ -154,7 +154,8 @@ async function sendReceived(
   const { partitionId } = request;
   const target = { shard: shard.id, term: shard.term, consumerId: 0, partitionId };
   const builder = new DeliverBuilder(target, messages.length);
-  const newCopier = () => new MessageCopier(shard, shard.clients.receiveTimes.of(link.tokenHash));
+  const newCopier = () =>
+    new MessageCopier(shard, partitionId, shard.clients.receiveTimes.of(link.tokenHash));
   let copier = newCopier();
   const bytesMax = frameBytesMaxOf(link) - OTHER_FIELDS_BYTES;
   let allowedBytes = call.hasResponseMemory ? Infinity : 2 * reservedBytes;
@@ -178,7 +179,7 @@ async function sendReceived(
         messages = messages.toSpliced(sent, 1);
         continue;
       }
-      const bytes = copier.sizeOf(entryIndex, position);
+      const bytes = copier.sizeOf(offset, entryIndex, position);
       largestBytes = Math.max(largestBytes, bytes);
       if (builder.byteLength + bytes > allowedBytes) break;
       if (!copier.add(builder, offset, deliveryCount, entryIndex, position, bytesMax)) {
@@ -211,14 +212,12 @@ async function sendReceived(
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = identity?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};
-  const lastAttempts = lastAttemptsOf(shard, partitionId, messages);
-  const last = lastAttempts && { lastAttempts };
   call.respond({
     kind: "received",
     endsAtMs: shard.dateOf(endsAtMs),
     deliveries,
     ...wait,
-    ...last,
+    ...attemptsOf(shard, partitionId, messages.slice(0, sent)),
   });
 }
 
@@ -227,23 +226,25 @@ function isLeased(shard: Shard, partitionId: number, one: Received["messages"][n
   return lease !== undefined && deliveryCount === one.deliveryCount;
 }
 
-/** The offsets of the messages that one more failure would dead-letter, if there are any. */
-function lastAttemptsOf(
+/** The releases of the messages, and those that one more failure would dead-letter, if there are any. */
+function attemptsOf(
   { machine }: Shard,
   partitionId: number,
   messages: Received["messages"],
-): number[] | undefined {
+): { lastAttempts?: number[]; releases?: number[] } {
   const identity = machine.identity(partitionId);
-  if (identity === undefined || messages.length === 0) return undefined;
+  if (identity === undefined || messages.length === 0) return {};
   const { maxDeliveries } = jobSettingsOf(identity.queueName, identity.settings);
-  if (maxDeliveries === 0) return undefined;
-  let offsets: number[] | undefined;
-  for (const { offset, deliveryCount } of messages) {
-    if (deliveryCount < maxDeliveries) continue;
-    const releases = machine.partition(partitionId)?.releasesOf(offset) ?? 0;
-    if (deliveryCount - releases >= maxDeliveries) (offsets ??= []).push(offset);
-  }
-  return offsets;
+  const releases = messages.map(({ offset, deliveryCount }) =>
+    deliveryCount === 1 ? 0 : machine.partition(partitionId)?.releasesOf(offset) ?? 0
+  );
+  const lastAttempts = messages
+    .filter(({ deliveryCount }, at) => deliveryCount - releases[at]! >= (maxDeliveries || Infinity))
+    .map(({ offset }) => offset);
+  return {
+    ...(lastAttempts.length > 0 && { lastAttempts }),
+    ...(releases.some((count) => count > 0) && { releases }),
+  };
 }
 
 /** Long poll: responds when one of the partitions has messages. */

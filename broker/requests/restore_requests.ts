@@ -29,6 +29,7 @@ import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
+import { rejectCheckpoint } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import { rejectQuarantined } from "./queue_requests.ts";
 import {
@@ -174,7 +175,7 @@ function restorePartition(
   const command = decodeCommand(arrival);
   if (
     command.kind !== "arriveMessages" && command.kind !== "arriveResults" &&
-    command.kind !== "arriveState"
+    command.kind !== "arriveCheckpoint" && command.kind !== "arriveState"
   ) {
     return call.reject(
       "invalidArgument",
@@ -186,6 +187,12 @@ function restorePartition(
   }
   if (command.kind === "arriveResults" && !hasFeature(shard.machine.level, "storedResults")) {
     return rejectUnsupported(link, frame, shard, "storedResults");
+  }
+  if (command.kind === "arriveCheckpoint") {
+    if (!hasFeature(shard.machine.level, "checkpoints")) {
+      return rejectUnsupported(link, frame, shard, "checkpoints");
+    }
+    if (rejectCheckpoint(call, command.value)) return;
   }
   if (shard.full) return rejectOverloaded(link, frame);
   // The dry run needs the restore commands that earlier leaders committed, and a new leader has

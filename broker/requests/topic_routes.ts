@@ -53,8 +53,14 @@ export function routeMessages(
   };
   const describe = (queue: string): KnownQueue | undefined => {
     if (!call.canSee(queue)) return undefined;
-    const index = queues.push({ name: queue, id: catalog.find(queue)!.id }) - 1;
+    const { id, settings: { keyHeader, uniqueHeader } } = catalog.find(queue)!;
+    const mapped = { ...keyHeader && { keyHeader }, ...uniqueHeader && { uniqueHeader } };
+    const index = queues.push({ name: queue, id, ...mapped }) - 1;
     return { index, canPublish: authorizer.allows(link, "publish", queue) };
+  };
+  const mapsHeaders = (queue: string): boolean => {
+    const { keyHeader, uniqueHeader } = catalog.find(queue)!.settings;
+    return keyHeader !== "" || uniqueHeader !== "";
   };
   const endMs = clock.monotonic() + DURATION_MS_MAX;
   for (const message of messages) {
@@ -76,6 +82,7 @@ export function routeMessages(
     routes.push({
       queues: listed,
       ...(undelayed && { delayed: listed.filter((at) => !undelayed.has(queues[at]!.name)) }),
+      ...(matched.some(mapsHeaders) && { mapsHeaders: true }),
       ...(unlisted === 0 ? { canPublish } : { unlisted, canPublish: false }),
     });
     if (steps >= STEPS_MAX || clock.monotonic() >= endMs) break;

@@ -17,11 +17,17 @@ import type {
   StoredResult,
   StoredUser,
 } from "../../queue/mod.ts";
+import type { Checkpoint } from "../../queue/features/checkpoints.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { forEachConcurrently } from "../../runtime/waiting.ts";
 import { partitionIdsOf } from "../../wire/mod.ts";
-import { packMessages, packResults, packState } from "../reconcilers/packed_partition.ts";
+import {
+  packCheckpoints,
+  packMessages,
+  packResults,
+  packState,
+} from "../reconcilers/packed_partition.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { RestoreScope } from "./restore_scope.ts";
 import type { RestoringCluster } from "./restoring_cluster.ts";
@@ -56,6 +62,8 @@ interface PartitionRestore {
   copiedTo: number;
   /** The same for job results, as an entry index in the backup. */
   resultsTo: number;
+  /** The checkpoints that have not been copied, the newest first. */
+  checkpoints?: Checkpoint[];
 }
 
 /** The maximum number of concurrent requests. Most are small, and wait on disk syncs. */
@@ -170,6 +178,7 @@ export class Restorer {
       await forEachConcurrently(CONCURRENT_MAX, restores, async (progress) => {
         await this.#sendMessages(cluster, progress, lastIndex);
         await this.#sendResults(cluster, progress, lastIndex);
+        await this.#sendCheckpoints(cluster, progress, lastIndex);
       });
     }
     this.#completeTransfers(scope);
@@ -271,6 +280,22 @@ export class Restorer {
       if (packed === undefined) return;
       progress.resultsTo = (await cluster.restorePartition(shard, packed.command)).copiedTo;
       if (progress.resultsTo !== packed.end) throw new InterruptedError(progress.queue.name);
+    }
+  }
+
+  /** Sends a partition's checkpoints from entries up to `lastIndex`. */
+  async #sendCheckpoints(
+    cluster: RestoringCluster,
+    progress: PartitionRestore,
+    lastIndex: number,
+  ): Promise<void> {
+    const { from, savedId, partition: { id: partitionId, shard } } = progress;
+    const left = progress.checkpoints ??= [
+      ...from.machine.partition(savedId)!.checkpoints?.values() ?? [],
+    ].reverse();
+    const loaded = left.splice(left.findLastIndex(({ entryIndex }) => entryIndex > lastIndex) + 1);
+    for (const round of packCheckpoints(from, loaded, { partitionId, revision: 0 })) {
+      await Promise.all(round.map((one) => cluster.restorePartition(shard, one)));
     }
   }
 

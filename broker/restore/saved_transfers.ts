@@ -17,7 +17,9 @@ import {
   SHARED_DEAD_LETTER_SETTINGS,
   type Transfer,
 } from "../../queue/mod.ts";
+import { entriesOf } from "../../queue/format/transfer.ts";
 import {
+  checkpointIn,
   commandPartitionId,
   decodeMessage,
   encodeTransfer,
@@ -88,7 +90,7 @@ export class SavedTransfers {
     this.#transfers = [...saved, ...all.filter(isUnsent).sort(inLogOrder), ...this.#newTransfers()];
     const entries = shards.map(() => new Set<number>());
     for (const { shard, transfer } of this.#transfers) {
-      entries[shard]!.add(transfer.entryIndex);
+      for (const index of entriesOf(transfer)) entries[shard]!.add(index);
       const { death, target } = transfer;
       if (death !== undefined && death.route === undefined) {
         this.#createQueue(target.queue, death.queue);
@@ -163,6 +165,7 @@ export class SavedTransfers {
     const messages = new PublishBatch(new PublishArena());
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, position, bounds);
+    const checkpointIndex = transfer.death?.checkpointIndex;
     addTransferred(
       messages,
       source,
@@ -171,6 +174,7 @@ export class SavedTransfers {
       bounds,
       queue.partitions[0]!.id,
       this.#delayedCopies,
+      checkpointIndex === undefined ? undefined : checkpointIn(source.entry(checkpointIndex).data),
     );
     const comesBack = isReturn(transfer);
     let from = isDiverted || id === UNSENT_ID

@@ -69,7 +69,7 @@ export class ScratchCluster implements RestoringCluster {
     const command = decodeCommand(arrival);
     if (
       command.kind !== "arriveMessages" && command.kind !== "arriveResults" &&
-      command.kind !== "arriveState"
+      command.kind !== "arriveCheckpoint" && command.kind !== "arriveState"
     ) {
       throw new TypeError(`Command ${command.kind} is not valid in a partition restore`);
     }

@@ -21,6 +21,7 @@ import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { CopyLimitReconciler } from "../reconcilers/copy_limit_reconciler.ts";
 import { DiskShareReconciler } from "../reconcilers/disk_share_reconciler.ts";
+import { JobsInTransit } from "../reconcilers/jobs_in_transit.ts";
 import { TransitReports } from "../reconcilers/transit_reports.ts";
 import { ShardCountReconciler } from "../reconcilers/shard_count_reconciler.ts";
 import { ThrottleReconciler } from "../reconcilers/throttle_reconciler.ts";
@@ -33,6 +34,7 @@ export class ShardReconcilers {
   readonly diskShares: DiskShareReconciler;
   readonly throttles: ThrottleReconciler;
   readonly transit: TransitReports;
+  readonly jobsInTransit: JobsInTransit;
   readonly moves: MoveReconciler;
   readonly retirements: RetirementReconciler;
   /** Deletes idle queues. Shard 0 only. */
@@ -55,6 +57,7 @@ export class ShardReconcilers {
     this.diskShares = new DiskShareReconciler(shard, host);
     this.throttles = new ThrottleReconciler(shard, host, shard.admission);
     this.transit = new TransitReports(shard, this.outbox, host.clock);
+    this.jobsInTransit = new JobsInTransit(shard, host);
     this.moves = new MoveReconciler(shard, host);
     this.members = new MemberReconciler(shard, host);
     const unused = shard.id === 0 ? new UnusedQueueReconciler(shard, host) : undefined;
@@ -90,6 +93,7 @@ export class ShardReconcilers {
 
   stop(): void {
     this.#isStopped = true;
+    this.jobsInTransit.clear();
     for (const reconciler of this.all) reconciler.stop();
   }
 }

@@ -28,6 +28,11 @@ export async function findCorruptData(
     if (view === undefined || (view.firstEntryIndex ?? Infinity) > lost.at(-1)!) continue;
     const { queueName: queue, number: partition } = view.identity;
     const needed = lost.flatMap((index) => offsetsIn(view, index) ?? []);
+    // A job is not delivered without its checkpoint.
+    for (const { offset, entryIndex } of view.checkpoints?.values() ?? []) {
+      if (lost.includes(entryIndex)) needed.push({ first: offset, last: offset });
+    }
+    needed.sort((a, b) => a.first - b.first);
     const messages = merged(needed.filter((range) => hasLiveMessage(view, range)));
     if (needed.length === 0) {
       if (!view.results?.storedBytes) continue;
@@ -77,7 +82,8 @@ function boundaryOf(view: PartitionView, index: number): number {
 function merged(ranges: readonly OffsetRange[]): OffsetRange[] {
   const all: OffsetRange[] = [];
   for (const { first, last } of ranges) {
-    all.push({ first: all.at(-1)?.last === first - 1 ? all.pop()!.first : first, last });
+    const before = (all.at(-1)?.last ?? -Infinity) >= first - 1 ? all.pop()! : { first, last };
+    all.push({ first: before.first, last: Math.max(before.last, last) });
   }
   return all;
 }

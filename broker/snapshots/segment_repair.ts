@@ -12,6 +12,7 @@
  * @module
  */
 
+import { needsAnyOf } from "../../queue/format/transfer.ts";
 import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
@@ -303,7 +304,7 @@ export class SegmentRepair {
     damage.transfer = this.#shard.machine.outbox.lanes.flatMap(({ transfers }) =>
       transfers.values()
     )
-      .find(({ entryIndex }) => indexes.has(entryIndex));
+      .find((one) => needsAnyOf(one, indexes));
     // Consumers may be waiting for the outcome.
     this.#shard.wake();
   }

@@ -17,6 +17,7 @@ const TIMES = new Set([
   "publishedAtMs",
   "sessionEndsAtMs",
   "sinceMs",
+  "startedAtMs",
   "untilMs",
 ]);
 

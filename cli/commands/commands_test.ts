@@ -693,7 +693,7 @@ Deno.test("flowmq msg get and explain describe a message", async () => {
     assertEquals(wrong.code, ExitCode.usage);
     assertMatch(
       wrong.stderr[0]!,
-      /"mail" is not a valid message ID: expected QUEUE\/PARTITION\/OFFSET/,
+      /"mail" is not a valid job ID: expected QUEUE\/PARTITION\/OFFSET/,
     );
   });
 });

@@ -35,6 +35,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "queue move Q": ["manage"],
   "queue pause Q": ["manage"],
   "queue resume Q": ["manage"],
+  "queue cooldown Q --lift": ["manage"],
   "queue purge Q": ["manage"],
   "queue dlq ls Q": ["consume"],
   // A redrive needs two permissions: it consumes from one queue and publishes to another.

@@ -230,7 +230,9 @@ Deno.test("every command escapes user-controlled text", async () => {
 
       await tellBoth("msg promote", `${queue}/0/${offset}`, nasty);
       await tellBoth("msg rm", `${queue}/0/${offset}`, nasty);
-      for (const change of ["pause", "resume", "move", "purge", "dlq purge", "rm"]) {
+      await tell("queue edit", queue, "--fair-keys");
+      await tellBoth("queue cooldown", queue, "--key", nasty, "--for", "1h");
+      for (const change of ["cooldown", "pause", "resume", "move", "purge", "dlq purge", "rm"]) {
         await tellBoth(`queue ${change}`, queue);
         await tellBoth(`queue ${change}`, nasty);
       }

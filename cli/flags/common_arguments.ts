@@ -77,11 +77,6 @@ export const priorityFlag = integerFlag({
 
 export const queueArgument = { name: "QUEUE", help: "The queue name." } as const;
 
-export const messageIdArgument = {
-  name: "ID",
-  help: "QUEUE/PARTITION/OFFSET, as printed by flowmq pub and flowmq queue peek --long.",
-} as const;
-
 export const jobIdArgument = {
   name: "ID",
   help: "QUEUE/PARTITION/OFFSET, as printed by flowmq pub, or QUEUE/jobs/ID for a --job-id.",

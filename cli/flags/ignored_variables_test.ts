@@ -79,6 +79,7 @@ Deno.test("destructive commands ignore only variables that protect no data", () 
     "producer rm --all",
     "quarantine drop --shard",
     "quarantine lift --shard",
+    "queue cooldown --key",
     "queue dlq redrive --rate",
     "queue edit --delay",
     "queue edit --rate",

@@ -99,6 +99,19 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "fairKeys",
     show: (on) => on ? "round-robin across keys" : "no round-robin across keys",
   },
+  keyHeader: {
+    flag: "keyHeader",
+    valueName: "NAME",
+    show: (name) => name === "" ? "no key header" : `key from AMQP header ${JSON.stringify(name)}`,
+  },
+  uniqueHeader: {
+    flag: "uniqueHeader",
+    valueName: "NAME",
+    show: (name) =>
+      name === ""
+        ? "no deduplication header"
+        : `deduplicates by AMQP header ${JSON.stringify(name)}`,
+  },
   historyMs: {
     flag: "history",
     show: (ms) => ms === 0 ? "no history" : `history of ${formatMs(ms)}`,

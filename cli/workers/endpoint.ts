@@ -5,7 +5,7 @@
  */
 
 import type { ExplicitValue } from "../flags/arguments.ts";
-import { type FlagValues, pathFlag, textFlag, textsFlag } from "../flags/flags.ts";
+import { choiceFlag, type FlagValues, pathFlag, textFlag, textsFlag } from "../flags/flags.ts";
 import { parseHeader } from "../flags/flag_values.ts";
 import { variableName } from "../flags/variables.ts";
 import { readCertificates } from "../node/pem_files.ts";
@@ -37,6 +37,10 @@ export const endpointFlags = {
     help: "With --post, add the headers in this file, one NAME:VALUE per line.",
   }),
   postCa: pathFlag({ help: "With --post, also trust the CA certificates in this file." }),
+  cooldown: choiceFlag(["key", "queue"], {
+    help:
+      "With --post, a 429, or a 503 with Retry-After, pauses the message's key or the queue for all workers.",
+  }),
 };
 
 export interface Endpoint {
@@ -46,6 +50,8 @@ export interface Endpoint {
   readonly signingKeys: readonly Uint8Array[];
   /** Additional trusted CA certificates, in PEM. */
   readonly caCerts: string[];
+  /** What a response pauses if it asks the sender to wait. */
+  readonly cooldown?: "key" | "queue" | undefined;
 }
 
 /** Headers that the HTTP client or the worker sets. */
@@ -79,6 +85,7 @@ export function endpointOf(
       ? []
       : parseSigningKeys(secrets, postSecretFile ?? given.get("postSecret")!.place),
     caCerts: postCa === undefined ? [] : readCertificates(postCa),
+    cooldown: values.cooldown,
   };
 }
 

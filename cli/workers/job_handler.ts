@@ -33,9 +33,17 @@ export interface JobHandler {
 export class ReleaseError extends Error {
   /** The delay before redelivery. */
   readonly delayMs: number;
+  /** What else to pause for that time. */
+  readonly cooldown: "key" | "queue" | undefined;
 
-  constructor(message: string, { delayMs = 0, ...options }: ErrorOptions & { delayMs?: number }) {
+  constructor(
+    message: string,
+    { delayMs = 0, cooldown, ...options }:
+      & ErrorOptions
+      & Partial<Pick<ReleaseError, "delayMs" | "cooldown">>,
+  ) {
     super(message, options);
     this.delayMs = delayMs;
+    this.cooldown = cooldown;
   }
 }

@@ -126,6 +126,13 @@ export class PostHandler implements JobHandler, Disposable {
     }
     const delayMs = releaseDelayMs(response, job.deliveryCount, Date.now());
     const reason = await describeResponse(response, this.#redact);
+    const { cooldown } = this.#endpoint;
+    if (cooldown !== undefined && delayMs !== undefined && [429, 503].includes(response.status)) {
+      // A cooldown lets other keys pass, so it need not extend a short `Retry-After`.
+      const attempt = response.headers.has("retry-after") ? 1 : job.deliveryCount;
+      const delayMs = releaseDelayMs(response, attempt, Date.now())!;
+      throw new ReleaseError(reason, { delayMs, cooldown });
+    }
     if (delayMs !== undefined || unavailableStatuses.includes(response.status)) {
       await pauseAfterOverload(run);
     }

@@ -85,11 +85,19 @@ export async function runQueueWorker(
     } catch (error) {
       if (signal.aborted) throw error;
       if (error instanceof ReleaseError) {
-        const { message: reason, delayMs } = error;
+        const { message: reason, delayMs, cooldown: scope } = error;
         if (delayMs > 0) {
-          stderr.line(`flowmq: ${job.id} released for ${writeDuration(delayMs)}: ${reason}`);
+          const what = scope === undefined
+            ? "released"
+            : `released, with a cooldown of its ${scope},`;
+          stderr.line(`flowmq: ${job.id} ${what} for ${writeDuration(delayMs)}: ${reason}`);
         }
-        if ((await job.release({ reason, delayMs })).failure === undefined) released++;
+        const { failure } = await (scope === undefined
+          ? job.release({ reason, delayMs })
+          : job.cooldown({ reason, forMs: delayMs, scope }));
+        if (failure === undefined) {
+          released++;
+        }
         return undefined;
       }
       if (error instanceof TerminatedError) {

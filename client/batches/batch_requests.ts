@@ -32,11 +32,12 @@ import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf, requestPartition, withFreshQueue } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
 import { hasCode, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
-import { withJobId } from "../common/job_id.ts";
-import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
+import { formatJobId, type JobTarget, parseJobId, withJobId } from "../common/job_id.ts";
+import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomHex } from "../common/secure_random.ts";
+import { placeOfJob } from "../jobs/job_lookup.ts";
 import { encodeProperties } from "../publish/message_properties.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 
@@ -50,6 +51,8 @@ export interface BatchCompletion {
   readonly headers?: MessageHeaders | undefined;
   /** From 0 to 15. @default {0} */
   readonly priority?: number | undefined;
+  /** Its custom id. `QUEUE/jobs/ID` then names the job and the batch. @default {none} */
+  readonly jobId?: string | number | undefined;
 }
 
 /** Options for `client.batches.create()`. */
@@ -131,11 +134,11 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
     [...names, ...waitOptionNames],
     names,
   );
-  const { queue, body: given = "", headers = {}, priority = 0, ...others } = completion;
+  const { queue, body: given = "", headers = {}, priority = 0, jobId, ...others } = completion;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (unknown !== undefined) {
     throw argumentTypeError(
-      `Cannot create a batch: its completion job takes a queue, body, headers and priority, not ${unknown}`,
+      `Cannot create a batch: its completion job takes a queue, body, headers, priority and jobId, not ${unknown}`,
     );
   }
   if (onFailure !== "continue" && onFailure !== "cancel") {
@@ -156,7 +159,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
     throw new MessageTooLargeError(body.length, batchCompletionBytesMax);
   }
   // As in a publish, headers that were copied from another job must not identify this one.
-  const own = withoutRequestHeaders(withoutDeathHistory(withJobId(checkHeaders(headers))!));
+  const own = withoutRequestHeaders(withoutDeathHistory(withJobId(checkHeaders(headers), jobId)!));
   const message = { body, headers: own, priority };
   const isUnique = unique !== undefined;
   const token = markToken(randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2), isUnique);
@@ -196,7 +199,7 @@ export async function findBatch(
   id: string,
   options: WaitOptions,
 ): Promise<BatchStatus> {
-  const { place, ...secret } = targetOf(id);
+  const { place, ...secret } = await locate(core, id, options);
   return await requestForBatch(core, place, "find", { kind: "findBatch", ...secret }, options);
 }
 
@@ -205,7 +208,7 @@ export async function cancelBatch(
   id: string,
   options: WaitOptions,
 ): Promise<BatchStatus> {
-  const { place, ...secret } = targetOf(id);
+  const { place, ...secret } = await locate(core, id, options);
   return await requestForBatch(core, place, "cancel", { kind: "cancelBatch", ...secret }, options);
 }
 
@@ -218,7 +221,7 @@ export async function waitForBatch(
   checkOptionNames("wait for a batch", options, waitOptionNames);
   const { timeoutMs } = options;
   // Errors must not quote a ticket.
-  const what = `wait for batch ${formatMessageId(targetOf(id).place)} to finish`;
+  const what = `wait for batch ${formatJobId(targetOf(id).job)} to finish`;
   const deadline = timeoutMs === undefined ? undefined : new Deadline(
     core.runtime.clock,
     positiveMs("timeoutMs", timeoutMs),
@@ -279,7 +282,7 @@ export async function findMemberPlaces(
   id: string,
   options: WaitOptions,
 ): Promise<{ readonly batch: string; readonly places: readonly MemberPlace[] }> {
-  const { place, ...secret } = targetOf(id);
+  const { place, ...secret } = await locate(core, id, options);
   const batch = formatMessageId(place);
   const { reply: { places } } = await requestPartition(
     core,
@@ -294,15 +297,26 @@ export async function findMemberPlaces(
 }
 
 /** Parses a batch id or a ticket. */
-function targetOf(id: string): { readonly place: MessagePlace; readonly token?: string } {
+function targetOf(id: string): { readonly job: JobTarget; readonly token?: string } {
   const ticket = typeof id === "string" ? parseTicket(id) : undefined;
   if (ticket !== undefined) {
-    const { token, ...place } = ticket;
-    return { place, token };
+    const { token, ...job } = ticket;
+    return { job, token };
   }
-  const place = typeof id === "string" ? parseMessageId(id) : undefined;
-  if (place !== undefined) return { place };
-  throw argumentTypeError(`Invalid batch id ${showValue(id)}: expected QUEUE/PARTITION/OFFSET`);
+  const job = typeof id === "string" ? parseJobId(id) : undefined;
+  if (job !== undefined) return { job };
+  throw argumentTypeError(
+    `Invalid batch id ${showValue(id)}: expected QUEUE/PARTITION/OFFSET or QUEUE/jobs/ID`,
+  );
+}
+
+async function locate(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<{ readonly place: MessagePlace; readonly token?: string }> {
+  const { job, ...secret } = targetOf(id);
+  return { place: await placeOfJob(core, job, options), ...secret };
 }
 
 const BATCH_VERBS = {

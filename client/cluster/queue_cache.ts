@@ -166,6 +166,12 @@ export class QueueCache {
     }, () => {}).finally(() => known.isRefreshing = false);
   }
 
+  /** Like `cached`, if the entry was fetched at or after a time on the monotonic clock. */
+  cachedSince(name: string, sinceMs: number): QueueInfo | undefined {
+    const known = this.#entries.get(name);
+    return known !== undefined && known.atMs >= sinceMs ? this.cached(name) : undefined;
+  }
+
   /** Like `refresh`, for reports. The partition of a topic would look like an empty queue in them. */
   async refreshQueueOnly(name: string, options: WaitOptions, ...needs: Verb[]): Promise<QueueInfo> {
     const queue = await this.refresh(name, options, ...needs);

@@ -18,6 +18,8 @@ import { warnOnce } from "./warnings.ts";
 export interface CustomJob {
   readonly queue: string;
   readonly customId: string;
+  /** The message of an earlier job with the id, which is not the one that is meant. */
+  readonly newerThan?: MessagePlace;
 }
 
 /** The parts of a job id. */
@@ -50,6 +52,17 @@ export function jobTarget(given: string | number, queue?: string): JobTarget {
   );
 }
 
+/** Excludes an earlier job from those that a custom id names, or throws a `TypeError`. */
+export function withNewerThan(job: JobTarget, messageId: string | undefined): JobTarget {
+  if (messageId === undefined) return job;
+  const newerThan = typeof messageId === "string" ? parseMessageId(messageId) : undefined;
+  if ("customId" in job && newerThan?.queue === job.queue) return { ...job, newerThan };
+  throw argumentTypeError(
+    `Cannot wait for a job newer than ${JSON.stringify(messageId)}: it must be the messageId ` +
+      `of an earlier job with the same custom id, ${job.queue}/PARTITION/OFFSET`,
+  );
+}
+
 /**
  * The headers of a new job: without the ids of the job that they may be copied from, and with its
  * own `jobId`, if it has one.
@@ -70,14 +83,20 @@ export function withJobId(
 /** Why a value cannot be the `jobId` of a publish, if it cannot. */
 export function jobIdProblem(jobId: unknown): string | undefined {
   return typeof jobId === "string" || Number.isSafeInteger(jobId)
-    ? customIdProblem(String(jobId))
+    ? customIdProblem(withoutQueue(String(jobId)))
     : `invalid job id of type ${typeof jobId}: use a string or an integer`;
+}
+
+/** A handler passes `job.jobId` on, which is `QUEUE/jobs/ID`. */
+function withoutQueue(jobId: string): string {
+  const job = parseJobId(jobId);
+  return job !== undefined && "customId" in job ? job.customId : jobId;
 }
 
 /** Earlier versions ignored `jobId` with a warning, so an invalid one must not fail the publish. */
 function validCustomId(jobId: string | number): string | undefined {
   const problem = jobIdProblem(jobId);
-  if (problem === undefined) return String(jobId);
+  if (problem === undefined) return withoutQueue(String(jobId));
   warnOnce("invalid jobId", `publishes a message without its ${problem}`);
   return undefined;
 }

@@ -71,10 +71,8 @@ export function checkOptionNames<T>(
     if (!warnWithHint(what, name, suggestion)) (unknownNames ??= []).push(JSON.stringify(name));
   }
   if (unknownNames === undefined) return;
-  warnOnce(
-    what,
-    `ignores unknown options in a call to ${what}: ${unknownNames.slice(0, 5).join(", ")}`,
-  );
+  const names = unknownNames.slice(0, 5).join(", ");
+  warnOnce(`${what} ${names}`, `ignores unknown options in a call to ${what}: ${names}`);
 }
 
 /**

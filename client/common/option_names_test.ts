@@ -57,15 +57,16 @@ Deno.test("options of other queue systems cause a warning that names the equival
   await client.close();
 });
 
-Deno.test("unknown names cause one warning per kind of call, without their values", async () => {
+Deno.test("unknown names cause one warning each, without their values", async () => {
   const { client, queue } = await startClient();
   const told = await captureWarnings(async () => {
     await client.queues(loose({ id: "secret", topic: "a", delay: undefined, keys: null }));
-    await client.queues(loose({ another: 1 }));
+    for (const another of [1, 2]) await client.queues(loose({ another }));
     await client.queues(loose("fast"));
   });
   assertEquals(told, [
     'FlowMQ ignores unknown options in a call to list queues: "id", "topic"',
+    'FlowMQ ignores unknown options in a call to list queues: "another"',
     "FlowMQ ignores options that are not an object: current type is string " +
     "(in a call to list queues)",
   ]);

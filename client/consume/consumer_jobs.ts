@@ -44,7 +44,7 @@ export class ConsumerJobs {
   settings: JobSettings;
   readonly resultSchema: MessageSchema<unknown> | undefined;
   readonly #host: JobsHost;
-  /** By offset, oldest first: the releases of deliveries that would look like the last attempt. */
+  /** By offset, oldest first: how many earlier deliveries were released. */
   #releases: Map<number, number> | undefined;
   /** By offset. */
   #progress: Map<number, Progress> | undefined;
@@ -71,9 +71,14 @@ export class ConsumerJobs {
     }
   }
 
+  /** The failed attempts before a delivery. */
+  failuresOf(offset: number, deliveryCount: number): number {
+    return Math.max(0, deliveryCount - 1 - (this.#releases?.get(offset) ?? 0));
+  }
+
   isLastAttempt(offset: number, deliveryCount: number): boolean {
     const { maxDeliveries } = this.settings;
-    return maxDeliveries > 0 && deliveryCount - (this.#releases?.get(offset) ?? 0) >= maxDeliveries;
+    return maxDeliveries > 0 && this.failuresOf(offset, deliveryCount) + 1 >= maxDeliveries;
   }
 
   /** Replaces the progress of a leased job. */

@@ -21,9 +21,11 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
-import { encodeProgress, encodeResult } from "../typed/job_result.ts";
+import { encodeJobValue, encodeResult } from "../typed/job_result.ts";
 import { checkPublishOption, checkResultSchema, resultToStore } from "./ack_content.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { coolDownFor, type JobCooldownOptions, readCooldown } from "../cluster/cooldowns.ts";
 
 /** Options for `nack()`. */
 export interface NackOptions {
@@ -46,6 +48,8 @@ export interface ReleaseOptions {
   readonly delayMs?: number | undefined;
   /** A string or an error that explains the release. Truncated to 1,024 bytes of UTF-8. */
   readonly reason?: unknown;
+  /** A checkpoint to save first: see `saveCheckpoint()`. If that fails, nothing is released. */
+  readonly checkpoint?: unknown;
 }
 
 /** A message that is published atomically with an ack. */
@@ -83,6 +87,12 @@ export interface NackResult extends AckResult {
   readonly failure?: FlowMQError;
 }
 
+/** The result of `cooldown()`. */
+export interface CooldownResult extends NackResult {
+  /** When the cooldown ends. `undefined` if it could not be started, and only this job is delayed. */
+  readonly untilMs: number | undefined;
+}
+
 /** Consecutive deliveries in one settle batch. */
 export interface SettlePart {
   readonly deliveries: readonly Delivery[];
@@ -98,6 +108,7 @@ export interface SettlePart {
 export interface DeliverySource {
   readonly partition: PartitionLocation;
   readonly jobs: ConsumerJobs;
+  readonly core: ClientCore;
   /** Sleeps, and rejects if the client closes. */
   pause(ms: number): Promise<void>;
   isCurrent(incarnation: number): boolean;
@@ -112,6 +123,7 @@ export interface DeliverySource {
     options?: SettleOptions,
     result?: Uint8Array,
   ): Promise<AckResult>;
+  saveCheckpoint(delivery: Delivery, incarnation: number, json: string): Promise<void>;
   settleAll(
     operation: SettleOperation,
     deliveries: readonly Delivery[],
@@ -211,6 +223,14 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
+   * The number of failed attempts before this one: nacks, errors and expired leases. Unlike
+   * `deliveryCount`, it excludes releases and cooldowns. A redrive restarts it at 0.
+   */
+  get failures(): number {
+    return this.#source.jobs.failuresOf(this.offset, this.deliveryCount);
+  }
+
+  /**
    * The size limit for its result; 0 if the queue keeps no job records.
    *
    * @ignore
@@ -229,8 +249,35 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @throws {RangeError} when it is too large.
    */
   progress(value: unknown): void {
-    const text = encodeProgress(this, value);
+    const text = encodeJobValue(this, "progress", value);
     if (this.isHeld) this.#source.jobs.report(this.offset, this.deliveryCount, text);
+  }
+
+  /**
+   * Saves the state from which the job resumes: later deliveries have it as their `checkpoint`. It
+   * waits through outages and for disk space, for as long as the lease is valid.
+   *
+   * @param value Any JSON value of up to 64 KiB.
+   * @returns Resolves once the checkpoint is on disk on a majority of the nodes.
+   * @throws {TypeError} when the value is not JSON-serializable.
+   * @throws {RangeError} when it is too large.
+   * @throws {LeaseExpiredError} when the lease is lost. Stop, because another worker may have the job.
+   * @throws {JobCanceledError} when the job was canceled.
+   *
+   * @example Usage
+   * ```ts ignore
+   * for (let page = Number(job.checkpoint ?? 0); page < 1_000; page++) {
+   *   await importPage(page);
+   *   await job.saveCheckpoint(page + 1);
+   * }
+   * ```
+   */
+  saveCheckpoint(value: unknown): Promise<void> {
+    const json = encodeJobValue(this, "checkpoint", value);
+    const saved = this.#source.saveCheckpoint(this, this.#incarnation, json);
+    // If the handler does not await it, a lost lease must not end the process.
+    saved.catch(() => {});
+    return saved;
   }
 
   /** Whether the message was canceled with `Client.cancelJob()`, as far as this client knows. */
@@ -381,27 +428,56 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Requeues the message without counting a failure, for example because a downstream service is
-   * rate limiting you. It is redelivered after the given delay. A release does not count toward
+   * Requeues the message without counting a failure, for example to yield to a shutdown. To pause
+   * other messages too, use {@linkcode cooldown}. It is redelivered after the given delay. A release does not count toward
    * `maxDeliveries` or increase the backoff, but the delivery count still increases and the TTL
    * keeps running. In a queue with `order: "key"`, the other messages with the same key also wait.
    *
-   * Like `nack()`, this never throws. If the lease has expired, the attempt has already failed: the
+   * It throws only for an invalid `checkpoint`. If the lease has expired, the attempt has already failed: the
    * delay is ignored, the message is retried as after any expired lease, and the result has a
    * `failure`. While any node is older than 0.3.0, a release counts as a failure.
    *
-   * @param options The redelivery delay and the reason.
+   * @param options The redelivery delay, the reason, and a checkpoint.
    * @returns The log position of the release, or its `failure`.
    *
    * @example Usage
    * ```ts ignore
-   * const response = await fetch(url, { method: "POST", body: delivery.body });
-   * if (response.status === 429) await delivery.release({ delayMs: 30_000, reason: "too many requests" });
-   * else await delivery.ack();
+   * if (shutdown.aborted) return await delivery.release({ checkpoint: { page } });
    * ```
    */
   release(options: ReleaseOptions = {}): Promise<NackResult> {
-    return this.#observed(SettleOperation.return, this.#requeue("release", options));
+    const saved = options?.checkpoint === undefined
+      ? undefined
+      : this.saveCheckpoint(options.checkpoint);
+    return this.#observed(SettleOperation.return, this.#requeue("release", options, saved));
+  }
+
+  /**
+   * Pauses the job's key, or the whole queue, for all workers, and releases the job without
+   * counting a failure. Use it when an API responds with 429. It never shortens a longer cooldown.
+   *
+   * If the cooldown cannot be started, for example because the queue ignores keys, only this job is
+   * delayed, and the client logs a warning.
+   *
+   * @param options How long, and what to pause.
+   * @returns The end of the cooldown, and the result of the release.
+   * @throws {TypeError} when an option is invalid.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const response = await fetch(url, { method: "POST", body: job.body });
+   * if (response.status === 429) return await job.cooldown({ forMs: 30_000 });
+   * ```
+   */
+  cooldown(options: JobCooldownOptions): Promise<CooldownResult> {
+    const { core } = this.#source;
+    const { forMs, key } = readCooldown(core, this, options);
+    this.#recordOperation(SettleOperation.return);
+    const released = coolDownFor(core, this, key, forMs).then(async (untilMs) => {
+      const delayMs = untilMs === undefined ? forMs : 0;
+      return { ...await this.#requeue("release", { delayMs, reason: options.reason }), untilMs };
+    });
+    return this.#observed(SettleOperation.return, released);
   }
 
   #observed<T extends AckResult>(operation: SettleOperation, result: Promise<T>): Promise<T> {
@@ -409,11 +485,16 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     return result;
   }
 
-  async #requeue(verb: "nack" | "release", given: NackOptions): Promise<NackResult> {
+  async #requeue(
+    verb: "nack" | "release",
+    given: NackOptions,
+    after?: Promise<void>,
+  ): Promise<NackResult> {
     const operation = verb === "nack" ? SettleOperation.nack : SettleOperation.return;
     const options = readSettleOptions(verb, given);
     this.#recordOperation(operation);
     try {
+      if (after !== undefined) await after;
       return await this.#source.settle(operation, this, this.#incarnation, options);
     } catch (failure) {
       if (!(failure instanceof FlowMQError)) throw failure;

@@ -31,7 +31,7 @@ import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { childMembership } from "../publish/batch_membership.ts";
-import { warnOfEarlyExpiry } from "../publish/expiry_warning.ts";
+import { warnOfSettings } from "../publish/setting_warnings.ts";
 import { findDestination } from "../topics/routing_key.ts";
 
 const messageNames: OptionNames<MessageToQueue> = [
@@ -107,7 +107,7 @@ export async function prepareMessages(
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
     }
-    warnOfEarlyExpiry(core, queue, message);
+    warnOfSettings(core, queue, message);
     const { place } = checked[i]!;
     const partition = place === undefined
       ? Math.floor(core.runtime.random() * partitions.length)

@@ -12,6 +12,7 @@
 
 import type { JobSettings } from "../../queue/format/job_status.ts";
 import {
+  encodeUtf8,
   ErrorCode,
   type PushOf,
   type Settled,
@@ -22,9 +23,11 @@ import {
 import type { ClientCore } from "../cluster/core.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import {
+  asFlowMQError,
   ClientClosedError,
   type FlowMQError,
   LeaseExpiredError,
+  needsAttach,
   QueueNotFoundError,
   RequestTimeoutError,
   withMaybeApplied,
@@ -33,6 +36,8 @@ import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import { clientLimits } from "../common/options.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
+import { warnOnce } from "../common/warnings.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import type { Attachment, ConsumerChange, ConsumerShare, ConsumerState } from "./attachment.ts";
@@ -88,13 +93,15 @@ export interface LeaseOwner {
   consumerLost(error: FlowMQError): void;
 }
 
+const CHECKPOINT_RETRY_MS = 100;
+
 export class PartitionLeases implements DeliverySource, SettlerEvents {
   readonly held = new LeasedOffsets();
+  readonly core: ClientCore;
   readonly jobs: ConsumerJobs;
   readonly settler: Settler;
   /** Why the application closed the consumer, if it did. */
   end: LeaseEnd | undefined;
-  readonly #core: ClientCore;
   readonly #attachment: Attachment;
   readonly #options: LeaseOptions;
   readonly #owner: LeaseOwner;
@@ -110,6 +117,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   #preparing = 0;
   /** The highest number of leases that the consumer was ever allowed. */
   #prefetchPeak: number;
+  #checkpointCount = 0;
 
   constructor(
     core: ClientCore,
@@ -118,7 +126,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     owner: LeaseOwner,
     events: LeaseEvents,
   ) {
-    this.#core = core;
+    this.core = core;
     this.#attachment = attachment;
     this.#options = options;
     this.#owner = owner;
@@ -279,7 +287,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     options: SettleOptions = plainSettle,
     result?: Uint8Array,
   ): Promise<AckResult> {
-    const { tracing } = this.#core;
+    const { tracing } = this.core;
     if (tracing === undefined) {
       return this.#settle(operation, delivery, incarnation, options, result);
     }
@@ -308,7 +316,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   ): SettlePart[] {
     const parts: SettlePart[] = [];
     const canSettle = (delivery: Delivery) =>
-      !this.#core.isClosed && delivery.isCurrent && !this.isCanceled(delivery.offset);
+      !this.core.isClosed && delivery.isCurrent && !this.isCanceled(delivery.offset);
     let current = deliveries;
     if (!deliveries.every(canSettle)) {
       const late = deliveries.filter((delivery) => !canSettle(delivery));
@@ -326,7 +334,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
         batch.add(offset, deliveryCount);
       }
     }
-    const { tracing } = this.#core;
+    const { tracing } = this.core;
     if (tracing !== undefined) traceSettleAll(tracing, this.partition.queue, operation, parts);
     return parts;
   }
@@ -349,13 +357,13 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   }
 
   #isStale(incarnation: number): boolean {
-    return this.#core.isClosed || !this.isCurrent(incarnation);
+    return this.core.isClosed || !this.isCurrent(incarnation);
   }
 
   /** The error for a delivery that can no longer be settled. */
   #staleError({ offset }: Delivery): FlowMQError {
     if (this.isCanceled(offset)) return this.#canceledError(offset);
-    if (this.#core.isClosed) return new ClientClosedError();
+    if (this.core.isClosed) return new ClientClosedError();
     return new LeaseExpiredError(this.partition.queue, this.partition.number, offset, this.end);
   }
 
@@ -378,7 +386,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     messages: readonly MessageToQueue<MessageBody>[],
     jobResult?: Uint8Array,
   ): Promise<AckResult> {
-    const { tracing } = this.#core;
+    const { tracing } = this.core;
     if (tracing === undefined) {
       return this.#ackAndPublish(delivery, incarnation, jobResult, messages);
     }
@@ -398,10 +406,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     let result: Promise<AckResult>;
     this.#preparing++;
     try {
-      const prepared = await prepareMessages(this.#core, messages, delivery);
+      const prepared = await prepareMessages(this.core, messages, delivery);
       // If the consumer is closing, `close()` waits for this ack, because it started earlier.
       const isOver = incarnation !== this.#incarnation || this.#owner.state === "closed";
-      if (this.#core.isClosed || isOver) throw this.#staleError(delivery);
+      if (this.core.isClosed || isOver) throw this.#staleError(delivery);
       this.jobs.settling(delivery.offset);
       result = this.settler.ackAndPublish(
         delivery,
@@ -416,8 +424,34 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     return await result;
   }
 
+  /** Retries until the checkpoint is confirmed, or the lease is lost. */
+  async saveCheckpoint(delivery: Delivery, incarnation: number, json: string): Promise<void> {
+    const { offset, deliveryCount } = delivery;
+    const sequence = ++this.#checkpointCount;
+    const fields = { offset, deliveryCount, sequence, value: encodeUtf8(json) };
+    while (this.holds(incarnation, delivery) && !this.core.isClosed) {
+      const { session, session: { connection }, ids } = this.#attachment;
+      try {
+        const request = { kind: "saveCheckpoint", ...ids, ...fields } as const;
+        const status = (await connection?.request(request, session.shard))?.statuses[0];
+        if (status === SettleStatus.ok) return;
+        if (status === SettleStatus.canceled) this.canceled(offset);
+        if (status !== undefined) break;
+      } catch (thrown) {
+        const error = asFlowMQError(thrown);
+        if (error.code === ErrorCode.overloaded || error.code === ErrorCode.diskFull) {
+          warnOnce("checkpoint waits", `retries a checkpoint: ${error.message}.`);
+        } else if (needsAttach(error)) session.reattach(connection!, error);
+        else if (error.code !== ErrorCode.unknownRequest) throw asQueueError(delivery.queue, error);
+        else throw upgradeError("save a checkpoint", "0.6.0", error);
+      }
+      await this.pause(CHECKPOINT_RETRY_MS);
+    }
+    throw this.#staleError(delivery);
+  }
+
   pause(ms: number): Promise<void> {
-    return this.#core.pause(ms, this.#core.cluster.closed);
+    return this.core.pause(ms, this.core.cluster.closed);
   }
 
   /** Extends leases and times out acks. Runs ten times per second. */
@@ -490,7 +524,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   timedOut(batch: SettleBatch): void {
     if (batch.operation !== SettleOperation.extend) this.#stopRenewing(batch);
-    const { requestTimeoutMs } = this.#core.settings;
+    const { requestTimeoutMs } = this.core.settings;
     const details = {
       maybeApplied: batch.attemptsInDoubt > 0,
       cause: batch.rejection ?? this.#attachment.session.lastError,

@@ -5,6 +5,7 @@
  */
 
 import {
+  DeadLetterHeader,
   decodeMessage,
   decodeUtf8,
   findBody,
@@ -13,12 +14,13 @@ import {
   type MessageHeaders,
   type MessageOptions,
   placeOfId,
+  withoutCheckpoint,
 } from "../../wire/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOf } from "../publish/batch_membership.ts";
-import { customIdOf } from "../../queue/format/job_record.ts";
+import { CHECKPOINT_HEADER, customIdOf } from "../../queue/format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
@@ -133,7 +135,31 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
 
   /** The message headers. Empty if there are none. */
   get headers(): MessageHeaders {
-    return this.#decoded.headers;
+    return withoutCheckpoint(this.#decoded.headers);
+  }
+
+  /**
+   * The last checkpoint that an earlier delivery of the job saved; `undefined` if there is none.
+   * See `Delivery.saveCheckpoint()`.
+   */
+  get checkpoint(): unknown {
+    return this.parseCheckpoint(JSON.parse);
+  }
+
+  /**
+   * The checkpoint, read with another JSON parser.
+   *
+   * @ignore
+   */
+  parseCheckpoint(parse: (json: string) => unknown): unknown {
+    const { headers } = this.#decoded;
+    const json = headers[CHECKPOINT_HEADER] ?? headers[DeadLetterHeader.checkpoint];
+    try {
+      return json === undefined ? undefined : parse(json);
+    } catch {
+      // A client before 0.6.0 can publish any value in these headers.
+      return undefined;
+    }
   }
 
   /**

@@ -5,6 +5,7 @@
  */
 
 import { type FoundJob, isPendingJob, LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -17,9 +18,14 @@ import type { WaitOptions } from "../common/options.ts";
 export interface LocatedJob {
   readonly found: FoundJob;
   readonly partition: PartitionInfo;
+  /** Set if `found` is `unknown` because a newer job with the custom id may be in transit. */
+  readonly isInTransit?: true;
 }
 
 const ARRIVAL_POLL_MS_MIN = 25;
+
+/** How long a lookup waits for a job in transit, which normally arrives within milliseconds. */
+const TRANSIT_WAIT_MS = 2_000;
 const ARRIVAL_POLL_MS_MAX = 1_000;
 
 /** The polls of all waits of a client together send at most one request in this time. */
@@ -43,6 +49,18 @@ export function locateJob(
     : locateByPlace(core, job, options, waitMs);
 }
 
+/** The message that a job id names now. For a custom id, it throws if there is none. */
+export async function placeOfJob(
+  core: ClientCore,
+  job: JobTarget,
+  options: WaitOptions,
+): Promise<MessagePlace> {
+  if (!("customId" in job)) return job;
+  const located = await locateJob(core, job, options);
+  if (located.found.state === "unknown") throw notFound(job, located);
+  return { queue: job.queue, partition: located.partition.number, offset: located.found.offset };
+}
+
 /** The job can be in any partition, so its arrival is polled instead of awaited in all of them. */
 async function locateByCustomId(
   core: ClientCore,
@@ -50,27 +68,17 @@ async function locateByCustomId(
   options: WaitOptions,
   waitMs: number,
 ): Promise<LocatedJob> {
-  const endMs = core.nowMs + waitMs;
-  const ask = (partition: PartitionInfo, ms: number) =>
-    askPartition(core, job, partition, options, ms);
-  const rank = ({ found }: LocatedJob): number =>
-    isPendingJob(found.state)
-      ? Infinity
-      : found.state === "unknown"
-      ? 0
-      : found.finishedAtMs ?? Number.MAX_VALUE;
+  const startMs = core.nowMs;
   for (let pauseMs = ARRIVAL_POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, ARRIVAL_POLL_MS_MAX)) {
     try {
       const { partitions } = await core.queues.refresh(job.queue, options, "publish", "consume");
-      const newest = (await Promise.all(partitions.map((partition) => ask(partition, 0))))
-        .reduce((best, one) => rank(one) > rank(best) ? one : best);
-      if (newest.found.resultTtlMs === 0) throw noRecords("find", job);
-      const leftMs = Math.ceil(endMs - core.nowMs);
+      const newest = await newestJob(core, job, partitions, options);
+      const limitMs = newest.isInTransit ? Math.max(waitMs, TRANSIT_WAIT_MS) : waitMs;
+      const leftMs = Math.ceil(startMs + limitMs - core.nowMs);
       if (leftMs <= 0) return newest;
+      // When it finishes, another job with this id may be unfinished, so look again.
       if (isPendingJob(newest.found.state)) {
-        const waited = await ask(newest.partition, leftMs);
-        // Otherwise a job with this id may be unfinished in another partition, so look again.
-        if (partitions.length === 1 && waited.found.state === "completed") return waited;
+        await askPartition(core, job, newest.partition, options, leftMs);
       } else if (newest.found.state !== "unknown") return newest;
       else {
         const { nowMs } = core;
@@ -87,6 +95,56 @@ async function locateByCustomId(
       }
       await sleep(core.runtime.clock, pauseMs, options.signal);
     }
+  }
+}
+
+/**
+ * An unfinished job with a custom id, or else the last to finish. A finished job counts only if no
+ * other is in transit, and if no partition has received one during that search.
+ */
+async function newestJob(
+  core: ClientCore,
+  job: CustomJob,
+  partitions: readonly PartitionInfo[],
+  options: WaitOptions,
+): Promise<LocatedJob> {
+  const rank = ({ found }: LocatedJob): number =>
+    isPendingJob(found.state)
+      ? Infinity
+      : found.state === "unknown"
+      ? 0
+      : found.finishedAtMs ?? Number.MAX_VALUE;
+  let before: string | undefined;
+  for (;;) {
+    const all = await Promise.all(
+      partitions.map((one) => askPartition(core, job, one, options, 0)),
+    );
+    const newest = all.reduce((best, one) => rank(one) > rank(best) ? one : best);
+    const { found, found: { state, offset }, partition } = newest;
+    if (found.resultTtlMs === 0) throw noRecords("find", job);
+    const now = all.map(({ found }) => `${found.state} ${found.offset}`).join();
+    if (isPendingJob(state) || state === "unknown" || now === before) return newest;
+    const absent = { found: { ...found, state: "unknown" }, partition } as const;
+    const { newerThan } = job;
+    if (newerThan?.partition === partition.number && offset <= newerThan.offset) return absent;
+    if (await mayBeInTransit(core, job, options)) return { ...absent, isInTransit: true };
+    before = now;
+  }
+}
+
+async function mayBeInTransit(
+  core: ClientCore,
+  job: CustomJob,
+  options: WaitOptions,
+): Promise<boolean> {
+  const request = { kind: "findJobInTransit", queue: job.queue, customId: job.customId } as const;
+  try {
+    const what = `find job ${formatJobId(job)}`;
+    return (await core.shards.request(what, request, options)).mayBeInTransit;
+  } catch (error) {
+    // Nodes before 0.6.0 cannot tell.
+    if (hasCode(error, ErrorCode.unknownRequest)) return false;
+    throw error;
   }
 }
 
@@ -156,8 +214,11 @@ async function askPartition(
   return { found, partition };
 }
 
-export function notFound(job: JobTarget): FlowMQError {
-  const why = "customId" in job
+export function notFound(job: JobTarget, located?: LocatedJob): FlowMQError {
+  const why = located?.isInTransit
+    ? "it may be in transit to the queue. Retry, or find out what delays it with: " +
+      `flowmq explain ${job.queue}`
+    : "customId" in job
     ? "it has not arrived in the queue, was discarded as a duplicate, or its record has expired"
     : `it was never published, or ${LOST_MESSAGE_CAUSE}`;
   return new FlowMQError(`Job ${formatJobId(job)} not found: ${why}`, {
@@ -166,10 +227,20 @@ export function notFound(job: JobTarget): FlowMQError {
 }
 
 export function noRecords(verb: string, job: JobTarget): FlowMQError {
+  if (topicNameOf(job.queue) !== undefined) return noTopicJob(verb, job);
   const when = "customId" in job ? " before you publish" : "";
   return new FlowMQError(
     `Cannot ${verb} job ${formatJobId(job)}: its queue keeps no job records. ` +
       `Enable them${when} with the queue setting resultTtlMs (flowmq queue edit --result-ttl)`,
+    { code: ErrorCode.noJobRecords },
+  );
+}
+
+/** A topic's receipt names its own message, which has become one job in each subscriber. */
+export function noTopicJob(verb: string, job: JobTarget): FlowMQError {
+  return new FlowMQError(
+    `Cannot ${verb} job ${formatJobId(job)}: it is a message of a topic, and each queue has its ` +
+      "own copy. Publish with a jobId, and use QUEUE/jobs/ID",
     { code: ErrorCode.noJobRecords },
   );
 }

@@ -11,7 +11,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
 import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
-import { formatJobId, type JobTarget } from "../common/job_id.ts";
+import { formatJobId, type JobTarget, withNewerThan } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -23,6 +23,8 @@ import { type LocatedJob, locateJob, noRecords, notFound } from "./job_lookup.ts
 export interface JobStatus<Result = unknown> {
   /** The job's id, such as `thumbnails/0/17` or `thumbnails/jobs/photo-7`. */
   readonly id: string;
+  /** `QUEUE/jobs/ID`, if its publisher chose a `jobId`. Nodes before 0.6.0 do not report it. */
+  readonly jobId?: string;
   /** The state of the job. */
   readonly state: JobState;
   /** The id of its newest message. It differs from `id` after a redrive, and for a custom id. */
@@ -46,6 +48,8 @@ export interface JobStatus<Result = unknown> {
   readonly result?: Result;
   /** For a delayed job: its due time, in milliseconds since the epoch. */
   readonly dueAtMs?: number;
+  /** For a running job: when this attempt began, in milliseconds since the epoch. */
+  readonly startedAtMs?: number;
   /** When it finished, in milliseconds since the epoch. */
   readonly finishedAtMs?: number;
 }
@@ -56,6 +60,11 @@ export interface WaitForJobOptions {
   readonly signal?: AbortSignal | undefined;
   /** The longest wait. The job is not canceled after it. @default {Infinity} */
   readonly timeoutMs?: number | undefined;
+  /**
+   * For a custom id: the `messageId` of the previous job with that id. The wait is then for a later
+   * job, which may still be in an outbox table. @default {any job with the id}
+   */
+  readonly newerThan?: string | undefined;
 }
 
 const FAILURES: { readonly [State in JobState]?: string } = {
@@ -144,7 +153,8 @@ export async function finishedJob<Result>(
   options: WaitForJobOptions,
   schema?: ResultReader<Result>,
 ): Promise<JobStatus<Result>> {
-  checkOptionNames("wait for a job", options, waitOptionNames);
+  checkOptionNames<WaitForJobOptions>("wait for a job", options, ["newerThan", ...waitOptionNames]);
+  target = withNewerThan(target, options.newerThan);
   const { timeoutMs = Infinity } = options;
   const deadline = timeoutMs === Infinity ? undefined : new Deadline(
     core.runtime.clock,
@@ -186,12 +196,13 @@ export async function finishedJob<Result>(
 
 export async function statusOf<Result>(
   target: JobTarget,
-  { found, partition }: LocatedJob,
+  located: LocatedJob,
   schema: ResultReader<Result> = JSON.parse,
 ): Promise<JobStatus<Result>> {
+  const { found, found: { customId, startedAtMs }, partition } = located;
   const id = formatJobId(target);
   const { state, offset, attempts, error, reason, progress, result, dueAtMs, finishedAtMs } = found;
-  if (state === "unknown") throw notFound(target);
+  if (state === "unknown") throw notFound(target, located);
   if (state === "unrecorded") {
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
     throw new FlowMQError(
@@ -208,6 +219,7 @@ export async function statusOf<Result>(
       : await validateResult({ id }, result, schema));
   return {
     id,
+    ...(customId === undefined ? {} : { jobId: formatJobId({ queue: target.queue, customId }) }),
     state,
     messageId: formatMessageId({ queue: target.queue, partition: partition.number, offset }),
     attempts,
@@ -218,6 +230,7 @@ export async function statusOf<Result>(
     hasResult: result !== undefined,
     ...(value === undefined ? {} : { result: value as Result }),
     ...(dueAtMs === undefined ? {} : { dueAtMs }),
+    ...(startedAtMs === undefined ? {} : { startedAtMs }),
     ...(finishedAtMs === undefined ? {} : { finishedAtMs }),
   };
 }

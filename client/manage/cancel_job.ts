@@ -13,7 +13,7 @@ import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import type { CustomJob, JobTarget } from "../common/job_id.ts";
-import { locateJob, notFound } from "../jobs/job_lookup.ts";
+import { locateJob, notFound, noTopicJob } from "../jobs/job_lookup.ts";
 import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
 
 /**
@@ -54,7 +54,8 @@ async function cancelByCustomId(
 ): Promise<Cancellation> {
   const results = new Set<Cancellation>();
   for (;;) {
-    const { found: { state, offset }, partition } = await locateJob(core, job, options);
+    const located = await locateJob(core, job, options);
+    const { found: { state, offset }, partition, isInTransit } = located;
     if (isPendingJob(state)) {
       results.add(
         await cancelMessage(
@@ -65,7 +66,7 @@ async function cancelByCustomId(
       );
       continue;
     }
-    if (results.size === 0 && state === "unknown") throw notFound(job);
+    if (isInTransit || results.size === 0 && state === "unknown") throw notFound(job, located);
     if (state === "canceled") results.add("alreadyCanceled");
     const order = ["canceledRunning", "canceledWaiting", "unknown", "alreadyCanceled"] as const;
     return order.find((result) => results.has(result)) ?? "finished";
@@ -82,7 +83,8 @@ async function cancelByPlace(
   for (let message = place;;) {
     const cancellation = await cancelMessage(core, message, options, precondition);
     if (cancellation !== "finished" && cancellation !== "unknown") return cancellation;
-    const { settings } = await core.queues.refresh(place.queue, options, "cancel", "manage");
+    const { settings, topic } = await core.queues.refresh(place.queue, options, "cancel", "manage");
+    if (topic !== undefined) throw noTopicJob("cancel", place);
     if (!settings.resultTtlMs) return cancellation;
     const { found: { state, offset }, partition: { number: partition } } = await locateJob(
       core,

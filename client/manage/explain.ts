@@ -5,11 +5,18 @@
  * @module
  */
 
-import { type CorruptData, isRetryable, type NodeInfo, type NodeStatus } from "../../wire/mod.ts";
+import {
+  type CorruptData,
+  ErrorCode,
+  isRetryable,
+  type NodeInfo,
+  type NodeStatus,
+} from "../../wire/mod.ts";
 import { isServed } from "../../health/quorum.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   FlowMQError,
+  hasCode,
   isForbidden,
   QueueNotFoundError,
   RequestTimeoutError,
@@ -28,8 +35,9 @@ import {
 import { describeCorruptData } from "../../health/corruption.ts";
 import { describeBacklog } from "../../health/transit.ts";
 import { transitBacklogs } from "./incoming.ts";
-import { findMessage, messagePlace } from "./message_by_id.ts";
-import { formatMessageId, parseMessageId } from "../common/message_id.ts";
+import { findMessage, findPlace } from "./message_by_id.ts";
+import { parseJobId } from "../common/job_id.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { type PeekedMessage, peekQueue } from "./peek.ts";
@@ -59,8 +67,10 @@ export async function explain(
     } catch (error) {
       // A queue name can look like a message id, and the queue takes precedence. A user with
       // limited permissions gets "permission denied" instead of "not found".
-      const isMissing = error instanceof QueueNotFoundError || isForbidden(error);
-      if (!isMissing || parseMessageId(target) === undefined) throw error;
+      // A custom id can have characters that no queue name has.
+      const isMissing = error instanceof QueueNotFoundError || isForbidden(error) ||
+        error instanceof TypeError || hasCode(error, ErrorCode.invalidArgument);
+      if (!isMissing || parseJobId(target) === undefined) throw error;
       return [await explainOne(core, target, bounded)];
     }
   } catch (error) {
@@ -81,7 +91,7 @@ async function explainOne(
   id: string,
   options: WaitOptions,
 ): Promise<Explanation> {
-  const place = messagePlace(id);
+  const place = await findPlace(core, id, options);
   // A corrupt message cannot be looked up. Other errors are better reported by that lookup.
   const before = await activityOf(core, place.queue, options).catch((error) => {
     if (error instanceof RequestTimeoutError) throw error;

@@ -34,6 +34,7 @@ import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
  * - `keyReturned`: an earlier message with its key is waiting for a retry;
  * - `keyRate`: its key has reached the per-key rate limit;
  * - `queueRate`: its partition has reached its share of the queue's rate limit;
+ * - `keyCooldown`, `queueCooldown`: its key, or its queue, is paused until a time;
  * - `queueConcurrency`: its partition has reached its share of the queue's concurrency limit;
  * - `queueGrowing`: the queue is adding partitions, and another partition may have older messages
  *   with its key;
@@ -65,6 +66,8 @@ export type ExplanationReason =
   | "keyReturned"
   | "keyRate"
   | "queueRate"
+  | "keyCooldown"
+  | "queueCooldown"
   | "queueConcurrency"
   | "queueGrowing"
   | "noCredit"
@@ -276,6 +279,12 @@ function explainBlock(
 ): Explanation {
   if (block.by === "rate") {
     const until = at(block.untilMs, nowMs);
+    if (block.isCooldown) {
+      const paused = block.ofQueue ? "queue" : "key";
+      const why = `is ready, but its ${paused} is in a cooldown until ${until}. ` +
+        `To end it, see: flowmq queue cooldown ${queue}`;
+      return because(`${paused}Cooldown`, id, why);
+    }
     return block.ofQueue
       ? because("queueRate", id, `is ready, but its queue is rate limited until ${until}`)
       : because("keyRate", id, `is ready, but its key is rate limited until ${until}`);
@@ -316,7 +325,8 @@ function explainReady(
     nowMs,
   );
   const isBlocked = block !== undefined && reason !== "paused" &&
-    (block.by === "growing" || reason === "noCredit" || reason === "underWay");
+    (block.by === "growing" || block.by === "rate" && block.isCooldown || reason === "noCredit" ||
+      reason === "underWay");
   return isBlocked ? explainBlock(message, block, nowMs) : because(reason, id, why);
 }
 
@@ -330,12 +340,17 @@ export function explainCounts(
     reason,
     sentence: `The next message of ${queue}/${partition.partition} ${why}`,
   });
+  const cooldown = partition.cooldowns?.find(({ key }) => key === undefined);
+  if (ready > 0 && cooldown !== undefined) {
+    const until = at(cooldown.untilMs, partition.nowMs);
+    return explain("queueCooldown", `is ready, but its queue is in a cooldown until ${until}`);
+  }
   if (ready > 0) {
     const { reason, why } = waitReasonOf(partition, partition.nowMs);
     // A consumer with capacity gets a ready message at once, so a message that is still ready must
     // be held back.
     return reason === "underWay"
-      ? explain("heldBack", "is ready, but is held back by key order or a rate limit")
+      ? explain("heldBack", "is ready, but is held back by key order, a rate limit or a cooldown")
       : explain(reason, why);
   }
   if (leased > 0) return explain("leased", "is leased to a consumer");

@@ -18,6 +18,8 @@ import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
+import { parseJobId } from "../common/job_id.ts";
+import { placeOfJob } from "../jobs/job_lookup.ts";
 import { PeekedMessage } from "./peek.ts";
 
 /** The state of one message. */
@@ -93,6 +95,15 @@ export function messagePlace(id: string): MessagePlace {
   throw argumentTypeError(
     `Cannot find message ${JSON.stringify(id)}: invalid id, expected QUEUE/PARTITION/OFFSET`,
   );
+}
+
+/** Like `messagePlace()`, but a custom job id is valid too, and names its job's message. */
+export function findPlace(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<MessagePlace> {
+  return placeOfJob(core, parseJobId(id) ?? messagePlace(id), options);
 }
 
 /** Inspects one message. */

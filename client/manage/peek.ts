@@ -77,6 +77,10 @@ export class PeekedMessage extends ReceivedMessage {
   readonly publishedAtMs: number;
   /** The lease holder and expiry, if the message is leased. */
   readonly lease: LeaseReport | undefined;
+  /** When the current delivery began, if the message is leased. Nodes before 0.6.0 do not report it. */
+  readonly startedAtMs: number | undefined;
+  /** The last value of `job.progress()`, if any. Nodes before 0.6.0 do not report it. */
+  readonly progress: unknown;
   /** When a delayed message becomes ready, in milliseconds since the epoch. */
   readonly dueAtMs: number | undefined;
   /** When its TTL expires, in milliseconds since the epoch. Nodes before 0.4.0 do not report it. */
@@ -105,6 +109,8 @@ export class PeekedMessage extends ReceivedMessage {
     this.index = peeked.index;
     this.publishedAtMs = peeked.publishedAtMs;
     this.lease = peeked.lease;
+    this.startedAtMs = peeked.startedAtMs;
+    this.progress = peeked.progress === undefined ? undefined : JSON.parse(peeked.progress);
     this.dueAtMs = peeked.dueAtMs;
     this.expiresAtMs = peeked.expiresAtMs;
     this.block = peeked.block;

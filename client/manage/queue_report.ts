@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Cooldown } from "../../queue/format/machine_snapshot.ts";
 import {
   ErrorCode,
   hasByteLimit,
@@ -306,4 +307,30 @@ function sum(
     ...(oldestAtMs === Infinity ? {} : { oldestAtMs }),
     partitions,
   };
+}
+
+/** The cooldowns of a queue. */
+export interface CooldownList {
+  /** That of the whole queue, and then those of keys, longest first. At most 100 per partition. */
+  readonly cooldowns: readonly Cooldown[];
+  /** The number of further keys with a cooldown, or of all if the user may not read messages. */
+  readonly unlisted: number;
+}
+
+/** See `Queue.cooldowns()`. */
+export async function listCooldowns(
+  core: ClientCore,
+  queue: string,
+  options: WaitOptions,
+): Promise<CooldownList> {
+  const activity = await queueActivity(core, queue, options);
+  const all = activity.flatMap(({ cooldowns = [] }) => cooldowns)
+    .sort((a, b) =>
+      Number(b.key === undefined) - Number(a.key === undefined) || b.untilMs - a.untilMs
+    );
+  // Of the same cooldown in several partitions, the longest is listed.
+  const byKey = new Map<string | undefined, Cooldown>();
+  for (const one of all) if (!byKey.has(one.key)) byKey.set(one.key, one);
+  const unlisted = activity.reduce((sum, { unlistedCooldowns = 0 }) => sum + unlistedCooldowns, 0);
+  return { cooldowns: [...byKey.values()], unlisted };
 }

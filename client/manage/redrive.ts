@@ -11,6 +11,7 @@ import {
   belongsTo,
   DEATH_REASONS,
   ErrorCode,
+  otherIdsOf,
   parseDeadLetterHeaders,
   type PartitionInfo,
 } from "../../wire/mod.ts";
@@ -23,7 +24,8 @@ import {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
-import { formatMessageId, parseMessageId } from "../common/message_id.ts";
+import { parseJobId } from "../common/job_id.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
@@ -347,7 +349,7 @@ async function sharesOf(
     const death = parseDeadLetterHeaders(headers);
     if (only !== undefined && !belongsTo(only, death, queue)) continue;
     if (state === "leased" || reason !== undefined && death?.reason !== reason) continue;
-    const found = [id, ...death ? [formatMessageId(death)] : []].filter((id) => wanted?.delete(id));
+    const found = [id, ...otherIdsOf(headers, queue)].filter((id) => wanted?.delete(id));
     if (wanted !== undefined && found.length === 0) continue;
     const share = shares.get(partition) ?? { partition, ids: [], limit: 0 };
     shares.set(partition, share);
@@ -459,9 +461,11 @@ function checkSelection(options: RedriveOptions): void {
     );
   }
   for (const id of ids) {
-    if (parseMessageId(id) !== undefined) continue;
+    if (parseJobId(id) !== undefined) continue;
     throw argumentTypeError(
-      `Cannot redrive ${JSON.stringify(id)}: invalid id, expected QUEUE/PARTITION/OFFSET`,
+      `Cannot redrive ${
+        JSON.stringify(id)
+      }: invalid id, expected QUEUE/PARTITION/OFFSET or QUEUE/jobs/ID`,
     );
   }
 }

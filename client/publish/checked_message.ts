@@ -25,7 +25,12 @@ import { newBytes } from "../../wire/format/new_bytes.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
-import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
+import {
+  encodeProperties,
+  type MessageProperties,
+  ownJobId,
+  uniqueTimeOf,
+} from "./message_properties.ts";
 import type { Membership } from "../../queue/format/job_batch.ts";
 import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
@@ -118,9 +123,7 @@ function headersOf(
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
-  // A stored message that is republished has the `jobId` of its old job.
-  const jobId = "offset" in properties ? undefined : properties.jobId;
-  const given = withJobId(routedHeaders(properties), jobId);
+  const given = withJobId(routedHeaders(properties), ownJobId(properties));
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }

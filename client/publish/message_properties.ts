@@ -253,3 +253,8 @@ function timeOf(at: Date | number, nowMs: number): number {
   }
   return Math.max(0, Math.ceil(ms));
 }
+
+/** The `jobId` of a publish. A stored message that is republished has only that of its old job. */
+export function ownJobId(properties: MessageProperties): string | number | undefined {
+  return "offset" in properties ? undefined : properties.jobId ?? undefined;
+}

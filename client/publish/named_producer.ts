@@ -18,7 +18,7 @@ import {
   checkMessage,
   fitted,
 } from "./checked_message.ts";
-import { warnOfEarlyExpiry } from "./expiry_warning.ts";
+import { warnOfSettings } from "./setting_warnings.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
@@ -217,7 +217,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
-      warnOfEarlyExpiry(this.#core, this.#partition.queue, properties);
+      warnOfSettings(this.#core, this.#partition.queue, properties);
       this.#core.keepAlive.acquire();
       this.#nextSequence++;
       if (this.#unconfirmed++ === 0) this.#progressMs = this.#core.nowMs;

@@ -40,7 +40,7 @@ import type { ClientPart } from "../cluster/parts.ts";
 import { groupsOf, RedistributedBatches, type Unsent } from "./redistribution.ts";
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/errors.ts";
-import { isTimed, withExpiryWarning } from "./expiry_warning.ts";
+import { dependsOnSettings, withSettingWarnings } from "./setting_warnings.ts";
 import { HeldBack } from "./held_back.ts";
 import {
   type MessageProperties,
@@ -197,7 +197,9 @@ export class Publisher implements ProducerEvents, ClientPart {
     checkOptionNames("publish", options, publishNames, strictNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
-    if (isTimed(options)) stored = withExpiryWarning(this.#core, this.#queue, [options], stored);
+    if (dependsOnSettings(options)) {
+      stored = withSettingWarnings(this.#core, this.#queue, [options], stored);
+    }
     let { create = true } = options;
     const needsTopic = isForTopic(this.#queue, options);
     if (needsTopic) [create, failed] = [false, withTopicError(failed)];
@@ -248,15 +250,15 @@ export class Publisher implements ProducerEvents, ClientPart {
       checkOptionNames("publish a batch", options, publishOptionNames);
       const timeoutMs = this.#timeoutOf(options);
       const checked: CheckedMessage[] = [];
-      let hasTimed = false;
+      let needsSettings = false;
       let needsTopic = false;
       for (const message of messages) {
         checkFieldNames("publish a message", message, messageNames);
         checked.push(checkMessage(this.#core, message.body, message));
-        hasTimed ||= isTimed(message);
+        needsSettings ||= dependsOnSettings(message);
         needsTopic ||= isForTopic(this.#queue, message);
       }
-      if (hasTimed) resolve = withExpiryWarning(this.#core, this.#queue, messages, resolve);
+      if (needsSettings) resolve = withSettingWarnings(this.#core, this.#queue, messages, resolve);
       let { create = true } = options;
       if (needsTopic) [create, reject] = [false, withTopicError(reject)];
       const fails = options.failWhenFull === true;

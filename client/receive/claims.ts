@@ -147,7 +147,7 @@ export class Claims {
   #read(
     { id, number }: PartitionInfo,
     { shared }: ClaimOptions,
-    { endsAtMs, deliveries, lastAttempts }: ReplyTo<"receive">,
+    { endsAtMs, deliveries, lastAttempts, releases }: ReplyTo<"receive">,
   ): LeasedMessage[] {
     const memory = new MessageMemory(deliveries);
     const messages: LeasedMessage[] = [];
@@ -163,6 +163,7 @@ export class Claims {
         publishedAtMs,
         leaseEndsAtMs: endsAtMs,
         isLastAttempt: last?.has(offset) ?? false,
+        failures: deliveryCount - 1 - (releases?.[messages.length] ?? 0),
         isShared: shared,
       };
       messages.push(new LeasedMessage(id, place, memory, start, end));

@@ -1,21 +1,22 @@
 /**
- * Stores the progress of a job that has a sessionless lease.
+ * Stores the progress or the checkpoint of a job that has a sessionless lease.
  *
  * @module
  */
 
-import { SettleStatus, SHARED_CONSUMER_ID } from "../../wire/mod.ts";
+import { encodeUtf8, SettleStatus, SHARED_CONSUMER_ID } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
-import { encodeProgress } from "../typed/job_result.ts";
+import { encodeJobValue } from "../typed/job_result.ts";
 import { checkLeaseId, partitionsOfLeases, type SettleResult } from "./lease_settler.ts";
 
-/** See `Queue.progress()`. */
-export async function reportLeaseProgress(
+/** See `Queue.progress()` and `Queue.saveCheckpoint()`. */
+export async function storeForLease(
   core: ClientCore,
   queue: string,
   leaseId: string,
+  role: "progress" | "checkpoint",
   value: unknown,
   options: WaitOptions,
 ): Promise<Exclude<SettleResult["status"], "gone">> {
@@ -23,16 +24,27 @@ export async function reportLeaseProgress(
   const { partitionId, offset, deliveryCount, isShared } = lease;
   const partition = (await partitionsOfLeases(core, queue, [{ leaseId, lease }], options))[0]!;
   const id = formatMessageId({ queue, partition: partition.number, offset });
-  const { statuses: [status] } = await core.shards.request(
-    `store the progress of job ${id}`,
-    {
-      kind: "reportProgress",
-      partitionId,
-      consumerId: isShared ? SHARED_CONSUMER_ID : 0,
-      offsets: [offset],
-      deliveryCounts: [deliveryCount],
-      values: [encodeProgress({ id }, value)],
-    },
+  const json = encodeJobValue({ id }, role, value);
+  const holder = { partitionId, consumerId: isShared ? SHARED_CONSUMER_ID : 0 };
+  // Any process can have the lease id, so the order of the log decides which checkpoint is newer.
+  const { statuses: [status] } = await core.shards.request<"reportProgress" | "saveCheckpoint">(
+    `store the ${role} of job ${id}`,
+    role === "progress"
+      ? {
+        kind: "reportProgress",
+        ...holder,
+        offsets: [offset],
+        deliveryCounts: [deliveryCount],
+        values: [json],
+      }
+      : {
+        kind: "saveCheckpoint",
+        ...holder,
+        offset,
+        deliveryCount,
+        sequence: 0,
+        value: encodeUtf8(json),
+      },
     options,
     partition.shard,
     { moved: () => core.queues.evict(queue) },

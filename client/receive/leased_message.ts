@@ -21,6 +21,7 @@ export type LeasedMessageFields =
     | "publishedAtMs"
     | "leaseEndsAtMs"
     | "isLastAttempt"
+    | "failures"
   >
   & Pick<LeaseIdParts, "isShared">;
 
@@ -44,6 +45,8 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
    * Always `false` if the queue has no `maxDeliveries`, or the node is older than 0.4.0.
    */
   readonly isLastAttempt: boolean;
+  /** The number of failed attempts before this one. Unlike `deliveryCount`, it excludes releases. */
+  readonly failures: number;
   /**
    * When the lease expires unless extended, on the leader's clock, in milliseconds since the epoch.
    */
@@ -74,6 +77,7 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
     this.offset = offset;
     this.deliveryCount = deliveryCount;
     this.isLastAttempt = place.isLastAttempt;
+    this.failures = place.failures;
     this.leaseId = formatLeaseId({ partitionId, offset, deliveryCount, isShared });
     this.leaseEndsAtMs = place.leaseEndsAtMs;
     this.term = place.term;

@@ -28,6 +28,12 @@ export interface Route {
    * @ignore
    */
   readonly delayed?: ReadonlySet<string>;
+  /**
+   * Set if a queue of the route, listed or not, has a `keyHeader` or a `uniqueHeader`.
+   *
+   * @ignore
+   */
+  readonly mapsHeaders?: boolean;
   /** The number of further queues: those that the user may not see, and any beyond 10,000. */
   readonly unlisted: number;
   /** Whether all queues are listed, and the user may publish to each of them directly. */
@@ -63,10 +69,11 @@ export async function routeMessages(
     const request = { kind: "route", topic, messages: nextMessages(given, routes.length) } as const;
     const reply = await topicRequest(core, "route through", request, options);
     usesHeaders ||= reply.usesHeaders;
-    for (const { queues, delayed, unlisted = 0, canPublish } of reply.routes) {
+    for (const { queues, delayed, mapsHeaders, unlisted = 0, canPublish } of reply.routes) {
       routes.push({
         queues: queues.map((at) => reply.queues[at]!),
         ...(delayed && { delayed: new Set(delayed.map((at) => reply.queues[at]!.name)) }),
+        ...(mapsHeaders && { mapsHeaders }),
         unlisted,
         canPublish,
       });

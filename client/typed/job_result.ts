@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes the results and progress of jobs.
+ * Encodes and decodes the results, progress and checkpoints of jobs.
  *
  * @module
  */
@@ -90,23 +90,27 @@ export function validateResult<Result>(
 }
 
 /**
- * Encodes progress as JSON.
+ * Encodes progress or a checkpoint as JSON.
  *
  * @throws {TypeError} when the value is not JSON-serializable.
  * @throws {RangeError} when it is too large.
  */
-export function encodeProgress(job: { readonly id: string }, value: unknown): string {
+export function encodeJobValue(
+  job: { readonly id: string },
+  role: "progress" | "checkpoint",
+  value: unknown,
+): string {
   let text: string;
   try {
-    text = toJson(value, "progress");
+    text = toJson(value, role);
   } catch (error) {
-    throw notSerializable(`the progress of job ${job.id}`, error);
+    throw notSerializable(`the ${role} of job ${job.id}`, error);
   }
-  const { progressBytesMax } = COMMAND_BOUNDS;
-  if (utf8Length(text) <= progressBytesMax) return text;
+  const bytesMax = COMMAND_BOUNDS[`${role}BytesMax`];
+  if (utf8Length(text) <= bytesMax) return text;
   throw argumentRangeError(
-    `Cannot store the progress of job ${job.id}: its JSON has ${utf8Length(text)} bytes, ` +
-      `but the limit is ${progressBytesMax}`,
+    `Cannot store the ${role} of job ${job.id}: its JSON has ${utf8Length(text)} bytes, ` +
+      `but the limit is ${bytesMax}`,
   );
 }
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { resumeInspection } from "../common/warnings.ts";
 import { reasonOf } from "../consume/failure_reason.ts";
-import { encodeProgress, encodeResult } from "./job_result.ts";
+import { encodeJobValue, encodeResult } from "./job_result.ts";
 
 const job = { id: "jobs/0/9" };
 
@@ -14,7 +14,7 @@ Deno.test("the failure reason for an unserializable result or progress has its c
     throw new Error("closed");
   };
   assertEquals(
-    reasonOf(assertThrows(() => encodeProgress(job, { toJSON }), TypeError)),
+    reasonOf(assertThrows(() => encodeJobValue(job, "progress", { toJSON }), TypeError)),
     "Cannot store the progress of job jobs/0/9: it is not JSON-serializable: closed",
   );
 });
@@ -25,7 +25,7 @@ Deno.test("a warning about lossy JSON names the result or progress", () => {
   console.warn = (text: string) => warnings.push(text.split(",")[0]!);
   try {
     resumeInspection();
-    encodeProgress(job, NaN);
+    encodeJobValue(job, "progress", NaN);
     encodeResult(job, { ratio: NaN });
   } finally {
     console.warn = warn;

@@ -23,7 +23,7 @@ export type MessageBody =
   | { readonly [name: string]: any; readonly then?: never };
 
 /** What a warning calls a value. */
-type ValueRole = "body" | "result" | "progress";
+type ValueRole = "body" | "result" | "progress" | "checkpoint";
 
 /**
  * Encodes a body as a string or bytes.

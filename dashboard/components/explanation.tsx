@@ -36,6 +36,8 @@ const SUGGESTED_FIXES: {
   noLeader: seeNodes,
   heldBack: seeConsumers,
   keyReturned: () => null,
+  keyCooldown: () => null,
+  queueCooldown: () => null,
   queueGrowing: () => null,
   targetBlocked: () => null,
   memoryFull: seeNodes,

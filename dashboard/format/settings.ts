@@ -67,6 +67,12 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   keyConcurrency: { group: "order", name: "Concurrency per key" },
   keyRatePerSecond: { group: "order", name: "Rate limit per key" },
   fairKeys: { group: "order", name: "Fair keys" },
+  keyHeader: { group: "order", name: "AMQP header for the key", example: "customer" },
+  uniqueHeader: {
+    group: "order",
+    name: "AMQP header for deduplication",
+    example: "amqp.message-id",
+  },
   maxPriority: { group: "order", name: "Max priority" },
   starvationLimit: { group: "order", name: "Starvation limit" },
   deadLetterQueue: { group: "others", name: "Dead-letter queue" },

@@ -7,6 +7,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { isFinished } from "../../queue/format/job_batch.ts";
 import type { Batch } from "../../http/api/batches.ts";
+import type { Job } from "../../http/common/job_json.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton } from "../components/buttons.tsx";
@@ -23,6 +24,7 @@ import { notify } from "../state/notices.ts";
 import { type Resource, useResource } from "../state/resource.ts";
 import { batchLink, messageLink, type Place, queueLink, route } from "../state/route.ts";
 import { hasPermission, mayCancel } from "../state/session.ts";
+import { escapeControls } from "../format/bodies.ts";
 import type { BatchRole } from "../format/jobs.ts";
 import { ago, count, formatTime, pluralize, until } from "../format/numbers.ts";
 import type { QueueProps } from "./queue.tsx";
@@ -210,6 +212,7 @@ function BatchPage(place: Place) {
           <BatchDetails batch={batch} />
         </div>
       )}
+      {batch !== undefined && <MemberList place={place} batch={batch} />}
     </article>
   );
 }
@@ -236,6 +239,53 @@ function Members({ batch }: { batch: Batch }) {
     </Card>
   );
 }
+
+/** The most failed members, and the most others, that are listed. */
+const MEMBERS_MAX = 200;
+
+/** The first members of a batch, the failed ones first. */
+function MemberList({ place, batch: { total, pending, failed } }: { place: Place; batch: Batch }) {
+  const list = endpoint("GET /v1/queues/{queue}/batches/{partition}/{offset}/members", place);
+  const first = useResource(list, { limit: MEMBERS_MAX }, { stamp: `${total} ${pending}` });
+  const failures = useResource(
+    failed > 0 && total > MEMBERS_MAX ? list : undefined,
+    { state: "failed", limit: Math.min(failed, MEMBERS_MAX) },
+    { stamp: failed },
+  );
+  const all = [...failures.value?.members ?? [], ...first.value?.members ?? []];
+  const members = [...new Map(all.map((one) => [one.id, one])).values()]
+    .sort((a, b) => Number(b.state === "failed") - Number(a.state === "failed"));
+  if (members.length === 0) return <ErrorMessage error={first.error} />;
+  return (
+    <>
+      <VirtualTable
+        label="Members"
+        items={members}
+        keyOf={({ id }) => id}
+        columns={MEMBER_COLUMNS}
+      />
+      {first.value?.next !== undefined && (
+        <p class="hint">To list all members, run: flowmq batch members</p>
+      )}
+    </>
+  );
+}
+
+const MEMBER_COLUMNS: Column<Pick<Job, "id" | "jobId" | "error"> & { readonly state: string }>[] = [
+  {
+    name: "Member",
+    cell: ({ id, jobId = id, state }) => (
+      <span class="condition">
+        <a href={messageLink(id)}>{escapeControls(jobId)}</a>
+        <StateBadge state={state} />
+      </span>
+    ),
+  },
+  {
+    name: "Last error",
+    cell: ({ error = "" }) => <span class="preview">{escapeControls(error)}</span>,
+  },
+];
 
 function BatchDetails({ batch }: { batch: Batch }) {
   const { id, state, onFailure, createdAt, expiresAt, finishedAt } = batch;

@@ -422,7 +422,7 @@ function columnsFor(
               />
             )}
             <span>
-              <a href={messageLink(id)} title={message}>{message}</a>
+              <a href={messageLink(id)} title={message}>{letter.jobId ?? message}</a>
               {died !== undefined && (
                 <small class="narrow">
                   <RelativeTime at={died} />

@@ -14,12 +14,12 @@ import { ConfirmButton } from "../components/buttons.tsx";
 import { Card, ErrorMessage, Facts, StateBadge } from "../components/common.tsx";
 import { notify } from "../state/notices.ts";
 import { type Resource, useResource } from "../state/resource.ts";
-import { messageLink, type Place, placeOf, queueLink } from "../state/route.ts";
+import { messageLink, type Place, placeOf, queueLink, withoutQueue } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { escapeControls } from "../format/bodies.ts";
 import { errorText, reasonTitle } from "../format/errors.ts";
 import { percentOf, resultOf } from "../format/jobs.ts";
-import { ago, count, formatTime, until } from "../format/numbers.ts";
+import { age, ago, count, formatTime, until } from "../format/numbers.ts";
 
 export function mayReadJobs(queue: string): boolean {
   return hasPermission("consume", queue) || hasPermission("publish", queue);
@@ -91,13 +91,18 @@ function JobFacts(
   { job, originalId, holdsBatch }: { job: Job } & Pick<JobCardProps, "originalId" | "holdsBatch">,
 ) {
   const { id, state, messageId, attempts, error, reason, replacedBy, progress } = job;
-  const { dueAt, finishedAt } = job;
+  const { jobId, dueAt, startedAt, finishedAt } = job;
   const linkTo = (other: string | undefined) =>
     other !== undefined && other !== id && <a href={messageLink(other)}>{other}</a>;
   return (
     <Facts
       facts={[
         ["State", <StateBadge key="state" state={state} />],
+        ["Custom id", jobId && escapeControls(withoutQueue(jobId))],
+        [
+          "Running for",
+          startedAt && `${age(startedAt, Date.now())}, since ${formatTime(startedAt)}`,
+        ],
         ["Reason", reason && reasonTitle(reason)],
         ["Redriven as", linkTo(messageId)],
         ["Original id", linkTo(originalId)],
@@ -127,7 +132,7 @@ function JobFacts(
   );
 }
 
-function Progress({ value }: { value: unknown }) {
+export function Progress({ value }: { value: unknown }) {
   const percent = percentOf(value);
   const text = escapeControls(typeof value === "string" ? value : JSON.stringify(value));
   return (

@@ -10,11 +10,11 @@ import type { Message } from "../../http/common/shapes.ts";
 import { ErrorMessage, StateBadge } from "../components/common.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { useResource } from "../state/resource.ts";
-import { goTo, isMessageId, messageLink, route } from "../state/route.ts";
+import { goTo, isJobId, messageLink, placeOf, route, withoutQueue } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { escapeControls } from "../format/bodies.ts";
-import { ago, count, until } from "../format/numbers.ts";
-import { mayReadJobs } from "./job.tsx";
+import { age, ago, count, until } from "../format/numbers.ts";
+import { mayReadJobs, Progress } from "./job.tsx";
 import { MessagePage, RunNow } from "./message.tsx";
 import type { QueueProps } from "./queue.tsx";
 
@@ -31,6 +31,9 @@ export function Messages({ queue }: QueueProps) {
   const { name } = queue;
   const denied = <p class="nothing">Viewing messages requires the permission consume={name}.</p>;
   if (!mayReadJobs(name)) return denied;
+  if (partition === "jobs" && offset !== undefined) {
+    return <CustomJob key={offset} queue={name} jobId={offset} />;
+  }
   if (partition !== undefined && offset !== undefined) {
     return (
       <MessagePage
@@ -52,20 +55,29 @@ export function Messages({ queue }: QueueProps) {
   );
 }
 
+/** The page of the message that a custom id names now. */
+function CustomJob(path: { queue: string; jobId: string }) {
+  const { value, error } = useResource(endpoint("GET /v1/queues/{queue}/jobs/{jobId}", path), {}, {
+    everyMs: 10_000,
+  });
+  if (value === undefined) return <ErrorMessage error={error} />;
+  return <MessagePage key={value.messageId} {...placeOf(value.messageId)!} />;
+}
+
 /** Opens a job by its id, also one that has finished and is no longer listed. */
 function FindJob({ queue }: { queue: string }) {
   const open = (event: SubmitEvent): void => {
     event.preventDefault();
     const id = String(new FormData(event.currentTarget as HTMLFormElement).get("job")).trim();
-    goTo(messageLink(isMessageId(id) ? id : `${queue}/${id}`));
+    goTo(messageLink(isJobId(id) ? id : `${queue}/${id.includes("/") ? id : `jobs/${id}`}`));
   };
   return (
     <form class="tools find-job" onSubmit={open}>
       <input
         name="job"
         required
-        pattern="\s*(.+/)?\d{1,15}/\d{1,15}\s*"
-        title={`A job id, such as ${queue}/0/17 or 0/17`}
+        pattern="\s*((.+/)?\d{1,15}/\d{1,15}|(.+/jobs/)?[^\/]+)\s*"
+        title={`A job id, such as ${queue}/0/17 or 0/17, or a custom id`}
         placeholder="Job id"
         aria-label="Job id"
         autocomplete="off"
@@ -86,7 +98,11 @@ function MessageList({ queue }: QueueProps) {
   const { value, error, reload } = useResource(
     endpoint("GET /v1/queues/{queue}/messages", { queue: name }),
     { state, key, offset, max, preview: PREVIEW_BYTES },
-    { stamp: [queue.published, queue.acked, queue.ready, queue.leased, queue.delayed].join() },
+    {
+      stamp: [queue.published, queue.acked, queue.ready, queue.leased, queue.delayed].join(),
+      // Progress changes no count.
+      ...queue.leased > 0 && { everyMs: 5_000 },
+    },
   );
   const messages = value?.messages;
   return (
@@ -169,12 +185,16 @@ function columnsFor(
   return hasDelayed && hasPermission("manage", queue) ? [...COLUMNS, runNow] : COLUMNS;
 }
 
-function State({ message: { state, dueAt, lease } }: { message: Message }) {
+function State({ message }: { message: Message }) {
+  const { jobId, state, dueAt, lease, startedAt, progress } = message;
   return (
     <>
+      {jobId !== undefined && <code>{escapeControls(withoutQueue(jobId))}</code>}
       <StateBadge state={state} />
       {dueAt !== undefined && <small>{until(dueAt)}</small>}
       {lease !== undefined && <small>{lease.client || "a client"}</small>}
+      {startedAt !== undefined && <small>running for {age(startedAt, Date.now())}</small>}
+      {lease !== undefined && progress !== undefined && <Progress value={progress} />}
     </>
   );
 }

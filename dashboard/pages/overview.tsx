@@ -154,7 +154,9 @@ function Throughput() {
       <dl class="figures">
         <Figure name="Published" kind="in">{inText}</Figure>
         <Figure name="Acked" kind="out">{outText}</Figure>
-        <Figure name="Ready">{compactCount(totals.ready)}</Figure>
+        <Figure name="Ready">
+          {compactCount(Math.max(0, totals.ready - totalDeadLetters(queues, ["ready"])))}
+        </Figure>
         <Figure name="Leased">{compactCount(totals.leased)}</Figure>
         <Figure name="Delayed">{compactCount(totals.delayed)}</Figure>
         <Figure name="Dead letters">{compactCount(totalDeadLetters(queues))}</Figure>

@@ -11,7 +11,7 @@ import type { LiveQueueStats } from "../../http/common/shapes.ts";
 import { type Column, type Sorting, VirtualTable } from "../components/virtual_table.tsx";
 import { Condition, ConditionBadge } from "../components/condition.tsx";
 import { live } from "../state/live.ts";
-import { goTo, isMessageId, messageLink, queueLink } from "../state/route.ts";
+import { goTo, isJobId, messageLink, queueLink } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { deadLetterCountOf, hasDeadLetters } from "../state/dead_letter_counts.ts";
 import { age, compactCount, count, naturalKey, rate } from "../format/numbers.ts";
@@ -86,7 +86,7 @@ export function Queues() {
     });
   const open = (event: KeyboardEvent) => {
     if (event.key !== "Enter") return;
-    if (isMessageId(search) && !numbers.queues.has(search)) goTo(messageLink(search));
+    if (isJobId(search) && !numbers.queues.has(search)) goTo(messageLink(search));
     else if (names.length > 0) goTo(queueLink(names[0]!));
   };
   return (
@@ -124,7 +124,7 @@ export function Queues() {
       />
       {names.length === 0 && (
         <p class="nothing">
-          {isMessageId(search)
+          {isJobId(search)
             ? <>Press Enter to open message {search}.</>
             : <>No matching queues. {search !== "" && "You can search for part of a name."}</>}
         </p>

@@ -26,6 +26,7 @@ import { deadLetterCountOf } from "../state/dead_letter_counts.ts";
 import { type WorkerGroup, workerGroupsOf } from "../format/consumers.ts";
 import { age, compactCount, count, pluralize, rate } from "../format/numbers.ts";
 import { ratesOf, series, type Values } from "../format/series.ts";
+import { Cooldowns } from "./cooldowns.tsx";
 import type { QueueProps } from "./queue.tsx";
 import { QueueSubscriptions } from "./subscriptions.tsx";
 
@@ -48,6 +49,7 @@ export function QueueOverview({ queue }: QueueProps) {
   return (
     <>
       <WaitReasons queue={queue} />
+      <Cooldowns queue={queue} />
       <LastHour queue={queue} />
       <ErrorMessage error={activity.error} />
       {partitions && <Consumers queue={queue} partitions={partitions} />}
@@ -202,7 +204,7 @@ function Consumers({ queue, partitions }: PartitionsProps) {
                   <th scope="col">Host</th>
                   <th scope="col" class="number">Instances</th>
                   <th scope="col" class="number">Leased</th>
-                  <th scope="col">Oldest lease</th>
+                  <th scope="col">Oldest lease renewal</th>
                   <th scope="col">Connection</th>
                 </tr>
               </thead>

@@ -75,12 +75,14 @@ export function hasDeadLetters(
 }
 
 /** The total number of messages waiting in all dead-letter queues. */
-export function totalDeadLetters(queues: ReadonlyMap<string, LiveQueueStats>): number {
+export function totalDeadLetters(
+  queues: ReadonlyMap<string, LiveQueueStats>,
+  states: readonly ("ready" | "leased" | "delayed")[] = ["ready", "leased", "delayed"],
+): number {
   let waiting = 0;
   for (const queue of queues.values()) {
-    if (isForDeadLetters(queue) || isCollector(queue)) {
-      waiting += queue.ready + queue.leased + queue.delayed;
-    }
+    if (!isForDeadLetters(queue) && !isCollector(queue)) continue;
+    for (const state of states) waiting += queue[state];
   }
   return waiting;
 }

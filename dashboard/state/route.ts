@@ -39,8 +39,16 @@ export function topicLink(topic: string): string {
 
 const MESSAGE_ID = /^(.+)\/(\d{1,15})\/(\d{1,15})$/s;
 
-export function isMessageId(text: string): boolean {
-  return MESSAGE_ID.test(text.trim());
+const CUSTOM_ID = /^(.+)\/jobs\/([^/]+)$/s;
+
+/** Whether a text is a message id, or a custom job id with its queue. */
+export function isJobId(text: string): boolean {
+  return MESSAGE_ID.test(text.trim()) || CUSTOM_ID.test(text.trim());
+}
+
+/** The part of a custom job id that its publisher chose. */
+export function withoutQueue(jobId: string): string {
+  return jobId.slice(jobId.lastIndexOf("/") + 1);
 }
 
 /** The parts of the id of a message, job or batch. */
@@ -58,8 +66,10 @@ function linkById(tab: string, id: string): string {
     : link("queues", place.queue, tab, place.partition, place.offset);
 }
 
-/** The page of a message, by its id. */
+/** The page of a message, by its id or the custom id of its job. */
 export function messageLink(id: string): string {
+  const [, queue, customId] = CUSTOM_ID.exec(id.trim()) ?? [];
+  if (queue !== undefined) return link("queues", queue, "messages", "jobs", customId!);
   return linkById("messages", id);
 }
 

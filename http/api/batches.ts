@@ -5,6 +5,7 @@
  */
 
 import { batchMembers, coreOf } from "../../client/internal.ts";
+import { JOB_STATES } from "../../queue/format/job_status.ts";
 import { parseLossless } from "../../text/lossless_json.ts";
 import { batchMemberShape, jobJson } from "../common/job_json.ts";
 import { type BatchStatus, RequestTimeoutError } from "../../client/mod.ts";
@@ -29,6 +30,7 @@ import { idOf } from "./messages.ts";
 import { json, jsonBody, jsonResponseSpec, operation, problemResponseSpec } from "./operation.ts";
 import {
   booleanParameter,
+  choice,
   duration,
   integerParameter,
   text as textParameter,
@@ -74,6 +76,7 @@ export const batchOperations = [
       "bodyBase64?": text,
       "headers?": shapes.headers,
       "priority?": annotate(uint, { maximum: priorityMax }),
+      "jobId?": annotate(text, "The custom id of the completion job."),
       "unique?": annotate(
         text,
         "A deduplication key. An open batch with this key is replaced: its members are canceled, " +
@@ -152,6 +155,7 @@ export const batchOperations = [
       "The queues of the members need the setting resultTtlMs. A page also ends at 1 MiB.",
     query: {
       "member-queue": textParameter("Lists only the members in this queue."),
+      state: choice("Lists only the members in this state.", [...JOB_STATES, "unrecorded"]),
       after: textParameter(
         "Continues after the member with this id: the next of the previous page.",
       ),
@@ -169,9 +173,14 @@ export const batchOperations = [
       410: problemResponseSpec("The job records in a queue of the members have expired"),
     },
     async handle(
-      { client, path, query: { "member-queue": queue, after, limit = PAGE_MAX.count }, wait },
+      {
+        client,
+        path,
+        query: { "member-queue": queue, state, after, limit = PAGE_MAX.count },
+        wait,
+      },
     ) {
-      const options = { queue, after, limit, ...wait };
+      const options = { queue, state, after, limit, ...wait };
       const members = [];
       let characters = 0;
       for await (const one of batchMembers(coreOf(client), idOf(path), options, parseLossless)) {

@@ -57,7 +57,7 @@ const selection = {
   "to?": annotate(text, "The destination queue, instead of each message's original queue."),
   "ids?": annotate(
     [text],
-    "Only these messages, by their ids in the original queue or in the dead-letter queue.",
+    "Only these messages, by their ids in the original queue or in the dead-letter queue, or QUEUE/jobs/ID.",
   ),
   "reason?": annotate(deathReason, "Only messages that were dead-lettered for this reason."),
 };
@@ -132,11 +132,11 @@ const SEARCH_PREVIEW_BYTES = 200;
 
 const decoder = new TextDecoder();
 
-/** Whether a dead letter contains a lowercase string in its error, original id, key or body. */
+/** Whether a dead letter contains a lowercase string in its error, ids, key or body. */
 function contains(letter: IncomingMessage, wanted: string): boolean {
-  const { detail, stack, reason, message } = deadLetterInfoJson(letter);
+  const { detail, stack, reason, message, jobId } = deadLetterInfoJson(letter);
   const has = (part: string | undefined) => part?.toLowerCase().includes(wanted) === true;
-  if ([detail, stack, reason, message, letter.key].some(has)) return true;
+  if ([detail, stack, reason, message, jobId, letter.key].some(has)) return true;
   const body = decoder.decode(letter.body);
   return has(body) || body.includes("\\u") && has(unescapeUnicode(body));
 }
@@ -209,7 +209,7 @@ export const deadLetterOperations = [
       `${SEARCH_BYTES_MAX >> 20} MiB. The search is complete when the response has no cursor.`,
     query: {
       text: textParameter(
-        "A case-insensitive string to find in the error, stack, original id, key or body.",
+        "A case-insensitive string to find in the error, stack, original id, job id, key or body.",
       ),
       message: textParameter("Only the dead letter with this original message id."),
       cursor: textParameter("The cursor of the previous response, to continue the search."),
@@ -240,7 +240,7 @@ export const deadLetterOperations = [
         start,
         (peeked, isOwn, queueId) => {
           const letter = asPublished(peeked);
-          const { message, reason, deliveries, died, detail } = deadLetterInfoJson(letter);
+          const { message, jobId, reason, deliveries, died, detail } = deadLetterInfoJson(letter);
           const isMatch = isOwn && (original === undefined || original === message) &&
             (wanted === "" || contains(letter, wanted));
           // A publisher to the dead-letter queue can put text of any length into the headers.
@@ -252,6 +252,7 @@ export const deadLetterOperations = [
               id: peeked.id,
               queueId,
               message,
+              jobId,
               reason,
               deliveries,
               died,

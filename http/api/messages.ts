@@ -78,6 +78,11 @@ async function queueIdOf(client: Client, queue: string, wait: WaitOptions): Prom
 
 const path = "/v1/queues/{queue}/messages/{partition}/{offset}";
 
+export const promotionResponse = jsonResponseSpec(
+  "promoted, or the state of a message that was not delayed; unknown if a response was lost",
+  { promotion: word("promoted", "ready", "leased", "gone", "unknown") },
+);
+
 export const messageOperations = [
   operation({
     id: "peekMessages",
@@ -179,12 +184,7 @@ export const messageOperations = [
     tag,
     summary: "Run a delayed message now, or skip its retry backoff",
     query: precondition,
-    answers: {
-      200: jsonResponseSpec(
-        "promoted, or the state of a message that was not delayed; unknown if a response was lost",
-        { promotion: word("promoted", "ready", "leased", "gone", "unknown") },
-      ),
-    },
+    answers: { 200: promotionResponse },
     async handle({ client, path, query: { queueId }, wait }) {
       const place = messagePlace(idOf(path));
       return json({ promotion: await promoteMessage(coreOf(client), place, wait, { queueId }) });

@@ -29,6 +29,7 @@ import {
   uint,
   word,
 } from "../common/json_schema.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 import { countOwnCommands, readSettles, settleJson, SettleTurns } from "./settling.ts";
@@ -53,9 +54,11 @@ function messageResponse(message: LeasedMessage, warn: Warn): Response {
 }
 
 function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
-  const { id, jobId, batchId, isLastAttempt, leaseId, leaseEndsAtMs } = message;
+  const { id, jobId, batchId, isLastAttempt, failures, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
-  return { id, leaseId, leaseEndsAt, jobId, batchId, isLastAttempt, ...deliveryJson(message) };
+  const checkpoint = message.parseCheckpoint(parseLossless);
+  const job = { jobId, batchId, isLastAttempt, failures, checkpoint };
+  return { id, leaseId, leaseEndsAt, ...job, ...deliveryJson(message) };
 }
 
 /** The response to a receiver that no longer has its lease. */

@@ -26,6 +26,7 @@ export const anyJson: Reader<unknown> = typed({}, (value) => value);
 
 const jobFields = {
   id: text,
+  "jobId?": annotate(text, "QUEUE/jobs/ID, if its publisher chose a job id."),
   state: word(...JOB_STATES),
   messageId: annotate(text, "The id of its newest message. It differs from id after a redrive."),
   attempts: annotate(uint, "The number of deliveries. A redrive restarts it at 0."),
@@ -37,6 +38,7 @@ const jobFields = {
   "result?": anyJson,
   "resultBase64?": annotate(text, "A binary result."),
   "dueAt?": timestamp,
+  "startedAt?": annotate(timestamp, "When the running attempt began."),
   "finishedAt?": timestamp,
 };
 
@@ -52,12 +54,15 @@ export const batchMemberShape = named("BatchMember", {
 });
 
 export function jobJson<State>(
-  { result, dueAtMs, finishedAtMs, ...job }: Omit<JobStatus, "state"> & { readonly state: State },
+  { result, dueAtMs, startedAtMs, finishedAtMs, ...job }: Omit<JobStatus, "state"> & {
+    readonly state: State;
+  },
 ): Serializable<Omit<Job, "state">> & { readonly state: State } {
   return {
     ...job,
     ...(result instanceof Uint8Array ? { resultBase64: result.toBase64() } : { result }),
     ...(dueAtMs === undefined ? {} : { dueAt: new Date(dueAtMs).toISOString() }),
+    ...(startedAtMs === undefined ? {} : { startedAt: new Date(startedAtMs).toISOString() }),
     ...(finishedAtMs === undefined ? {} : { finishedAt: new Date(finishedAtMs).toISOString() }),
   };
 }

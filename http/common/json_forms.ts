@@ -4,6 +4,8 @@
  * @module
  */
 
+import { customIdOf } from "../../queue/format/job_record.ts";
+import type { MessageHeaders } from "../../wire/mod.ts";
 import { limitsOf } from "../../queue/format/users.ts";
 import {
   type Delivery,
@@ -87,9 +89,10 @@ export function messageJson(
   message: PeekedMessage,
   bodyBytesMax?: number,
 ): Serializable<shapes.Message> {
-  const { id, state, term, index, lease, dueAtMs, block } = message;
+  const { id, state, term, index, lease, startedAtMs, progress, dueAtMs, block } = message;
   return {
     id,
+    ...customJobIdOf(message.queue, message.headers),
     state,
     ...deliveryJson(message, bodyBytesMax),
     term,
@@ -100,9 +103,16 @@ export function messageJson(
       since: isoOf(lease.sinceMs),
       endsAt: isoOf(lease.endsAtMs),
     },
+    ...(startedAtMs === undefined ? {} : { startedAt: isoOf(startedAtMs) }),
+    ...(progress === undefined ? {} : { progress }),
     dueAt: dueAtMs === undefined ? undefined : isoOf(dueAtMs),
     block: block && blockJson(message, block),
   };
+}
+
+function customJobIdOf(queue: string, headers: MessageHeaders = {}): { jobId?: string } {
+  const customId = customIdOf(headers);
+  return customId === undefined ? {} : { jobId: `${queue}/jobs/${customId}` };
 }
 
 function blockJson(
@@ -110,7 +120,13 @@ function blockJson(
   block: KeyBlockReport,
 ): NonNullable<shapes.Message["block"]> {
   return {
-    by: block.by === "rate" && block.ofQueue ? "queueRate" : block.by,
+    by: block.by !== "rate"
+      ? block.by
+      : block.isCooldown
+      ? block.ofQueue ? "queueCooldown" : "keyCooldown"
+      : block.ofQueue
+      ? "queueRate"
+      : "rate",
     ...("offset" in block
       ? { id: formatMessageId({ queue, partition, offset: block.offset }) }
       : {}),
@@ -141,11 +157,12 @@ export function deadLetterJson<Place extends object>(
 }
 
 export function deadLetterInfoJson(
-  { death }: Pick<IncomingMessage, "death">,
+  { death, headers }: Pick<IncomingMessage, "death"> & { readonly headers?: MessageHeaders },
 ): Serializable<shapes.DeadLetterInfoJson> {
   if (death === undefined) return {};
   return {
     message: formatMessageId(death),
+    ...customJobIdOf(death.queue, headers),
     reason: death.reason,
     deliveries: death.deliveryCount,
     // The time may be invalid, because any client that can publish to a dead-letter queue can set

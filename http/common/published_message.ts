@@ -37,7 +37,7 @@ const fields: readonly (keyof Delivery)[] = [
 const metadata: ReadonlySet<string> = new Set([
   ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
   ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId", "jobId"],
-  ...["batchId", "isLastAttempt", "topic"],
+  ...["batchId", "isLastAttempt", "failures", "checkpoint", "startedAt", "progress", "topic"],
   ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [

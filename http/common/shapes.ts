@@ -50,6 +50,7 @@ import {
   uint,
   word,
 } from "./json_schema.ts";
+import { anyJson } from "./job_json.ts";
 
 export type Problem = TypeOf<typeof problem>;
 export const problem = named("Problem", {
@@ -144,6 +145,8 @@ export const leased = named("Leased", {
   jobId: annotate(text, "The id of its job. It differs from id after a redrive."),
   "batchId?": annotate(text, "The job batch of which it is a member or the completion job."),
   isLastAttempt: annotate(boolean, "Whether it is dead-lettered if this attempt fails."),
+  failures: annotate(uint, "The failed attempts before this one. Releases do not count."),
+  "checkpoint?": annotate(anyJson, "The last checkpoint that an earlier delivery saved."),
   leaseId: text,
   leaseEndsAt: timestamp,
   ...delivery,
@@ -154,21 +157,26 @@ const queueId = annotate(
   "The id of the queue that holds it. Pass it to an action on this message: a recreated queue reuses message ids.",
 );
 
+const customJobId = annotate(text, "QUEUE/jobs/ID, if its publisher chose a job id.");
+
 export type Message = TypeOf<typeof message>;
 export const message = named("Message", {
   id: text,
+  "jobId?": customJobId,
   "queueId?": queueId,
   state: seenState,
   ...delivery,
   term: uint,
   index: uint,
   "lease?": { client: text, address: orNull(text), since: timestamp, endsAt: timestamp },
+  "startedAt?": annotate(timestamp, "When the current delivery began."),
+  "progress?": anyJson,
   "dueAt?": timestamp,
   "block?": annotate({
-    by: openEnum<client.KeyBlockReport["by"] | "queueRate">(),
+    by: openEnum<client.KeyBlockReport["by"] | "queueRate" | "keyCooldown" | "queueCooldown">(),
     "id?": annotate(text, "The message that it waits for."),
     "until?": timestamp,
-  }, "Why a ready message waits: for another message with its key, or for a rate limit."),
+  }, "Why a ready message waits: for another message with its key, a rate limit or a cooldown."),
 });
 
 export type FoundMessage = TypeOf<typeof foundMessage>;
@@ -200,6 +208,7 @@ export const messageHistory = readerOf({
 export type DeadLetterInfoJson = TypeOf<typeof death>;
 const death = {
   "message?": annotate(text, "Its id in the original queue."),
+  "jobId?": customJobId,
   "reason?": text,
   "deliveries?": uint,
   "died?": timestamp,
@@ -221,7 +230,7 @@ export const deadLetter = named("DeadLetter", {
 /** A search result. */
 export type DeadLetterMatch = TypeOf<typeof deadLetterMatch>;
 export const deadLetterMatch = readerOf({
-  ...pick(deadLetter, "id", "message", "reason", "deliveries", "died", "detail"),
+  ...pick(deadLetter, "id", "message", "jobId", "reason", "deliveries", "died", "detail"),
   queueId,
   ...body,
 });

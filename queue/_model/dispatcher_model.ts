@@ -94,7 +94,9 @@ export class DispatcherModel {
   /** Returns the next deliverable message, if any, and ends its turn. */
   #next(): ModelMessage | undefined {
     const { isHolding, messages, keys, bulk } = this.#partition;
-    if (bulk !== undefined || this.allowance <= 0) return undefined;
+    if (bulk !== undefined || this.allowance <= 0 || keys.cooldowns.has(undefined)) {
+      return undefined;
+    }
     const ready = messages.filter(({ state }) => state === "ready");
     const isHeldBack = ({ key, isInOrder }: ModelMessage) =>
       isHolding && (key !== undefined || isInOrder);
@@ -158,12 +160,13 @@ export class DispatcherModel {
    * Delivers poison candidates whose consumers hold nothing else, and releases undeliverable ones.
    */
   #dispatchPending(): void {
-    const { paused, consumers } = this.#partition;
+    const { paused, consumers, keys: { cooldowns } } = this.#partition;
     for (const consumer of [...consumers.all]) {
       const held = consumers.held(consumer);
       const pending = held.find(({ isPending }) => isPending);
       if (pending === undefined) continue;
-      if (paused || !consumers.isReceiving(consumer) || consumer.prefetch === 0) {
+      const isPaused = paused || cooldowns.has(undefined) || cooldowns.has(pending.key);
+      if (isPaused || !consumers.isReceiving(consumer) || consumer.prefetch === 0) {
         this.#outcomes.withdraw(pending);
         consumers.updateTurn(consumer);
       } else if (held.length === 1) {

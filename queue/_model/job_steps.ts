@@ -1,11 +1,51 @@
 /**
- * Adds results, progress and redriven jobs to the random commands of the model test.
+ * Adds results, progress, checkpoints, cooldowns and redriven jobs to the random commands of the model test.
  *
  * @module
  */
 
+import fc from "fast-check";
 import { type Command, SettleOperation } from "../format/commands.ts";
 import { JOB_ID_HEADER } from "../format/job_record.ts";
+import type { Step } from "./step_commands.ts";
+
+const target = {
+  partitionId: fc.constantFrom(1, 1, 1, 2),
+  key: fc.constantFrom("a", "b", "c"),
+};
+
+export const cooldownStep: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant("command"),
+  command: fc.oneof(
+    {
+      weight: 4,
+      arbitrary: fc.record({
+        kind: fc.constant("setCooldown"),
+        ...target,
+        forMs: fc.constantFrom(0, 40, 300, 2_000),
+        offset: fc.nat(8),
+      }, { requiredKeys: ["kind", "partitionId", "forMs"] }),
+    },
+    fc.record({ kind: fc.constant("liftCooldowns"), ...target }, {
+      requiredKeys: ["kind", "partitionId"],
+    }),
+  ),
+  passMs: fc.constantFrom(0, 10, 100),
+});
+
+/** Saves a checkpoint before some settles, with the same lease. */
+export function checkpointBefore(command: Command, index: number): Command | undefined {
+  if (command.kind !== "settle" || index % 2 === 0) return undefined;
+  const { partitionId, sessionId, consumerId, offsets: [offset], deliveryCounts } = command;
+  if (offset === undefined) return undefined;
+  const lease = { partitionId, sessionId, consumerId, offset, deliveryCount: deliveryCounts[0]! };
+  return {
+    kind: "saveCheckpoint",
+    ...lease,
+    sequence: index % 3,
+    value: new Uint8Array(index % 7),
+  };
+}
 
 /** The result that acks have for an offset. Some are empty. */
 export function resultFor(offset: number): Uint8Array {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { hashKey } from "../structures/key_hash.ts";
+import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
 interface KeyedMessage {
@@ -42,6 +42,8 @@ export class KeyModel {
   turns: Key[] = [];
   /** The throttled keys, and when they resume. */
   rests = new Map<string, number>();
+  /** When each cooldown ends. That of `undefined` pauses the whole partition. */
+  readonly cooldowns = new Map<Key, number>();
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
   /** Messages that were received as part of a key run. */
@@ -174,6 +176,23 @@ export class KeyModel {
     }
   }
 
+  /** Ends up to `countMax` of the chosen cooldowns, in the order of their ends, and returns their number. */
+  endCooldowns(
+    messages: Messages,
+    isChosen: (key: Key, untilMs: number) => boolean,
+    countMax = Infinity,
+  ): number {
+    const hashOf = (key: Key) => key === undefined ? NO_KEY : hashKey(key);
+    const ended = [...this.cooldowns].filter((one) => isChosen(...one))
+      .sort(([a, atMs], [b, otherMs]) => atMs - otherMs || hashOf(a) - hashOf(b))
+      .slice(0, Math.max(0, countMax));
+    for (const [key] of ended) {
+      this.cooldowns.delete(key);
+      this.wake(messages, key);
+    }
+    return ended.length;
+  }
+
   purge(): void {
     this.turns = [];
     this.rests.clear();
@@ -200,6 +219,7 @@ export class KeyModel {
   #isDeliverable(messages: Messages, key: string): boolean {
     const own = messages.filter((message) => message.key === key);
     const { concurrency, order } = this.#limits;
+    if (this.cooldowns.has(key)) return false;
     if (this.begun(messages, key)[0]?.state === "ready") return true;
     const isHeld = order === "key" &&
       own.some(({ state, deliveryCount }) => state === "delayed" && deliveryCount > 0);

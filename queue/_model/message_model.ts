@@ -20,6 +20,7 @@ export interface ModelMessage {
   deliveryCount: number;
   /** How many of these deliveries ended without a failure. */
   unfailed?: number;
+  checkpoint?: { entryIndex: number; bytes: number; deliveryCount: number; sequence: number };
   /** A poison candidate, which is delivered alone. */
   isPoisonCandidate?: boolean;
   /** Leased but not delivered yet, because its consumer holds other messages. */

@@ -115,7 +115,7 @@ export class Model implements ModelShard {
     return this.liveEntries()[0];
   }
 
-  /** The entries that hold a live, retained or in-transit message, or a result, ascending. */
+  /** The entries that hold a live, retained or in-transit message, a result or a checkpoint, ascending. */
   liveEntries(): number[] {
     const live = [
       ...this.partitions.flatMap(({ messages, history: { kept } }) =>
@@ -124,7 +124,12 @@ export class Model implements ModelShard {
       ...this.partitions.flatMap(({ copies }) => copies.lanes.flatMap(({ messages }) => messages)),
       ...this.outbox.transfers,
     ];
-    const results = this.partitions.flatMap(({ jobs }) => jobs.entries);
+    const results = [
+      ...this.partitions.flatMap(({ jobs }) => jobs.entries),
+      ...this.partitions.flatMap(({ messages }) => messages.filter(isLive))
+        .flatMap(({ checkpoint }) => checkpoint?.entryIndex ?? []),
+      ...this.outbox.transfers.flatMap(({ death }) => death?.checkpointIndex ?? []),
+    ];
     return [...new Set(live.map(({ entryIndex }) => entryIndex).concat(results))].sort((a, b) =>
       a - b
     );
@@ -403,6 +408,18 @@ export class Model implements ModelShard {
         partition.remove(message);
         return { kind: "ok" };
       }
+      case "saveCheckpoint":
+      case "setCooldown":
+      case "liftCooldowns": {
+        if (this.level < 5) return refused("overloaded");
+        const sessionId = command.kind === "saveCheckpoint" ? command.sessionId ?? 0 : 0;
+        if (sessionId !== 0 && !this.sessions.find(sessionId)) return refused("sessionNotFound");
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        if (command.kind === "setCooldown") return partition.setCooldown(command);
+        if (command.kind === "liftCooldowns") return partition.liftCooldowns(command);
+        return { kind: "settled", statuses: [partition.saveCheckpoint(command)] };
+      }
       case "reportProgress": {
         const { sessionId = 0 } = command;
         if (this.level < 3) return refused("overloaded");
@@ -458,6 +475,7 @@ export class Model implements ModelShard {
       case "arriveMessages":
       case "arriveResults":
       case "arriveRecords":
+      case "arriveCheckpoint":
       case "arriveState":
         throw new Error("A move is one step here: see `carried`");
       case "setUser":

@@ -130,7 +130,8 @@ export class OutboxModel {
     this.done([id]);
     if (!this.takesNotice(queue)) return;
     const { id: _, ...letter } = transfer;
-    this.put({ ...letter, target: { queue, partition: 0 } });
+    const { checkpointIndex: __, ...death } = { ...letter.death! };
+    this.put({ ...letter, ...letter.death && { death }, target: { queue, partition: 0 } });
   }
 
   /**

@@ -204,7 +204,7 @@ export class OutcomesModel {
   }
 
   #send(message: ModelMessage, deliveryCount: number, cause: DeathCause): void {
-    const { offset, entryIndex, position } = message;
+    const { offset, entryIndex, position, checkpoint } = message;
     const { outbox, nowMs: atMs } = this.#shard;
     const { queueName: queue, number: partition, settings } = this.#owner;
     if (settings.discardDeadLetters) {
@@ -229,8 +229,9 @@ export class OutcomesModel {
         ...(deadLetterTopic || deadLetterForward ? { route } : {}),
         atMs,
         ...this.#owner.jobs.originOf(offset),
+        ...checkpoint && { checkpointIndex: checkpoint.entryIndex },
       },
-    }, this.#owner.bytesOf(message));
+    }, this.#owner.bytesOf(message) + (checkpoint?.bytes ?? 0));
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
     message.state = "dead";
   }

@@ -69,6 +69,8 @@ export interface Arrived {
   }[];
   /** The log index of the entry in which its job results arrived. */
   readonly resultsAt: number;
+  /** By offset: the log index of the entry in which a checkpoint arrived. */
+  readonly checkpointsAt: ReadonlyMap<number, number>;
   /** The log index of the entry in which its history arrived. */
   readonly happenedAt: number;
 }
@@ -264,6 +266,7 @@ export class PartitionModel {
       ...this.messages.filter(({ state }) => state === "delayed").map(({ dueMs }) => dueMs),
       ...this.#pendingRanges.map(({ expiresAtMs }) => expiresAtMs),
       ...this.keys.rests.values(),
+      ...this.keys.cooldowns.values(),
       this.#texts.firstDeadlineMs,
       this.jobs.firstDeadlineMs,
       this.jobBatches.firstDeadlineMs,
@@ -300,7 +303,9 @@ export class PartitionModel {
     let count = this.#advanceHistory(countMax);
     this.cancellations.dropExpired(this.#shard.nowMs);
     count += this.#texts.dropExpired(countMax - count);
-    return count + this.jobs.dropExpired(countMax - count);
+    count += this.jobs.dropExpired(countMax - count);
+    const isDue = (_: unknown, untilMs: number) => untilMs <= this.#shard.nowMs;
+    return count + this.keys.endCooldowns(this.messages, isDue, countMax - count);
   }
 
   #advanceHistory(countMax: number): number {
@@ -587,18 +592,52 @@ export class PartitionModel {
 
   /** Stores the progress of the messages that the sender has leased. */
   reportProgress(command: CommandOf<"reportProgress">): number[] {
-    const { sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
-    return offsets.map((offset, at) => {
-      const { state, holder, deliveryCount: newest } = this.messages[offset] ?? {};
-      const count = deliveryCounts[at]!;
-      const isHolder = sessionId === 0 && consumerId === 1
-        ? holder === this.consumers.sharedHolder && count > 0 && count <= newest!
-        : holder?.sessionId === sessionId && count === newest &&
-          (sessionId === 0 || holder.consumerId === consumerId);
-      if (state !== "leased" || !isHolder) return this.cancellations.find(offset) ? 3 : 1;
-      this.jobs.annotate(offset, { progress: values[at]! });
-      return 0;
+    return command.offsets.map((offset, at) => {
+      const status = this.#leaseStatus(command, offset, command.deliveryCounts[at]!);
+      if (status === 0) this.jobs.annotate(offset, { progress: command.values[at]! });
+      return status;
     });
+  }
+
+  saveCheckpoint(command: CommandOf<"saveCheckpoint">): number {
+    const { offset, deliveryCount, sequence, value: { length: bytes } } = command;
+    const status = this.#leaseStatus(command, offset, deliveryCount);
+    const before = this.messages[offset]?.checkpoint;
+    const isLate = before?.deliveryCount === deliveryCount && before.sequence > sequence;
+    if (status !== 0 || isLate) return status;
+    const entryIndex = this.#shard.index;
+    this.messages[offset]!.checkpoint = { entryIndex, bytes, deliveryCount, sequence };
+    return status;
+  }
+
+  /** The settle status for a sender that claims a lease: 0 if it has it. */
+  #leaseStatus(
+    { sessionId = 0, consumerId }: { readonly sessionId?: number; readonly consumerId: number },
+    offset: number,
+    count: number,
+  ): number {
+    const { state, holder, deliveryCount: newest } = this.messages[offset] ?? {};
+    const isHolder = sessionId === 0 && consumerId === 1
+      ? holder === this.consumers.sharedHolder && count > 0 && count <= newest!
+      : holder?.sessionId === sessionId && count === newest &&
+        (sessionId === 0 || holder.consumerId === consumerId);
+    return state === "leased" && isHolder ? 0 : this.cancellations.find(offset) ? 3 : 1;
+  }
+
+  setCooldown({ key, forMs, offset = -1 }: CommandOf<"setCooldown">): ModelReply {
+    const { cooldowns, usesKeys } = this.keys;
+    const job = this.messages[offset];
+    if (key !== undefined && (!usesKeys || job !== undefined && isLive(job) && job.key !== key)) {
+      return refused("invalidArgument");
+    }
+    const untilMs = Math.max(cooldowns.get(key) ?? 0, this.#shard.nowMs + forMs);
+    cooldowns.set(key, untilMs);
+    return { kind: "cooldown", untilMs };
+  }
+
+  liftCooldowns({ key }: CommandOf<"liftCooldowns">): ModelReply {
+    const count = this.keys.endCooldowns(this.messages, (one) => key === undefined || one === key);
+    return { kind: "cooldownsLifted", count };
   }
 
   isHeld(consumer: ModelConsumer | undefined, offset: number, deliveryCount: number): boolean {
@@ -809,6 +848,7 @@ export class PartitionModel {
     Object.assign(this, { settings, paused, revision, growingFrom, feedPartitions });
     if (this.dispatcher.rate !== rate) this.dispatcher.resetRate();
     this.keys.update(this.messages, settings);
+    if (!this.keys.usesKeys) this.keys.endCooldowns(this.messages, (key) => key !== undefined);
     this.jobs.applySettings();
     this.remember();
     if (settings.singleActiveConsumer !== before.singleActiveConsumer) consumers.updateTurns();
@@ -859,11 +899,12 @@ export class PartitionModel {
   }
 
   /** Applies a move from another shard. */
-  arrive({ revision, places, resultsAt, happenedAt }: Arrived): void {
+  arrive({ revision, places, resultsAt, checkpointsAt, happenedAt }: Arrived): void {
     this.jobs.arrive(resultsAt);
     this.throttle(false);
     this.revision = revision;
     for (const message of this.messages) {
+      if (message.checkpoint) message.checkpoint.entryIndex = checkpointsAt.get(message.offset)!;
       const place = places.findLast(({ firstOffset }) => firstOffset <= message.offset);
       if (place === undefined) continue;
       const { firstOffset, entryIndex, term } = place;

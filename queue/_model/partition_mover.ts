@@ -89,6 +89,11 @@ export function movePartition(from: Port, to: Port, partitionId: number): void {
   copyMessages(from, to, partitionId);
   copyJobs(from, to, partitionId);
   const { revision } = moveOf(from, partitionId);
+  const { checkpoints } = from.machine.departure(partitionId)!.partition;
+  for (const { offset, bytes } of checkpoints?.values() ?? []) {
+    const value = new Uint8Array(bytes);
+    progressIn(to.apply({ kind: "arriveCheckpoint", partitionId, revision, offset, value }));
+  }
   for (let after = 0;;) {
     const { closedMs, calendarAheadMs, uncopiedParts } = from.machine.departure(partitionId)!;
     const all = structuredClone([...uncopiedParts()]) as SnapshotPart[];

@@ -55,6 +55,8 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   rateBurst: fc.constantFrom(0, 0, 4),
   autoDelete: fc.constantFrom(false, false, true),
   deletionProtection: fc.constantFrom(false, false, false, true),
+  keyHeader: fc.constant(""),
+  uniqueHeader: fc.constant(""),
   fairKeys: fc.boolean(),
   singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),

@@ -56,6 +56,11 @@ function blockOf(
 ): KeyBlockView | undefined {
   const { isHolding, messages, settings: { order, keyConcurrency } } = partition;
   if (isHolding && (key !== undefined || isInOrder)) return { by: "growing" };
+  const { cooldowns } = partition.keys;
+  if (cooldowns.has(undefined)) {
+    return { by: "rate", untilMs: cooldowns.get(undefined)!, ofQueue: true, isCooldown: true };
+  }
+  if (cooldowns.has(key)) return { by: "rate", untilMs: cooldowns.get(key)!, isCooldown: true };
   const queueMs = partition.dispatcher.freeAtMs;
   const ofQueue = queueMs > nowMs
     ? { by: "rate", untilMs: queueMs, ofQueue: true } as const

@@ -901,6 +901,16 @@ export class Catalog {
     }
   }
 
+  /** The topics and queues from which copies can reach a queue, directly or through each other. */
+  sourcesOf(queue: string): string[] {
+    const found = new Set([queue]);
+    for (const name of found) {
+      for (const source of this.topics.sourcesOf(name)) found.add(source);
+      for (const source of this.#links.fanOutSourcesOf(name)) found.add(source);
+    }
+    return [...found].slice(1);
+  }
+
   /**
    * Updates the queues that fan out to this one, so that their partitions get its current partition
    * count.

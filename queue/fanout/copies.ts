@@ -193,7 +193,7 @@ export abstract class Copies {
     return this.#byQueue.keys();
   }
 
-  protected lanesTo(queue: string): ReadonlySet<WaitingCopies> {
+  lanesTo(queue: string): ReadonlySet<WaitingCopies> {
     return this.#byQueue.get(queue) ?? NO_LANES;
   }
 

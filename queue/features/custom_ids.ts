@@ -62,6 +62,12 @@ export class CustomIds {
     return offsets.reverse();
   }
 
+  idOf(offset: number): string | undefined {
+    if (!this.#offsets.has(offset)) return undefined;
+    const { chunk, row } = this.#locate(offset);
+    return chunk.text(row);
+  }
+
   /** Adds a job that is newer than all others, and returns its charge. */
   add(offset: number, id: string): number {
     const key = packKey(id);

@@ -157,6 +157,8 @@ export interface Move {
   termOf(offset: number): number;
   /** Finds a job's result in the target shard, by its distance from the end of all results. */
   resultAt(bytesLeft: number, length: number): StoredResult;
+  /** The log entry that holds a job's checkpoint in the target shard. */
+  checkpointAt(offset: number): number;
   /** The id of a session in the target shard. */
   sessionIn(id: number): number;
 }

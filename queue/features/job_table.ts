@@ -219,6 +219,10 @@ export class JobTable implements RecordObserver {
     return this.#customIds?.offsetsOf(customId) ?? [];
   }
 
+  customIdOf(offset: number): string | undefined {
+    return this.#customIds?.idOf(offset);
+  }
+
   /** Records the custom id of a new job, which must be live or have a record. */
   identify(offset: number, customId: string): void {
     this.#chargeCustomIds((this.#customIds ??= new CustomIds()).add(offset, customId));

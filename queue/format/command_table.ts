@@ -139,6 +139,44 @@ export const COMMANDS = {
       values: "texts",
     },
   },
+  /** Replace the checkpoint of a leased job. */
+  saveCheckpoint: {
+    code: 197,
+    from: ["client"],
+    level: FEATURES.checkpoints,
+    fields: {
+      partitionId: "uint",
+      /** Absent for sessionless leases. */
+      sessionId: "uint?",
+      consumerId: "uint",
+      offset: "uint",
+      deliveryCount: "uint",
+      /** Increases within a delivery, so that a late retry cannot replace a newer checkpoint. */
+      sequence: "uint",
+      /** JSON. */
+      value: "bytes",
+    },
+  },
+  /** Pause the deliveries of a key, or else of the partition. It never shortens a cooldown. */
+  setCooldown: {
+    code: 198,
+    from: ["client"],
+    level: FEATURES.cooldowns,
+    fields: {
+      partitionId: "uint",
+      key: "text?",
+      forMs: "uint",
+      /** A message of the key. The command is rejected if the cooldown would not hold it back. */
+      offset: "uint?",
+    },
+  },
+  /** End the cooldown of a key, or else all cooldowns of the partition. */
+  liftCooldowns: {
+    code: 199,
+    from: ["client"],
+    level: FEATURES.cooldowns,
+    fields: { partitionId: "uint", key: "text?" },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,
@@ -628,6 +666,13 @@ export const COMMANDS = {
       /** As in `job_record.ts`. Empty to request the progress. */
       records: "bytes",
     },
+  },
+  /** A checkpoint of a frozen partition that is moving to this shard. It precedes the state. */
+  arriveCheckpoint: {
+    code: 200,
+    from: ["client", "node"],
+    level: FEATURES.checkpoints,
+    fields: { partitionId: "uint", revision: "uint", offset: "uint", value: "bytes" },
   },
   arriveState: { code: 54, from: ["client", "node"], level: FEATURES.queueMoves },
 

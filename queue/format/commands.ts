@@ -268,6 +268,8 @@ export interface CreateBatchCommand {
   /** Bytes of the completion job, for the statistics. */
   readonly bytes: number;
   readonly priority: number;
+  /** The custom id of the completion job. Set by the decoder. */
+  readonly customId?: string;
 }
 
 /**

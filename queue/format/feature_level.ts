@@ -243,6 +243,16 @@ export const FEATURES = {
   snapshotCopies: 5,
   /** `maxReadyBytes` counts only the body of an AMQP message (`countsOnlyBodies`). */
   bodyLimits: 5,
+  /** A key or a partition can be paused until a time (`cooldowns.ts`). */
+  cooldowns: 5,
+  /** A running job can save a checkpoint for its next delivery (`checkpoints.ts`). */
+  checkpoints: 5,
+  /** Every shard reports whether a job with a custom id is in transit (`jobs_in_transit.ts`). */
+  transitLookups: 5,
+  /** The completion job of a batch is found by its custom id (`job_batch_commands.ts`). */
+  completionIds: 5,
+  /** A queue can take the keys of AMQP messages from their headers (`keyHeader`, `uniqueHeader`). */
+  keyHeaders: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

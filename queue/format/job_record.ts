@@ -102,6 +102,9 @@ export interface RecordRange {
 /** The header of a redriven message that holds the id of its job. */
 export const JOB_ID_HEADER = "flowmq-job-id";
 
+/** The header of a delivered or redriven message that holds the checkpoint of its job, as JSON. */
+export const CHECKPOINT_HEADER = "flowmq-checkpoint";
+
 /**
  * The header with a job id that the publisher has chosen. As a header, it stays with the message
  * through outboxes, topics, dead-letter queues and backups.

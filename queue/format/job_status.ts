@@ -72,6 +72,10 @@ export interface FoundJob {
   readonly replacedBy?: string;
   readonly dueAtMs?: number;
   readonly finishedAtMs?: number;
+  /** For `running`: when this delivery began. */
+  readonly startedAtMs?: number;
+  /** The id that its publisher chose. */
+  readonly customId?: string;
 }
 
 /** A job whose result may still have to be read from the log. */

@@ -73,6 +73,10 @@ export interface MachineLimits {
    * so their number alone does not bound the memory. @default {65_536}
    */
   readonly topicCopyPages: number;
+  /** Cooldowns of one partition. @default {10_000} */
+  readonly cooldownsPerPartition: number;
+  /** Jobs with a checkpoint in one partition. @default {1_000_000} */
+  readonly checkpointsPerPartition: number;
   /** Schedules of one partition. @default {1_000} */
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
@@ -122,6 +126,8 @@ export const DEFAULT_LIMITS: MachineLimits = {
   outboxQueueBytes: 32 * 1024 * 1024,
   topicCopies: 10_000_000,
   topicCopyPages: 65_536,
+  cooldownsPerPartition: 10_000,
+  checkpointsPerPartition: 1_000_000,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
   batches: 10_000,
@@ -165,6 +171,10 @@ export const COMMAND_BOUNDS = {
   basicPriorityMax: 9,
   /** Bytes of a job's progress, as JSON. */
   progressBytesMax: 1_024,
+  /** Bytes of a job's checkpoint, as JSON. */
+  checkpointBytesMax: 65_536,
+  /** A longer cooldown is shortened to this, because its length often comes from another server. */
+  cooldownMsMax: DAY_MS,
   /** Bytes of a deduplication key. */
   uniqueBytesMax: 1_024,
   /** The longest deduplication window: one week. */

@@ -159,7 +159,30 @@ export type PartitionContent =
   /** Job batches and their members. They follow the other parts of the partition. */
   | JobBatchPart
   /** Messages whose fan-out copies wait for outbox capacity, ascending. */
-  | CopiesPart & { readonly kind: "copies" };
+  | CopiesPart & { readonly kind: "copies" }
+  /** In the order in which they end. From feature level 5. */
+  | { readonly kind: "cooldowns"; readonly cooldowns: readonly Cooldown[] }
+  /** In log order: see `checkpoints.ts`. From feature level 5. */
+  | CheckpointPlaces & {
+    readonly kind: "checkpoints";
+    readonly bytes: Float64Array;
+    readonly deliveryCount: Float64Array;
+    readonly sequence: Float64Array;
+  };
+
+/** A pause of deliveries that ends at a time. */
+export interface Cooldown {
+  /** The key whose messages are paused; absent if all messages are. */
+  readonly key?: string;
+  /** When it ends. */
+  readonly untilMs: number;
+}
+
+/** Jobs, and the log entries that hold their checkpoints. */
+export interface CheckpointPlaces {
+  readonly offset: Float64Array;
+  readonly entryIndex: Float64Array;
+}
 
 /** The parts of some kinds. */
 export type PartOf<Kind extends SnapshotPart["kind"]> = Extract<SnapshotPart, { kind: Kind }>;
@@ -409,6 +432,8 @@ export interface ArrivalPart {
   readonly batches: readonly BatchRun[];
   /** From feature level 4; absent if no result has arrived. */
   readonly results?: ArrivedResultsPart;
+  /** From feature level 5; absent if no checkpoint has arrived. */
+  readonly checkpoints?: CheckpointPlaces;
 }
 
 /** See `arrived_results.ts`. */

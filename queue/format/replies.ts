@@ -211,6 +211,9 @@ export type Reply =
   }
   | CancelReply
   | { readonly kind: "purged"; readonly count: number }
+  /** When the cooldown ends, in log time. */
+  | { readonly kind: "cooldown"; readonly untilMs: number }
+  | { readonly kind: "cooldownsLifted"; readonly count: number }
   /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }

@@ -71,6 +71,10 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the partitions, and must be at least their number. 0 means no limit.",
   autoDelete:
     "Delete the queue and its messages when its last consumer closes or its session expires. It needs a queue with one partition.",
+  keyHeader:
+    "The header whose value becomes the key of a message that is published over AMQP. If empty, those messages have no key.",
+  uniqueHeader:
+    "The header whose value becomes the deduplication key (unique) of a message that is published over AMQP.",
   deletionProtection:
     "Reject requests to delete the queue, or to replace it by a restore. Purging stays allowed.",
   maxReady:

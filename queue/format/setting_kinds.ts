@@ -140,6 +140,17 @@ export function textMap(): Setting<Tags> {
   };
 }
 
+/** The name of a message header; empty for none. */
+export function headerName(): Setting<string> {
+  return {
+    default: "",
+    problem: (value, name) =>
+      typeof value === "string" && value.length <= 255
+        ? undefined
+        : invalidSetting(name, "a header name of up to 255 characters", value),
+  };
+}
+
 /** Off by default. */
 export function booleanSetting(): Setting<boolean> {
   return {

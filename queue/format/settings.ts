@@ -19,6 +19,7 @@ import {
   deadLetterRoutingKeySetting,
   deadLetterTopicSetting,
   feedList,
+  headerName,
   integerSetting,
   oneOf,
   perSecond,
@@ -212,6 +213,16 @@ export interface QueueSettings {
   readonly amqpDeclaration: Tags;
   /** Reject requests to delete the queue, or to replace it by a restore. Purging stays allowed. @default {false} */
   readonly deletionProtection: boolean;
+  /**
+   * The header whose value becomes the key of a message that is published over AMQP. If empty, those messages have
+   * no key. @default {""}
+   */
+  readonly keyHeader: string;
+  /**
+   * The header whose value becomes the deduplication key (unique) of a message that is published over AMQP.
+   * @default {""}
+   */
+  readonly uniqueHeader: string;
 }
 
 /** The settings that the SQS and AMQP ports maintain. */
@@ -298,6 +309,8 @@ export const QUEUE_SETTINGS = {
   sqsAttributes: since("portSettings", textMap()),
   amqpDeclaration: since("portSettings", textMap()),
   deletionProtection: since("deletionProtection", booleanSetting()),
+  keyHeader: since("keyHeaders", headerName()),
+  uniqueHeader: since("keyHeaders", headerName()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

@@ -34,6 +34,15 @@ export interface Transfer {
   readonly bytes?: number;
 }
 
+/** The log entries that a transfer needs. */
+export function entriesOf({ entryIndex, death }: Transfer): number[] {
+  return death?.checkpointIndex === undefined ? [entryIndex] : [entryIndex, death.checkpointIndex];
+}
+
+export function needsAnyOf(transfer: Transfer, entryIndexes: ReadonlySet<number>): boolean {
+  return entriesOf(transfer).some((index) => entryIndexes.has(index));
+}
+
 /** Why a message is in transit. */
 export type TransferOrigin =
   /** Published with an ack, or by a schedule. */
@@ -100,6 +109,8 @@ export interface DeadLetterRecord {
   readonly stack?: string;
   /** In a queue with job records: the job's first message (`jobOrigin`). */
   readonly origin?: number;
+  /** The log entry with the job's checkpoint. Needs the feature `checkpoints`. */
+  readonly checkpointIndex?: number;
   /** Set if the target is a topic or an ordinary queue. Needs the feature `deadLetterRoutes`. */
   readonly route?: DeadLetterRoute;
   /** When it was dead-lettered. */

@@ -23,7 +23,7 @@ import { NO_KEY } from "../structures/key_hash.ts";
 import { type KeyLimits, NO_LIMITS } from "./key_limits.ts";
 import type { KeyRuns } from "./key_runs.ts";
 import { type KeyTable, Place } from "./key_table.ts";
-import type { KeyTimes } from "../format/machine_snapshot.ts";
+import type { Cooldown, KeyTimes } from "../format/machine_snapshot.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { sortedNumbers } from "../structures/large_collections.ts";
@@ -33,17 +33,19 @@ export const UNKEYED = -1;
 
 /**
  * Why a key is blocked: by its concurrency limit (`leased`), a delayed retry (`returned`), one
- * message of its run, or its rate limit.
+ * message of its run, its rate limit, or a cooldown.
  */
 export type KeyBlock =
   | { readonly by: "leased" }
   | { readonly by: "returned" }
   /** This earlier message of the key's run (`key_runs.ts`) is still leased or delayed. */
   | { readonly by: "message"; readonly offset: number }
-  | { readonly by: "rate"; readonly untilMs: number };
+  | { readonly by: "rate"; readonly untilMs: number; readonly isCooldown?: true };
 
 /** The keys of a partition that are in the line or throttled. */
 export class KeyLine {
+  /** By key hash. Call `wake` after removing one. */
+  cooldowns: ReadonlyMap<number, Cooldown> | undefined;
   readonly #keys: KeyTable;
   readonly #runs: KeyRuns;
   /** Key hashes, by turn number. */
@@ -158,6 +160,8 @@ export class KeyLine {
 
   /** What blocks a key, if anything. */
   blockOf(key: number, nowMs: number): KeyBlock | undefined {
+    const cooldown = this.#cooldownOf(key);
+    if (cooldown !== undefined) return { by: "rate", untilMs: cooldown.untilMs, isCooldown: true };
     if (this.#isBlocked(key)) return { by: this.isFull(key) ? "leased" : "returned" };
     const untilMs = this.freeAtMs(key);
     return untilMs > nowMs ? { by: "rate", untilMs } : undefined;
@@ -254,7 +258,11 @@ export class KeyLine {
   }
 
   #isDeliverable(key: number): boolean {
-    return this.#keys.ready[key]! > 0 && !this.#isBlocked(key);
+    return this.#keys.ready[key]! > 0 && !this.#isBlocked(key) && !this.#cooldownOf(key);
+  }
+
+  #cooldownOf(key: number): Cooldown | undefined {
+    return this.cooldowns?.get(this.#keys.hashes[key]!);
   }
 
   /** Whether a key's leased or retrying messages block all its others. */

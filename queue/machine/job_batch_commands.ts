@@ -144,7 +144,7 @@ function create(
   tables: ShardTables,
   partition: Partition,
   meta: CommandMeta,
-  { token, unique, onFailure, expiresInMs, bytes, priority }: CreateBatchCommand,
+  { token, unique, onFailure, expiresInMs, bytes, priority, customId }: CreateBatchCommand,
 ): Reply {
   const known = partition.jobBatches?.withToken(token);
   if (known !== undefined) return replyWith(known);
@@ -189,6 +189,9 @@ function create(
   if (earlier !== undefined) partition.jobBatches!.replace(earlier);
   const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
   const offset = partition.publishHeld(bytes, meta.index, { atMs: expiresAtMs, priority });
+  if (customId !== undefined && hasFeature(tables.level, "completionIds")) {
+    partition.jobs?.identify(offset, customId);
+  }
   const fields = {
     offset,
     token,

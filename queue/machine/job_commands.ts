@@ -1,18 +1,22 @@
 /**
- * The rules for the results, progress and cancellation of jobs. `job_table.ts` stores their records.
+ * The rules for the results, progress, checkpoints, cooldowns and cancellation of jobs.
+ * `job_table.ts` stores their records.
  *
  * @module
  */
 
 import { CanceledStage, CANCELLATIONS } from "../features/cancellations.ts";
+import { CHECKPOINTS } from "../features/checkpoints.ts";
+import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { CancelReply } from "../format/cancellation.ts";
 import type { CommandOf, SettleCommand } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
-import { refused, type Reply, sessionNotFound } from "../format/replies.ts";
+import { limitReached, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { customIdOf, INLINE_RESULT_BYTES_MAX, type JobResult } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
@@ -127,6 +131,31 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
   );
 }
 
+/** Makes the entry that is being applied the checkpoint of a job, if its sender has the lease. */
+export function saveCheckpoint(tables: ShardTables, command: CommandOf<"saveCheckpoint">): Reply {
+  const { partitionId, sessionId = 0, consumerId, offset, deliveryCount, sequence } = command;
+  if (!hasFeature(tables.level, "checkpoints")) return tables.notUpgraded();
+  if (sessionId !== 0 && !tables.sessions.get(sessionId)) return sessionNotFound(sessionId);
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const { lifecycle, features } = partition;
+  if (lifecycle.ownership({ sessionId, consumerId }, offset, deliveryCount) !== "held") {
+    return { kind: "settled", statuses: Uint8Array.of(lifecycle.lostStatus(offset)) };
+  }
+  const checkpoints = features.ensure(CHECKPOINTS);
+  const before = checkpoints.get(offset);
+  const countMax = tables.limits.checkpointsPerPartition;
+  if (before === undefined && checkpoints.size >= countMax) {
+    return limitReached("jobs with a checkpoint in this partition", countMax);
+  }
+  if (before?.deliveryCount !== deliveryCount || before.sequence <= sequence) {
+    const { appliedIndex: entryIndex } = tables;
+    checkpoints.set({ offset, entryIndex, bytes: command.value.length, deliveryCount, sequence });
+  }
+  tables.resized(partition);
+  return { kind: "settled", statuses: new Uint8Array(1) };
+}
+
 /** Notifies the consumers of a partition if a change of its queue affects how they run jobs. */
 export function announceJobSettings(
   tables: ShardTables,
@@ -167,4 +196,48 @@ export function cancelJob(
   }
   if (token === 0 || record.token !== token) return { kind, outcome: "alreadyCanceled" };
   return { kind, outcome: record.stage === CanceledStage.running ? "running" : "waiting" };
+}
+
+export function setCooldown(tables: ShardTables, command: CommandOf<"setCooldown">): Reply {
+  const { partitionId, key, forMs } = command;
+  if (!hasFeature(tables.level, "cooldowns")) return tables.notUpgraded();
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const problem = keyProblem(partition, command);
+  if (problem !== undefined) return refused("invalidArgument", problem);
+  const known = partition.features.get(COOLDOWNS);
+  const countMax = tables.limits.cooldownsPerPartition;
+  if (key !== undefined && known !== undefined && known.size >= countMax && !known.get(key)) {
+    return limitReached("keys with a cooldown in this partition", countMax);
+  }
+  const untilMs = partition.features.ensure(COOLDOWNS).add({
+    ...key !== undefined && { key },
+    untilMs: tables.nowMs + Math.min(forMs, COMMAND_BOUNDS.cooldownMsMax),
+  });
+  tables.touch(partition);
+  return { kind: "cooldown", untilMs };
+}
+
+export function liftCooldowns(tables: ShardTables, command: CommandOf<"liftCooldowns">): Reply {
+  if (!hasFeature(tables.level, "cooldowns")) return tables.notUpgraded();
+  const partition = tables.partition(command.partitionId);
+  if (partition === undefined) return tables.absentRejection(command.partitionId);
+  const count = partition.features.get(COOLDOWNS)?.lift(command.key) ?? 0;
+  partition.features.discardUnused();
+  tables.touch(partition);
+  return { kind: "cooldownsLifted", count };
+}
+
+/** Why the cooldown of a key would not hold back its messages, if it would not. */
+function keyProblem(
+  { identity: { queueName }, lifecycle: { messages } }: Partition,
+  { key, offset }: CommandOf<"setCooldown">,
+): string | undefined {
+  if (key === undefined) return undefined;
+  if (!messages.usesKeys) {
+    return `Queue "${queueName}" ignores keys. Set fairKeys (flowmq queue edit --fair-keys)`;
+  }
+  const isUnkeyed = offset !== undefined && messages.has(offset) &&
+    messages.table.hashOf(offset) !== hashKey(key);
+  return isUnkeyed ? `The job was published while queue "${queueName}" ignored keys` : undefined;
 }

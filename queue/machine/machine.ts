@@ -55,8 +55,11 @@ import {
   settleAndPublish,
   transfer,
   transferDone,
+  type TransitLine,
+  transitLines,
 } from "./outbox_commands.ts";
 import {
+  arriveCheckpoint,
   arriveMessages,
   arriveRecords,
   arriveResults,
@@ -123,7 +126,8 @@ import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { hasQuotas, type PartitionIdentity, type QueueInfo } from "../format/queue_info.ts";
-import { reportProgress } from "./job_commands.ts";
+import { liftCooldowns, reportProgress, saveCheckpoint, setCooldown } from "./job_commands.ts";
+import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
 import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
@@ -419,6 +423,12 @@ export class ShardMachine {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;
   }
 
+  /** The checkpoints of a partition. Its last deliveries may be sent after it was frozen for a move. */
+  checkpointsOf(id: number): Pick<Checkpoints, "get"> | undefined {
+    const { partitions, departures } = this.#tables;
+    return (partitions.findBusy(id) ?? departures.find(id)?.partition)?.features.get(CHECKPOINTS);
+  }
+
   /** Whether a change of settings is still in progress in a partition. */
   hasBulkChange(id: number): boolean {
     return this.#tables.partitions.findBusy(id)?.hasBulkChange ?? false;
@@ -518,6 +528,7 @@ export class ShardMachine {
       | "tasks"
       | "creationOf"
       | "restorations"
+      | "sourcesOf"
       | "topics"
       | "policies"
       | "numbers"
@@ -605,6 +616,11 @@ export class ShardMachine {
         return { source, target, count: offsets.size };
       })
     );
+  }
+
+  /** The messages that this shard has yet to send to a queue or topic. */
+  transitLines(queue: string): Generator<TransitLine> {
+    return transitLines(this.#tables, queue);
   }
 
   /** Counts the fan-out copies that are pending in a partition. */
@@ -909,6 +925,12 @@ export class ShardMachine {
         return changeMessage(tables, command);
       case "reportProgress":
         return reportProgress(tables, command);
+      case "saveCheckpoint":
+        return saveCheckpoint(tables, command);
+      case "setCooldown":
+        return setCooldown(tables, command);
+      case "liftCooldowns":
+        return liftCooldowns(tables, command);
       case "replay":
         return replay(tables, command);
       case "createPartition":
@@ -925,6 +947,8 @@ export class ShardMachine {
         return arriveRecords(tables, command);
       case "arriveResults":
         return arriveResults(tables, meta, command);
+      case "arriveCheckpoint":
+        return arriveCheckpoint(tables, command);
       case "arriveState":
         return arriveState(tables, meta, command);
       case "inheritTexts":

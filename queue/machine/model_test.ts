@@ -27,7 +27,7 @@ import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { movePartition, type Port } from "../_model/partition_mover.ts";
 import { keyRunStep, orderedSettings } from "../_model/key_run_steps.ts";
-import { isParked } from "../_model/message_model.ts";
+import { isLive, isParked } from "../_model/message_model.ts";
 import { Model } from "../_model/model.ts";
 import type { ModelReply } from "../_model/model_reply.ts";
 import type { ModelEffects } from "../_model/model_shard.ts";
@@ -43,12 +43,13 @@ import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
 import { jobBatchStep } from "../_model/job_batch_steps.ts";
 import { topicSetUp, topicStep } from "../_model/topic_steps.ts";
-import { withJobs } from "../_model/job_steps.ts";
+import { checkpointBefore, cooldownStep, withJobs } from "../_model/job_steps.ts";
 
 const anyStep = fc.oneof(
   { weight: 15, arbitrary: step },
   { weight: 1, arbitrary: scheduleStep },
   { weight: 1, arbitrary: redriveStep },
+  { weight: 1, arbitrary: cooldownStep },
 );
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
@@ -88,7 +89,10 @@ class Pair {
     if (this.#mayDeleteSender) this.apply({ kind: "tick" });
     const command = commandOf(step, this.model, this.#index);
     const queueOf = (id: number) => this.machine.identity(id)?.queueName;
-    if (command !== undefined) this.apply(withJobs(command, this.#index, queueOf));
+    if (command === undefined) return;
+    const checkpoint = checkpointBefore(command, this.#index);
+    if (checkpoint !== undefined) this.apply(checkpoint);
+    this.apply(withJobs(command, this.#index, queueOf));
   }
 
   apply(command: Command): void {
@@ -146,6 +150,12 @@ class Pair {
       this.#compareViews(partition);
       this.#compareJobs(partition);
       this.#compareJobBatches(partition);
+      const checkpoints = machine.partition(partition.id)!.checkpoints;
+      assertSame(
+        partition.messages.map(({ offset }) => checkpoints?.get(offset)?.entryIndex),
+        partition.messages.map((one) => isLive(one) ? one.checkpoint?.entryIndex : undefined),
+        "checkpoints",
+      );
       for (const consumer of partition.consumers.all) {
         const { sessionId, consumerId, partitionId } = consumer;
         const leases = machine.partition(partitionId)!.leases(sessionId, consumerId);
@@ -377,6 +387,7 @@ const LATER_MS = 80_000;
  */
 class HomeShard implements Port {
   readonly places: { firstOffset: number; entryIndex: number; term: number }[] = [];
+  readonly checkpointsAt = new Map<number, number>();
   resultsAt = 0;
   happenedAt = 0;
   readonly #pair: Pair;
@@ -398,6 +409,7 @@ class HomeShard implements Port {
       this.places.push({ firstOffset, entryIndex: index, term });
     }
     if (command.kind === "arriveResults") this.resultsAt = index;
+    if (command.kind === "arriveCheckpoint") this.checkpointsAt.set(command.offset, index);
     const hasHistory = command.kind === "arriveState" &&
       command.parts.some(({ kind }) => kind === "happenings");
     if (hasHistory) this.happenedAt = index;
@@ -495,6 +507,19 @@ Deno.test("ShardMachine.apply() matches the reference model with job batches", (
 
 Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {
   compare(orderedSettings, keyRunStep, Math.ceil(RUNS / 10));
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with cooldowns and checkpoints", () => {
+  const command = { kind: "raiseLevel", level: FEATURE_LEVEL } as const;
+  const upgraded = fc.constant<Step[]>([{ kind: "command", command, passMs: 0 }]);
+  const runs = Math.ceil(RUNS / 10);
+  compare(settings, fc.oneof({ weight: 6, arbitrary: step }, cooldownStep), runs, upgraded);
+  compare(
+    orderedSettings,
+    fc.oneof({ weight: 6, arbitrary: keyRunStep }, cooldownStep),
+    runs,
+    upgraded,
+  );
 });
 
 Deno.test("ShardMachine.apply() matches the reference model with direct replies", () => {

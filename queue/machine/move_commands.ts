@@ -179,6 +179,18 @@ export function arriveRecords(tables: ShardTables, command: CommandOf<"arriveRec
   return { kind: "arriving", copiedTo, parts, isThere: false };
 }
 
+/** Stores a checkpoint of a partition that is moving to this shard. A repeated one replaces it. */
+export function arriveCheckpoint(
+  tables: ShardTables,
+  command: CommandOf<"arriveCheckpoint">,
+): Reply {
+  if (!hasFeature(tables.level, "checkpoints")) return tables.notUpgraded();
+  const arrival = arrivalOf(tables, { ...command, after: 0 });
+  if (!(arrival instanceof Arrival)) return arrival;
+  if (arrival.partCount === 0) arrival.checkpoints.set(command.offset, tables.appliedIndex);
+  return progressOf(arrival);
+}
+
 /**
  * Stores the next snapshot parts of a partition that is moving to this shard. The last part
  * activates it, except in an atomic restore, where it is sealed until the restore is committed.
@@ -201,6 +213,12 @@ export function arriveState(
       `Partition ${command.partitionId} arrived without its job records`,
     );
   }
+  if (arrival.lacksCheckpoints(command.parts)) {
+    return refused(
+      "invalidArgument",
+      `Partition ${command.partitionId} arrived without its checkpoints`,
+    );
+  }
   // Log time differs between shards. The first command determines one shift for all timestamps, so
   // that the intervals between them are preserved.
   if (command.after === 0) arrival.shiftMs = tables.nowMs - command.closedMs;
@@ -217,6 +235,7 @@ export function arriveState(
     index,
     termOf,
     resultAt: arrival.results.locate,
+    checkpointAt: (offset: number) => arrival.checkpoints.get(offset)!,
     ...backup && { backup },
   };
   for (const part of command.parts) arrival.take(arrivingPart(part, difference));
@@ -252,11 +271,7 @@ function progressOf({ copiedTo, partCount }: Arrival): Reply {
  */
 function arrivalOf(
   tables: ShardTables,
-  { partitionId, revision, after }:
-    | ArriveMessagesCommand
-    | ArriveResultsCommand
-    | CommandOf<"arriveRecords">
-    | ArriveStateCommand,
+  { partitionId, revision, after }: Pick<ArriveStateCommand, "partitionId" | "revision" | "after">,
 ): Arrival | Reply {
   if (!hasFeature(tables.level, "queueMoves")) return tables.notUpgraded();
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);

@@ -20,6 +20,7 @@ import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { TransferLane } from "../tables/outbox.ts";
+import type { MessageLocation } from "../partition/message_view.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import {
@@ -353,4 +354,41 @@ function problemOf(command: SettleAndPublishCommand): string | undefined {
     }
   }
   return undefined;
+}
+
+/** Messages for one partition. Their `offset` is their place in the line: new ones get higher ones. */
+export interface TransitLine {
+  /** The same object for as long as the line has messages. */
+  readonly id: object;
+  has(offset: number): boolean;
+  /** Valid until the next command. */
+  from(offset: number): Iterable<MessageLocation>;
+}
+
+/** What a shard has yet to send to a queue: transfers, and copies that wait for the outbox. */
+export function* transitLines(tables: ShardTables, queue: string): Generator<TransitLine> {
+  for (const lane of tables.outbox.lanesTo(queue)) {
+    yield {
+      id: lane,
+      has: (id) => lane.transfers.has(id),
+      from: (first) =>
+        lane.transfers.values().filter(({ id }) => id >= first)
+          .map(({ id: offset, entryIndex, position }) => ({ offset, entryIndex, position })),
+    };
+  }
+  const frozen = Array.from(tables.departures.closed, ({ partition }) => partition);
+  for (const { copies, lifecycle: { ranges } } of [...tables.waitingForOutbox, ...frozen]) {
+    for (const { offsets } of copies?.lanesTo(queue) ?? []) {
+      yield {
+        id: offsets,
+        has: (offset) => offsets.has(offset),
+        *from(offset) {
+          while ((offset = offsets.next(offset, Infinity)) < Infinity) {
+            const { entryIndex, position } = ranges.locate(offset);
+            yield { offset: offset++, entryIndex, position };
+          }
+        },
+      };
+    }
+  }
 }

@@ -15,7 +15,7 @@ import { type KeyBlock, KeyLine, UNKEYED } from "../keys/key_line.ts";
 import { KeyLinks } from "../keys/key_links.ts";
 import { KeyRuns } from "../keys/key_runs.ts";
 import { KeyTable } from "../keys/key_table.ts";
-import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
+import type { Cooldown, KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
 import { MessageState, type MessageTable } from "./message_table.ts";
 import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
@@ -50,6 +50,8 @@ export type VisibleKeys = Pick<
   | "firstDueMs"
   | "hasUnusedKeys"
   | "freeUnusedKeys"
+  | "setCooldowns"
+  | "wake"
 >;
 
 /** Fewer keys without messages are left to the sweep that new keys cause. */
@@ -124,6 +126,17 @@ export class KeyedMessages {
   /** Sets the per-key limits. They also apply to waiting messages. */
   setLimits(limits: KeyLimits): void {
     this.#line.setLimits(limits);
+  }
+
+  /** Sets the table of blocked keys, by hash. Call `wake` for each key that leaves it. */
+  setCooldowns(cooldowns: ReadonlyMap<number, Cooldown>): void {
+    this.#line.cooldowns = cooldowns;
+  }
+
+  /** Queues a key for a turn, if it is deliverable. */
+  wake(hash: number): void {
+    const key = this.#keys.find(hash);
+    if (key !== NO_SLOT) this.#line.wake(key);
   }
 
   /**
@@ -231,11 +244,13 @@ export class KeyedMessages {
     const table = this.#table;
     const hash = table.hashOf(offset);
     if (hash === NO_KEY) return undefined;
+    const block = this.#line.blockOf(this.#keys.find(hash), nowMs);
+    if (block?.by === "rate" && block.isCooldown) return block;
     const held = this.#runs.firstHeld(hash);
     if (held !== undefined && (offset > held || table.deliveryCountOf(offset) === 0)) {
       return { by: "message", offset: held };
     }
-    return this.#line.blockOf(this.#keys.find(hash), nowMs);
+    return block;
   }
 
   /** Whether a requeued message may be leased again out of turn. */

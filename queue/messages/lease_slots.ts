@@ -25,6 +25,8 @@ export type Chain = (typeof Chain)[keyof typeof Chain];
 export class LeaseSlots {
   #numbers = NO_NUMBERS;
   #links = NO_WORDS;
+  /** When each lease began; 0 until it is extended. Only for display, so snapshots omit it. */
+  #starts = NO_NUMBERS;
   /** `undefined` in a free slot. */
   #holders: (Consumer | undefined)[] = [];
   /** The first free slot. Free slots are linked like a lane. */
@@ -53,6 +55,17 @@ export class LeaseSlots {
 
   setDeadline(slot: number, deadlineMs: number): void {
     this.#numbers[slot * NUMBERS + 1] = deadlineMs;
+  }
+
+  startAt(slot: number): number {
+    return this.#starts[slot] ?? 0;
+  }
+
+  setStart(slot: number, startMs: number): void {
+    if (slot >= this.#starts.length) {
+      this.#starts = resized(this.#starts, new Float64Array(this.capacity));
+    }
+    this.#starts[slot] = startMs;
   }
 
   /** The duration of a sessionless lease. It has no lane, so it uses the space of a lane link. */
@@ -85,6 +98,7 @@ export class LeaseSlots {
   /** Frees a slot that is in no list. */
   free(slot: number): void {
     this.#holders[slot] = undefined;
+    if (slot < this.#starts.length) this.#starts[slot] = 0;
     this.#links[slot * LINKS + Chain.lane + 1] = this.#free;
     this.#free = slot;
   }

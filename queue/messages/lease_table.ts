@@ -150,6 +150,11 @@ export class LeaseTable {
     return this.holderAt(slot).lane?.leaseMs ?? this.#slots.durationAt(slot);
   }
 
+  /** When a lease began, or when it was last extended before the snapshot that it was restored from. */
+  startAt(slot: number): number {
+    return this.#slots.startAt(slot) || this.deadlineAt(slot) - this.durationAt(slot);
+  }
+
   /** The lease that a consumer was granted first; `NO_SLOT` if it holds none. */
   oldestOf(consumer: Consumer): number {
     return consumer === this.#loneHolder ? LONE_SLOT : consumer.leases.first;
@@ -236,6 +241,7 @@ export class LeaseTable {
   /** Restarts a lease. A sessionless lease may get a new duration. */
   extend(slot: number, nowMs: number, sessionlessMs = this.durationAt(slot)): void {
     this.#storeLone();
+    this.#slots.setStart(slot, this.startAt(slot));
     const { lane } = this.holderAt(slot);
     if (lane === undefined) {
       this.#setSessionless(slot, nowMs + sessionlessMs, sessionlessMs);
@@ -251,6 +257,7 @@ export class LeaseTable {
     this.#storeLone();
     for (const { leaseMs, leases } of this.#lanes) {
       for (let slot = leases.first; slot !== NO_SLOT; slot = this.#slots.next(slot, Chain.lane)) {
+        this.#slots.setStart(slot, this.startAt(slot));
         this.#slots.setDeadline(slot, nowMs + leaseMs);
       }
     }

@@ -3,7 +3,7 @@
  *
  * Its messages, job results and job records are copied first, in order, while the partition is
  * still active in its old shard. After it is closed (frozen) there, the remaining messages follow,
- * and then its state as snapshot parts. The partition is not visible here until the last part has
+ * then its checkpoints, and then its state as snapshot parts. The partition is not visible here until the last part has
  * arrived.
  *
  * @module
@@ -28,6 +28,7 @@ import {
   type PartitionContent,
   type SnapshotPart,
 } from "../format/machine_snapshot.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 import { ArrivedResults } from "./arrived_results.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRestorer, RestoredSessions } from "../partition/partition_restorer.ts";
@@ -54,6 +55,8 @@ export class Arrival {
   sealed: ArrivalPart["sealed"];
   results: ArrivedResults = new ArrivedResults();
   copied: CopiedRecords = new CopiedRecords();
+  /** By offset: the log entry in which a job's checkpoint arrived. */
+  readonly checkpoints: Map<number, number> = new LargeMap();
   readonly #shard: ArrivalShard;
   readonly #batches = new BatchIndex();
   /**
@@ -75,7 +78,7 @@ export class Arrival {
   /** Excludes the parts that it keeps. They use the memory that is reserved for a second copy. */
   get memoryBytes(): number {
     return this.#batches.memoryBytes + this.results.memoryBytes + this.copied.memoryBytes +
-      (this.#partition?.memoryBytes ?? 0);
+      this.checkpoints.size * 50 + (this.#partition?.memoryBytes ?? 0);
   }
 
   get partCount(): number {
@@ -92,6 +95,7 @@ export class Arrival {
     const first = Math.min(
       this.#batches.first ?? Infinity,
       this.results.firstEntryIndex ?? Infinity,
+      this.checkpoints.values().reduce((a, b) => Math.min(a, b), Infinity),
     );
     return first === Infinity ? undefined : first;
   }
@@ -129,6 +133,13 @@ export class Arrival {
   lacksRecords(next: readonly SnapshotPart[]): boolean {
     const range = copiedRangeIn(this.#parts) ?? copiedRangeIn(next);
     return range !== undefined && !this.copied.covers(range);
+  }
+
+  /** Whether the given parts name a checkpoint that has not arrived. */
+  lacksCheckpoints(parts: readonly SnapshotPart[]): boolean {
+    return parts.some((part) =>
+      part.kind === "checkpoints" && part.offset.some((offset) => !this.checkpoints.has(offset))
+    );
   }
 
   /** The Raft term of the log entry in which a message arrived. */
@@ -194,6 +205,12 @@ export class Arrival {
       terms: Float64Array.from(this.#terms),
       batches: [...this.#batches.capture().runs(PART_BATCHES_MAX)],
       ...results && { results },
+      ...this.checkpoints.size > 0 && {
+        checkpoints: {
+          offset: Float64Array.from(this.checkpoints.keys()),
+          entryIndex: Float64Array.from(this.checkpoints.values()),
+        },
+      },
     };
     const parts = this.#parts.map((part) => ({ kind: "carried", part }) as const);
     const records = groupRecords(this.copied.records.capture())
@@ -209,6 +226,9 @@ export class Arrival {
     arrival.shiftMs = saved.shiftMs;
     arrival.sealed = saved.sealed;
     arrival.results = new ArrivedResults(saved.results);
+    for (const [at, offset] of saved.checkpoints?.offset.entries() ?? []) {
+      arrival.checkpoints.set(offset, saved.checkpoints!.entryIndex[at]!);
+    }
     arrival.#terms.push(...saved.terms);
     for (const run of saved.batches) arrival.#batches.restoreRun(run);
     return arrival;

@@ -19,6 +19,7 @@
  * @module
  */
 
+import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { CommandOf } from "../format/commands.ts";
 import { concurrencyShare, type LimitedPartition } from "./concurrency_limit.ts";
 import {
@@ -107,10 +108,10 @@ export class Dispatcher {
       this.#messages.leases.size >= this.concurrencyShare;
   }
 
-  /** How many more deliveries its throttle and its lease table allow. */
+  /** How many more deliveries its cooldown, its throttle and its lease table allow. */
   get #allowance(): number {
-    if (this.#lifecycle.hasOverdueExpiry) return 0;
-    const { shard } = this.#lifecycle;
+    const { shard, features, hasOverdueExpiry } = this.#lifecycle;
+    if (hasOverdueExpiry || features.get(COOLDOWNS)?.get() !== undefined) return 0;
     const freeRows = Math.max(0, rowsMaxOf(shard) - this.#messages.leases.size);
     if (shard.throttles.size === 0) return freeRows;
     const deliveredMax = shard.throttles.get(this.#partition.identity.id)?.deliveredMax ?? Infinity;
@@ -291,7 +292,9 @@ export class Dispatcher {
     let isWithdrawn = false;
     for (const consumer of this.#consumers.all) {
       if (!consumer.isCandidatePending) continue;
-      if (this.#partition.identity.paused || !consumer.receiving || consumer.prefetch === 0) {
+      const isPaused = this.#partition.identity.paused ||
+        this.#lifecycle.features.get(COOLDOWNS)?.covers(consumer.poisonCandidate);
+      if (isPaused || !consumer.receiving || consumer.prefetch === 0) {
         this.#lifecycle.withdraw(consumer.poisonCandidate, nowMs);
         this.#consumers.refresh(consumer);
         isWithdrawn = true;

@@ -6,6 +6,8 @@
 
 import { BATCHES } from "../features/batches.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
+import { CHECKPOINTS } from "../features/checkpoints.ts";
+import { COOLDOWNS } from "../features/cooldowns.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type {
@@ -34,6 +36,8 @@ const TABLE = [
   { feature: FAN_OUT, deadlines: 0, snapshot: 3 },
   { feature: JOBS, deadlines: 4, snapshot: 5 },
   { feature: CANCELLATIONS, deadlines: 5, snapshot: 0 },
+  { feature: COOLDOWNS },
+  { feature: CHECKPOINTS },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

@@ -16,6 +16,7 @@
 import { MemberOutcome } from "../batches/member_counts.ts";
 import { BATCHES } from "../features/batches.ts";
 import { CANCELLATIONS, recordCancellation } from "../features/cancellations.ts";
+import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import type {
@@ -711,6 +712,7 @@ export class Lifecycle implements FeatureHost {
     if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target, canWait)) return false;
     const route = routeOf(settings, this.shard.level);
     const jobs = this.features.get(JOBS);
+    const checkpoint = this.features.get(CHECKPOINTS)?.get(offset);
     const isTaken = outbox.deadLetter(
       {
         ...this.#placeOf(offset),
@@ -719,9 +721,10 @@ export class Lifecycle implements FeatureHost {
         ...cause,
         ...route && { route },
         ...jobs && { origin: jobs.noteOf(offset)?.origin ?? jobOrigin(number, offset) },
+        ...checkpoint && { checkpointIndex: checkpoint.entryIndex },
       },
       target,
-      this.#bytesOf(offset),
+      this.#bytesOf(offset) + (checkpoint?.bytes ?? 0),
     );
     if (!isTaken) return false;
     const details = { deliveryCount, attempts: deliveryCount, detail: cause.reason };

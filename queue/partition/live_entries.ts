@@ -1,6 +1,6 @@
 /**
  * Finds the log entries that are still needed: those with a message that is waiting, leased, in
- * transit to another queue, or retained by a feature, and those with the result of a job.
+ * transit to another queue, or retained by a feature, and those with the result or checkpoint of a job.
  *
  * Message bodies and results exist only in the log, so these entries must be kept; no other entry is ever read
  * again. They are computed from the stream of snapshot parts.
@@ -18,6 +18,7 @@ import type {
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
 import { storedResultsIn } from "../format/job_record.ts";
+import { entriesOf } from "../format/transfer.ts";
 import { isFeaturePart, rulesOf } from "./features.ts";
 
 /** The state collected so far from one partition's snapshot parts. */
@@ -61,6 +62,7 @@ export class LiveEntries {
 
   take(part: SnapshotPart): void {
     if (part.kind === "jobRecords") return this.#takeResults(part.records);
+    if (part.kind === "checkpoints") return this.#takeAll(part.entryIndex);
     if (isFeaturePart(part)) {
       const runs = rulesOf(part).retains?.(part);
       if (runs !== undefined && this.#current !== undefined) addRuns(this.#current.known, runs);
@@ -77,15 +79,14 @@ export class LiveEntries {
         };
         return;
       case "transfers":
-        for (const { entryIndex } of part.transfers) this.#found(entryIndex);
-        return;
+        return this.#takeAll(part.transfers.flatMap(entriesOf));
       case "arrival":
         this.#endPartition();
         for (const run of part.batches) {
           for (const { entryIndex } of batchesIn(run)) this.#found(entryIndex);
         }
-        for (const entryIndex of part.results?.entryIndex ?? []) this.#found(entryIndex);
-        return;
+        this.#takeAll(part.results?.entryIndex ?? []);
+        return this.#takeAll(part.checkpoints?.entryIndex ?? []);
       case "carried":
         return this.take(part.part);
       case "batches":
@@ -117,6 +118,10 @@ export class LiveEntries {
     if (work === undefined) return false;
     if (work.next().done) this.#work.shift();
     return true;
+  }
+
+  #takeAll(entryIndexes: Iterable<number>): void {
+    for (const entryIndex of entryIndexes) this.#found(entryIndex);
   }
 
   #takeResults(records: Uint8Array): void {

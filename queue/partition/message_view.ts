@@ -56,8 +56,16 @@ export type KeyBlockView =
 export type KeyWait =
   /** A message with the same key was requeued with a delay. */
   | { readonly by: "returned"; readonly offset: number; readonly untilMs: number }
-  /** The key's rate limit is reached or, with `ofQueue`, the partition's. */
-  | { readonly by: "rate"; readonly untilMs: number; readonly ofQueue?: boolean }
+  /**
+   * The key's rate limit is reached or, with `ofQueue`, the partition's. With `isCooldown`, a
+   * cooldown is the cause instead.
+   */
+  | {
+    readonly by: "rate";
+    readonly untilMs: number;
+    readonly ofQueue?: boolean;
+    readonly isCooldown?: boolean;
+  }
   /**
    * Partitions are being added to the queue, and older messages with the same key may be in another
    * partition.

@@ -12,6 +12,7 @@ import type { JobBatches } from "../batches/job_batches.ts";
 import { extrasOf } from "../catalog/extras.ts";
 import type { Copies } from "../fanout/copies.ts";
 import { BATCHES } from "../features/batches.ts";
+import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { Failure, NewMessages, PublishedBatch } from "../features/feature.ts";
@@ -298,9 +299,12 @@ export class Partition {
 
   /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
-    const ofMessages = this.#ranges.batches.first;
-    const ofResults = this.jobs?.firstEntryIndex;
-    return ofResults === undefined ? ofMessages : Math.min(ofResults, ofMessages ?? Infinity);
+    const first = Math.min(
+      this.#ranges.batches.first ?? Infinity,
+      this.jobs?.firstEntryIndex ?? Infinity,
+      this.features.get(CHECKPOINTS)?.firstEntryIndex ?? Infinity,
+    );
+    return first === Infinity ? undefined : first;
   }
 
   /** The next deadline of its messages, its features or its rate limit, if any. */

@@ -41,6 +41,8 @@ import type { LocatedJob } from "../format/job_status.ts";
 import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
+import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
+import { COOLDOWNS, type Cooldowns } from "../features/cooldowns.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { FeatureStates } from "../features/feature.ts";
@@ -135,9 +137,38 @@ export class PartitionView {
 
   /** The results that it keeps in the log; `undefined` without job records. */
   get results():
-    | Pick<JobTable, "recordCount" | "records" | "bytes" | "storedBytes" | "storedResults">
+    | Pick<
+      JobTable,
+      | "recordCount"
+      | "records"
+      | "bytes"
+      | "storedBytes"
+      | "storedResults"
+      | "customIdOf"
+      | "noteOf"
+    >
     | undefined {
     return this.features.get(JOBS);
+  }
+
+  get checkpoints(): Pick<Checkpoints, "get" | "values" | "storedBytes"> | undefined {
+    return this.features.get(CHECKPOINTS);
+  }
+
+  /** The size of the results and checkpoints that it keeps in the log. */
+  get storedBytes(): number {
+    return (this.results?.storedBytes ?? 0) + (this.checkpoints?.storedBytes ?? 0);
+  }
+
+  get cooldowns(): Pick<Cooldowns, "get" | "list" | "size" | "firstDeadlineMs"> | undefined {
+    return this.features.get(COOLDOWNS);
+  }
+
+  /** When the current delivery of a message began; `undefined` if it is not leased. */
+  leaseStartOf(offset: number): number | undefined {
+    const { messages } = this.#lifecycle;
+    const slot = messages.leaseOf(offset);
+    return slot === NO_SLOT ? undefined : messages.leases.startAt(slot);
   }
 
   /** The status of exactly this message, even if its job was redriven. */
@@ -205,10 +236,14 @@ export class PartitionView {
     return this.#lifecycle.ranges.expiries.at(offset);
   }
 
-  /** When a rate limit next allows a waiting message; `Infinity` if none is throttled. */
+  /** When a rate limit or a cooldown next allows a waiting message; `Infinity` if none is throttled. */
   get throttledUntilMs(): number {
-    const keyMs = this.#lifecycle.messages.keyed?.firstDueMs ?? Infinity;
-    return Math.min(this.#partition.dispatcher.rate.restsUntilMs, keyMs);
+    const { keyed, ready } = this.#lifecycle.messages;
+    return Math.min(
+      this.#partition.dispatcher.rate.restsUntilMs,
+      keyed?.firstDueMs ?? Infinity,
+      ready > 0 ? this.cooldowns?.firstDeadlineMs ?? Infinity : Infinity,
+    );
   }
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
@@ -435,6 +470,8 @@ export class PartitionView {
   #blockOf(offset: number): KeyBlockView | undefined {
     const { messages } = this.#lifecycle;
     if (messages.isHeldBack(offset)) return { by: "growing" };
+    const { untilMs } = this.cooldowns?.get() ?? {};
+    if (untilMs !== undefined) return { by: "rate", untilMs, ofQueue: true, isCooldown: true };
     const { keyed } = messages;
     const block = keyed?.blockOf(offset, this.#nowMs);
     if (keyed === undefined || block === undefined) return this.#blockOfQueue;

@@ -221,7 +221,7 @@ export class Outbox {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, stack, origin, route, atMs } = death;
+    const { deliveryCount, reason, detail, stack, origin, checkpointIndex, route, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -236,6 +236,7 @@ export class Outbox {
         ...(detail === undefined ? {} : { detail }),
         ...(stack === undefined ? {} : { stack }),
         ...(origin === undefined ? {} : { origin }),
+        ...(checkpointIndex === undefined ? {} : { checkpointIndex }),
         ...(route === undefined ? {} : { route }),
         atMs,
       },
@@ -377,10 +378,10 @@ export class Outbox {
     this.done(id);
     if (this.isSaturated(target.queue)) return;
     const forwarded = { ...transfer, id: this.#nextId++, target };
-    if (transfer.death?.stack === undefined) return this.#add(forwarded);
-    // Omit the stack trace: it reveals the worker's code, and the requester may have no permission
-    // to read dead letters.
-    const { stack: _, ...death } = transfer.death;
+    if (transfer.death === undefined) return this.#add(forwarded);
+    // Omit the stack trace and the checkpoint: they reveal the worker's code and data, and the
+    // requester may have no permission to read dead letters.
+    const { stack: _, checkpointIndex: __, ...death } = transfer.death;
     this.#add({ ...forwarded, death });
   }
 
@@ -471,8 +472,8 @@ export class Outbox {
   /** The oldest log entry that a transfer needs, if any. */
   get firstEntryIndex(): number | undefined {
     let first: number | undefined;
-    for (const { entryIndex } of this.#transfers.values()) {
-      if (entryIndex < (first ?? Infinity)) first = entryIndex;
+    for (const { entryIndex, death } of this.#transfers.values()) {
+      first = Math.min(first ?? Infinity, entryIndex, death?.checkpointIndex ?? Infinity);
     }
     return first;
   }

@@ -109,6 +109,12 @@ export class Topics implements TopicGraph {
     return this.#nodes.get(name);
   }
 
+  /** The catalog names of the topics that have a queue or topic as a subscriber or as their fallback. */
+  *sourcesOf(target: string): Generator<string> {
+    for (const { topic } of this.#table.ofTarget(target).values()) yield topicTarget(topic);
+    for (const [name, { fallback }] of this.#nodes) if (fallback === target) yield name;
+  }
+
   isQueue(name: string): boolean {
     const info = this.#host.find(name);
     return info !== undefined && info.topic === undefined && info.state !== "deleting";

@@ -11,6 +11,7 @@ import {
 import { until } from "../waiting.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { captureWarnings } from "../../client/_testing.ts";
+import { TestCluster } from "./test_cluster.ts";
 
 const settings = { resultTtlMs: 3_600_000, partitions: 3, maxDeliveries: 1 };
 
@@ -116,3 +117,101 @@ Deno.test("a schedule's job is found by its custom id, which may be an integer",
     assertEquals((await queue.job(17)).id, "mail/jobs/17");
   });
 });
+
+Deno.test("an earlier job's record does not answer for one in transit", async (t) => {
+  const sources: Record<string, (client: Client) => Promise<unknown>> = {
+    "an ack": async (client) => {
+      await client.queue("first").publish("x");
+      const publish = [{ queue: "full", body: "new", jobId: "order-17" }];
+      await client.queue("first").work((job) => job.ack({ publish }), { maxJobs: 1 });
+    },
+    "a topic": async (client) => {
+      await client.topics.ensure("orders");
+      await client.topic("orders").subscribe("full");
+      const { id } = await client.topic("orders").publish("new", { jobId: "order-17" });
+      await assertCode(() => client.cancelJob(id), ErrorCode.noJobRecords);
+    },
+    "fan-out": async (client) => {
+      await client.ensureQueue("source", { feeds: [{ queue: "full" }] });
+      await client.queue("source").publish("new", { jobId: "order-17" });
+    },
+  };
+  await using cluster = await TestCluster.start(1, { shards: 3 });
+  await using client = await cluster.connect();
+  await client.ensureQueue("full", { resultTtlMs: 3_600_000, maxMessages: 1 });
+  const queue = client.queue("full");
+  for (const [name, send] of Object.entries(sources)) {
+    await t.step(`from ${name}`, async () => {
+      await queue.publish("old", { jobId: "order-17" });
+      await queue.work((job) => job.text(), { maxJobs: 1 });
+      const filler = await queue.publish("filler", { delayMs: 3_600_000 });
+      await send(client);
+      const result = queue.waitForJob("order-17");
+      await Promise.all(
+        [() => queue.job("order-17"), () => queue.cancelJob("order-17")]
+          .map((call) => assertRejects(call, FlowMQError, "in transit")),
+      );
+      await client.removeMessage(filler.id);
+      await queue.work((job) => job.text(), { maxJobs: 1 });
+      assertEquals(await result, "new");
+    });
+  }
+});
+
+Deno.test("a job in steps is awaited to its last step, and canceled in any", () =>
+  withQueue(async (_, queue) => {
+    const stop = new AbortController();
+    const worker = queue.work((job) => {
+      const left = Number(job.text());
+      if (left === 0) return "done";
+      return job.ack({ publish: [{ queue: "mail", body: `${left - 1}`, jobId: job.jobId }] });
+    }, { signal: stop.signal });
+    await queue.publish("20", { jobId: "short" });
+    assertEquals(await queue.waitForJob("short"), "done");
+    for (let run = 0; run < 5; run++) {
+      await queue.publish("1000000", { jobId: run });
+      assertMatch(await queue.cancelJob(run), /^canceled/);
+      await assertRejects(() => queue.waitForJob(run), JobCanceledError);
+    }
+    stop.abort();
+    await worker;
+  }));
+
+Deno.test("newerThan waits for a job that the cluster has not seen yet", () =>
+  withQueue(async (_, queue) => {
+    const run = async (body: string) => {
+      await queue.publish(body, { jobId: "order-17" });
+      await queue.work((job) => job.text(), { maxJobs: 1 });
+    };
+    await run("old");
+    const { messageId: newerThan } = await queue.job("order-17");
+    const early = { newerThan, timeoutMs: 100 };
+    await assertCode(() => queue.waitForJob("order-17", early), ErrorCode.requestTimeout);
+    const result = queue.waitForJob("order-17", { newerThan });
+    await run("new");
+    assertEquals(await result, "new");
+    await assertRejects(() => queue.waitForJob("order-17", { newerThan: "other/0/1" }), TypeError);
+  }));
+
+Deno.test("explain, promote, redrive and batches take custom ids", () =>
+  withQueue(async (client, queue, call) => {
+    await client.ensureQueue("done", settings);
+    const batch = await client.batches.create({ completion: { queue: "done", jobId: "video" } });
+    await batch.add("mail", "1", { jobId: "seg 1", delayMs: 3_600_000 });
+    await batch.add("mail", "2", { jobId: "seg-2", delayMs: 3_600_000 });
+    await batch.seal();
+    assertEquals((await client.explain("mail/jobs/seg 1"))[0]!.reason, "delayed");
+    assertEquals(await client.promoteMessage("mail/jobs/seg 1"), "promoted");
+    assertEquals((await call("msg promote mail/jobs/seg-2")).code, 0);
+    await queue.work(async (job) => {
+      const { startedAtMs } = await queue.job(job.jobId);
+      assertEquals(typeof startedAtMs, "number");
+      await (job.text() === "1" ? job.ack() : job.reject("no"));
+    }, { maxJobs: 2 });
+    assertEquals((await client.batches.wait("done/jobs/video")).succeeded, 1);
+    const failed = client.batches.members("done/jobs/video", { state: "failed" });
+    assertEquals(await Array.fromAsync(failed, ({ jobId }) => jobId), ["mail/jobs/seg-2"]);
+    await until("it is a dead letter", async () => (await queue.deadLetters()).length > 0);
+    assertEquals((await call("queue dlq redrive mail mail/jobs/seg-2")).code, 0);
+    assertEquals((await queue.job("seg-2")).state, "waiting");
+  }));

@@ -19,6 +19,7 @@ const examples: Record<string, { readonly input?: string; readonly says: readonl
   "from_deno_kv.ts": {
     says: ["ada: You have mail", "ada: Still there?", "undelivered: ", "Missing recipient"],
   },
+  "long_job.ts": { says: ["starts after step 0", "step 1000", "intro.mp4 is encoded"] },
   "pipeline.ts": { says: ["parcel 1 shipped", "parcel 3 shipped"] },
   "web_hooks.ts": {
     says: ["429 too many requests", "200 thank you", "dead-lettered: the endpoint is gone"],

@@ -53,6 +53,14 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   reportProgress: ["POST /v1/queues/orders/messages:progress", 404, {
     body: { leaseId: "1.0.1", progress: 50 },
   }],
+  saveCheckpoint: ["POST /v1/queues/orders/messages:checkpoint", 404, {
+    body: { leaseId: "1.0.1", checkpoint: { page: 2 } },
+  }],
+  promoteCustomJob: ["POST /v1/queues/orders/jobs/first:promote", 409],
+  explainCustomJob: ["GET /v1/queues/orders/jobs/first/explanation", 409],
+  startCooldown: ["POST /v1/queues/orders/cooldowns?for=1m", 200],
+  listCooldowns: ["GET /v1/queues/orders/cooldowns", 200],
+  liftCooldowns: ["DELETE /v1/queues/orders/cooldowns", 200],
   settleMessages: ["POST /v1/queues/orders/messages:settle?nack=LEASE&delay=0", 200],
   peekMessages: ["GET /v1/queues/orders/messages?max=5&state=ready&preview=1", 200],
   getMessage: ["GET /v1/queues/orders/messages/0/0", 200],

@@ -167,6 +167,14 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     const { partitions } = (await admin.queues()).find(({ name }) => name === queue.name)!;
     await withoutRecords(queue.progress(`${partitions[0]!.id}.0.1`, 50));
   }, "consume"],
+  "Queue.saveCheckpoint": [async (queue, _, admin) => {
+    const { partitions } = (await admin.queues()).find(({ name }) => name === queue.name)!;
+    await queue.saveCheckpoint(`${partitions[0]!.id}.0.1`, 50);
+  }, "consume"],
+  "Queue.cancelJob": [(queue) => queue.cancelJob(`${queue.name}/0/0`), "cancel", "manage"],
+  "Queue.cooldown": [(queue) => queue.cooldown({ forMs: 0 }), "consume", "manage"],
+  "Queue.cooldowns": [(queue) => queue.cooldowns(), ...ALL],
+  "Queue.liftCooldowns": [(queue) => queue.liftCooldowns(), "manage"],
   "Queue.request": [async (queue) => {
     // No worker replies, so a timeout means that the request was permitted.
     await queue.request("hello", { timeoutMs: 500 }).catch((error) => {

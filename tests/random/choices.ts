@@ -16,7 +16,7 @@ import type { Random } from "../simulation/world/random.ts";
 export const QUEUES: readonly string[] = ["a", "b", "c"];
 export const TOPICS: readonly string[] = ["s", "t"];
 export const JOB_IDS: readonly string[] = ["j1", "j2", "j3", "j4", "j5"];
-const KEYS = ["k1", "k2", "k3"];
+export const KEYS = ["k1", "k2", "k3"];
 const ROUTING_KEYS = ["a", "eu.paid", "us.paid"];
 const DEDUPLICATION_KEYS = ["u1", "u2", "u3", "u4"];
 
@@ -92,6 +92,8 @@ const QUEUE_SETTINGS: Table<GivenSettings> = {
   sqsAttributes: oneOf({}, { DeduplicationScope: "queue" }),
   amqpDeclaration: oneOf({}, { durable: "true" }),
   deletionProtection: oneOf(false, true),
+  keyHeader: oneOf("", "tenant"),
+  uniqueHeader: oneOf("", "amqp.message-id"),
 };
 
 const TOPIC_OPTIONS: Table<TopicOptions> = {

@@ -32,6 +32,8 @@ async function settle(
 ): Promise<void> {
   const { random, ledger } = run;
   const message = run.recognize(received);
+  const { of = nameOf(received) } = received.checkpoint as { of?: string } ?? {};
+  if (of !== nameOf(received)) throw new Error(`${received.id} has the checkpoint of ${of}`);
   const operation = random.pick(ACTIONS);
   if (operation === "abandon") return;
   const children: Message[] = [];
@@ -71,10 +73,20 @@ async function settle(
 async function handle(run: Run, delivery: Delivery): Promise<void> {
   if (run.random.chance(0.3)) await run.calls.sleep(run.random.magnitude(1, 300));
   if (run.random.chance(0.1)) delivery.progress(50);
+  if (run.choices.uses("checkpoints", 0.5) && run.random.chance(0.3)) {
+    const checkpoint = { of: nameOf(delivery) };
+    await run.calls.make(
+      "saveCheckpoint",
+      [delivery.id],
+      () => delivery.saveCheckpoint(checkpoint),
+    );
+  }
   await settle(run, delivery.queue, delivery, async ({ operation, delayMs, answer, publish }) => {
     if (operation === "ack") await delivery.ack({ answer, publish });
     else if (operation === "reject") await delivery.reject("rejected");
-    else await delivery[operation]({ delayMs });
+    else if (operation === "release" && run.choices.uses("cooldowns", 0.5) && delayMs) {
+      await delivery.cooldown({ forMs: delayMs });
+    } else await delivery[operation]({ delayMs });
     return true;
   });
 }

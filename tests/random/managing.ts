@@ -6,7 +6,7 @@
 
 import type { Client } from "../../client/mod.ts";
 import { type GivenSettings, queueSettings } from "../../queue/format/settings.ts";
-import { JOB_IDS, QUEUES, TOPICS } from "./choices.ts";
+import { JOB_IDS, KEYS, QUEUES, TOPICS } from "./choices.ts";
 import type { Operation, Run } from "./run.ts";
 
 /** Creates the queues and topics of a run. */
@@ -82,6 +82,16 @@ async function pause(run: Run, client: Client): Promise<void> {
   await run.calls.make("pause", [queue.name], () => queue.pause());
   await run.calls.sleep(run.random.magnitude(10, 1_000));
   await run.calls.make("resume", [queue.name], () => queue.resume());
+}
+
+async function coolDown(run: Run, client: Client): Promise<void> {
+  const queue = client.queue(run.queue());
+  const key = run.random.pick([undefined, ...KEYS]);
+  const options = { key, forMs: run.random.magnitude(10, 1_000) };
+  await run.calls.make("cooldown", [queue.name, options], () => queue.cooldown(options));
+  await run.calls.make("cooldowns", [queue.name], () => queue.cooldowns());
+  if (run.random.chance(0.5)) return;
+  await run.calls.make("liftCooldowns", [queue.name, key], () => queue.liftCooldowns({ key }));
 }
 
 /** Sets a policy for a while. It supplies no setting that lets a queue discard messages. */
@@ -251,6 +261,7 @@ export const MANAGING: readonly Operation[] = [
   { weight: 1, share: 0.3, perform: recreate },
   { weight: 2, share: 0.5, perform: move },
   { weight: 1, share: 0.3, perform: pause },
+  { weight: 1, share: 0.3, perform: coolDown },
   { weight: 1, share: 0.3, perform: restrict },
   { weight: 1, share: 0.3, perform: purge },
   { weight: 3, share: 0.6, perform: redrive },

@@ -9,7 +9,13 @@ import type { MessageHeaders } from "./message_record.ts";
 import { DEATH_REASONS } from "../messages/redrive_messages.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
-import { JOB_ID_HEADER, placeOfId, placeOfOrigin } from "../../queue/format/job_record.ts";
+import {
+  CHECKPOINT_HEADER,
+  customIdOf,
+  JOB_ID_HEADER,
+  placeOfId,
+  placeOfOrigin,
+} from "../../queue/format/job_record.ts";
 import {
   type DeadLetterRecord,
   DEATH_HISTORY_HEADER,
@@ -50,6 +56,8 @@ export const DeadLetterHeader = {
   partitionId: `${prefix}partition-id`,
   /** If the source queue keeps job records: `PARTITION/OFFSET` of the job's first message. */
   job: `${prefix}job`,
+  /** The job's checkpoint, if it had one. Clients hide it, and a redrive restores it. */
+  checkpoint: `${prefix}checkpoint`,
 } as const;
 
 /** Properties of the original message that a dead letter preserves. */
@@ -95,6 +103,7 @@ export function withDeadLetterHeaders(
   headers: MessageHeaders,
   death: Omit<DeadLetterRecord, "entryIndex" | "position">,
   original: { readonly [Name in keyof FormerMessage]: FormerMessage[Name] | undefined } = {},
+  checkpoint?: string,
 ): MessageHeaders {
   const { queue, partition, offset, deliveryCount, reason, detail, stack, atMs } = death;
   const { ttlMs, publishedAtMs, unique, partitionId } = original;
@@ -118,19 +127,40 @@ export function withDeadLetterHeaders(
     ...(unique === undefined ? {} : { [DeadLetterHeader.unique]: unique }),
     ...(partitionId === undefined ? {} : { [DeadLetterHeader.partitionId]: String(partitionId) }),
     ...(job === undefined ? {} : { [DeadLetterHeader.job]: `${job.partition}/${job.offset}` }),
+    ...(checkpoint === undefined ? {} : { [DeadLetterHeader.checkpoint]: checkpoint }),
   };
 }
 
+/** The ids that select a dead letter, other than its own: its original id, and its custom id. */
+export function otherIdsOf(headers: MessageHeaders, deadLetterQueue: string): string[] {
+  const [death, customId] = [parseDeadLetterHeaders(headers), customIdOf(headers)];
+  const queues = customId === undefined ? [] : [deadLetterQueue, death?.queue ?? deadLetterQueue];
+  const chosen = queues.map((queue) => `${queue}/jobs/${customId}`);
+  return death ? [`${death.queue}/${death.partition}/${death.offset}`, ...chosen] : chosen;
+}
+
 /**
- * Removes the header that names a job. A publisher can set it to anything, so it must not survive
- * into a message that is published or returns to the queue.
+ * Removes the headers that name a job and hold its checkpoint. A publisher can set them to anything,
+ * so they must not survive into a message that is published or returns to the queue.
  *
  * @returns The same object if there is nothing to remove.
  */
 export function withoutJobId(headers: MessageHeaders): MessageHeaders {
   // Untyped callers can pass any value, which encoding rejects.
-  if (headers?.[JOB_ID_HEADER] === undefined) return headers;
-  const { [JOB_ID_HEADER]: _, ...others } = headers;
+  if ((headers?.[JOB_ID_HEADER] ?? headers?.[CHECKPOINT_HEADER]) === undefined) return headers;
+  const { [JOB_ID_HEADER]: _, [CHECKPOINT_HEADER]: __, ...others } = headers;
+  return others;
+}
+
+/**
+ * Removes the headers that hold a checkpoint, which applications do not see as headers.
+ *
+ * @returns The same object if there is nothing to remove.
+ */
+export function withoutCheckpoint(headers: MessageHeaders): MessageHeaders {
+  const { checkpoint } = DeadLetterHeader;
+  if ((headers[CHECKPOINT_HEADER] ?? headers[checkpoint]) === undefined) return headers;
+  const { [CHECKPOINT_HEADER]: _, [checkpoint]: __, ...others } = headers;
   return others;
 }
 
@@ -169,7 +199,11 @@ export function redrivenHeaders(
   queue: string,
   firstPartitionId: number,
 ): MessageHeaders {
-  const own = withoutDeadLetterHeaders(withoutJobId(withFormerRoute(headers)));
+  const checkpoint = headers[DeadLetterHeader.checkpoint];
+  const own = {
+    ...withoutDeadLetterHeaders(withoutJobId(withFormerRoute(headers))),
+    ...(checkpoint !== undefined && { [CHECKPOINT_HEADER]: checkpoint }),
+  };
   const job = headers[DeadLetterHeader.job];
   const continues = job !== undefined && headers[DeadLetterHeader.queue] === queue &&
     Number(headers[DeadLetterHeader.partitionId]) >= firstPartitionId;

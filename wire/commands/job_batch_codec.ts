@@ -24,10 +24,12 @@ import {
   parseMembership,
   renameTicket,
 } from "../../queue/format/job_batch.ts";
+import { customIdOf } from "../../queue/format/job_record.ts";
 import type { TransferTarget } from "../../queue/format/transfer.ts";
 import { concatBytes, decodeUtf8, encodeUtf8, readU32, readU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { commandHeaderBytes, commandPartitionId } from "./command_header.ts";
+import { CommandLabels } from "./message_labels.ts";
 import { encodeMessageOptions } from "./message_options.ts";
 import { encodeHeaders, type MessageHeaders } from "./message_record.ts";
 import {
@@ -71,6 +73,7 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
   if (!isValid) {
     throw new MalformedFrameError(`Cannot read a createBatch command of ${bytes.length} bytes`);
   }
+  const customId = customIdOf(new CommandLabels(publish).headersOf(0));
   return {
     kind: "createBatch",
     partitionId: commandPartitionId(bytes),
@@ -80,6 +83,7 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
     expiresInMs: readU64(bytes, commandHeaderBytes),
     bytes: publishAreaBytes(publish),
     priority: publishDetails(publish)?.at(0).priority ?? 0,
+    ...(customId !== undefined && { customId }),
   };
 }
 

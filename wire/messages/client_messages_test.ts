@@ -296,6 +296,20 @@ const requests: ClientRequest[] = [
   { kind: "findCustomJob", partitionId: 3, customId: "order-17", waitMs: 500 },
   { kind: "findJob", partitionId: 3, offset: 2 ** 40, home: 1, waitMs: 500 },
   {
+    kind: "saveCheckpoint",
+    partitionId: 3,
+    sessionId: 4,
+    consumerId: 1,
+    offset: 7,
+    deliveryCount: 2,
+    sequence: 9,
+    value: Uint8Array.of(0x31),
+  },
+  { kind: "setCooldown", partitionId: 3, key: "acme", forMs: 500, offset: 7 },
+  { kind: "liftCooldowns", partitionId: 3, key: "acme" },
+  { kind: "findJobInTransit", queue: "mail", customId: "order-17" },
+  { kind: "searchTransit", targets: ["mail", "topic:orders"], customId: "order-17" },
+  {
     kind: "reportProgress",
     partitionId: 3,
     consumerId: 0,
@@ -478,6 +492,9 @@ const replies: ServerReply[] = [
     result: Uint8Array.of(1, 65),
   },
   { kind: "consumerControlled", ready: 7, pulled: true },
+  { kind: "cooldownSet", untilMs: 2 ** 40 },
+  { kind: "cooldownsLifted", count: 2 },
+  { kind: "jobInTransit", mayBeInTransit: true },
   { kind: "progressReported", statuses: Uint8Array.of(0, 1), term: 1, index: 2 },
   { kind: "cancellation", outcome: "finished", isUncertain: true },
   { kind: "purged", count: 2 ** 40, term: 1, index: 2 },
@@ -792,7 +809,8 @@ Deno.test("every reply round-trips through encodeReply() and decodeReply()", () 
 });
 
 Deno.test("decodeRequest() returns undefined for the types of a later version", () => {
-  for (const type of [0, 99, 128, 200, 255]) {
+  // 90 and 91 are the internal requests of nodes.
+  for (const type of [0, 90, 91, 99, 128, 200, 255]) {
     assertEquals(decodeRequest(type, encodeCbor({})), undefined);
   }
 });

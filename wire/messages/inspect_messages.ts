@@ -5,6 +5,7 @@
  */
 
 import type { JobMemory, Verdict } from "../../queue/format/resources.ts";
+import type { Cooldown } from "../../queue/format/machine_snapshot.ts";
 import type { KeyCounts } from "../../queue/keys/key_counts.ts";
 import type { HistoryReport } from "../../queue/features/history.ts";
 import type {
@@ -93,6 +94,10 @@ export interface PeekedRecord {
   readonly publishedAtMs: number;
   /** The lease, if the message is leased. */
   readonly lease?: LeaseReport;
+  /** When the current delivery began, if the message is leased. Since 0.6.0. */
+  readonly startedAtMs?: number;
+  /** The progress of its job as JSON, if it has any. Since 0.6.0. */
+  readonly progress?: string;
   /** When it is due, if it is delayed. */
   readonly dueAtMs?: number;
   /** When its TTL expires, if it has one. Nodes before 0.4.0 do not report it. */
@@ -203,6 +208,10 @@ export interface PartitionInspection {
   readonly refusal?: Verdict;
   /** Its data that no reachable node can read, if any. Since 0.5.0. */
   readonly corruptData?: readonly CorruptData[];
+  /** Its longest cooldowns, if any. Those of keys need permission to consume or manage. Since 0.6.0. */
+  readonly cooldowns?: readonly Cooldown[];
+  /** The number of further cooldowns, if any. */
+  readonly unlistedCooldowns?: number;
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -231,7 +240,7 @@ const lease: Reader<LeaseReport> = record({ consumer, sinceMs: uint, endsAtMs: u
 const keyBlocker = word("leased", "returned", "rate", "growing");
 const leased = readerOf({ offset: uint, lease });
 const returned = readerOf({ offset: uint, untilMs: uint });
-const rate = readerOf({ untilMs: uint, "ofQueue?": boolean });
+const rate = readerOf({ untilMs: uint, "ofQueue?": boolean, "isCooldown?": boolean });
 
 const keyBlock: Reader<KeyBlockReport> = (value, field) => {
   const by = keyBlocker(map(value, field)["by"], "by");
@@ -273,6 +282,8 @@ const peekedRecord: Reader<PeekedRecord> = record({
   index: uint,
   publishedAtMs: uint,
   "lease?": lease,
+  "startedAtMs?": uint,
+  "progress?": text,
   "dueAtMs?": uint,
   "block?": keyBlock,
   "expiresAtMs?": uint,
@@ -331,6 +342,8 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   "diskShortage?": record({ message: text }),
   "refusal?": verdict,
   "corruptData?": [corruptData],
+  "cooldowns?": [record<Cooldown>({ "key?": text, untilMs: uint })],
+  "unlistedCooldowns?": uint,
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,
     queue: text,

@@ -1,11 +1,21 @@
 /**
- * Jobs by their ids: status, waiting and progress. Results travel with acks (`job_results.ts`).
+ * Jobs by their ids: status, waiting, progress, checkpoints and cooldowns. Results travel with acks (`job_results.ts`).
  *
  * @module
  */
 
 import { type FoundJob, JOB_STATES, type JobSettings } from "../../queue/format/job_status.ts";
-import { bytes, type Reader, record, text, u32, uint, uintTo, word } from "../format/readers.ts";
+import {
+  boolean,
+  bytes,
+  type Reader,
+  record,
+  text,
+  u32,
+  uint,
+  uintTo,
+  word,
+} from "../format/readers.ts";
 import { deathReason } from "./redrive_messages.ts";
 import { QUEUE_SETTINGS } from "../../queue/format/settings.ts";
 
@@ -28,6 +38,8 @@ export const foundJob: Reader<FoundJob> = record({
   "dueAtMs?": uint,
   "replacedBy?": text,
   "finishedAtMs?": uint,
+  "startedAtMs?": uint,
+  "customId?": text,
 });
 
 export const jobRequests = {
@@ -70,10 +82,67 @@ export const jobRequests = {
     "progressReported",
     { needs: "jobRecords" },
   ],
+  /** Replaces the checkpoint of a leased job. Its next deliveries have the header `flowmq-checkpoint`. */
+  saveCheckpoint: [
+    103,
+    {
+      partitionId: u32,
+      /** Absent for sessionless leases. */
+      "sessionId?": uint,
+      consumerId: u32,
+      offset: uint,
+      deliveryCount: uint,
+      /** A checkpoint does not replace one of the same delivery that has a higher number. */
+      sequence: uint,
+      /** JSON of up to 65,536 bytes. */
+      value: bytes,
+    },
+    "progressReported",
+    { needs: "checkpoints" },
+  ],
+  /** Pauses the deliveries of a key, or else of the partition. It never shortens a cooldown. */
+  setCooldown: [
+    104,
+    {
+      partitionId: u32,
+      "key?": text,
+      /** More than a day counts as a day. */
+      forMs: uint,
+      /** A message of the key. The request fails if the cooldown would not hold it back. */
+      "offset?": uint,
+    },
+    "cooldownSet",
+    { needs: "cooldowns" },
+  ],
+  /** Ends the cooldown of a key, or else all cooldowns of the partition. */
+  liftCooldowns: [106, { partitionId: u32, "key?": text }, "cooldownsLifted", {
+    needs: "cooldowns",
+  }],
+  /** Asks shard 0 whether any shard may have a job with a custom id in transit to a queue. */
+  findJobInTransit: [
+    127,
+    { queue: text, customId: text },
+    "jobInTransit",
+    "reads",
+    { needs: "transitLookups" },
+  ],
+  /** The same for one shard, and any of several queues and topics. Shard 0 sends it. */
+  searchTransit: [
+    88,
+    { targets: [text], customId: text },
+    "jobInTransit",
+    "reads",
+    { needs: "transitLookups" },
+  ],
 } as const;
 
 export const jobReplies = {
   jobFound: [170, foundJob],
   /** One byte per job: its status, as in `settled`. */
   progressReported: [171, { statuses: bytes, term: uint, index: uint }],
+  /** When the cooldown ends. */
+  cooldownSet: [146, { untilMs: uint }],
+  cooldownsLifted: [147, { count: uint }],
+  /** It is also set if more messages are in transit than the shard has searched yet. */
+  jobInTransit: [150, { mayBeInTransit: boolean }],
 } as const;

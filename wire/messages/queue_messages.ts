@@ -49,6 +49,8 @@ export interface PartitionCounts extends PartitionStats {
    * or consumers started on it. Present with `oldestAtMs` if messages are ready. Since 0.4.0.
    */
   readonly progressAtMs?: number;
+  /** Set while it has messages, and it or one of its keys is in a cooldown. Since 0.6.0. */
+  readonly hasCooldown?: boolean;
   /**
    * An estimate of its sessionless receivers (HTTP, SQS, `receive()`), which `consumers` excludes; absent if there are
    * none. Since 0.4.0.
@@ -157,6 +159,7 @@ export const partitionCounts: Reader<PartitionCounts> = record({
   "moving?": record<MoveProgress>({ shard: uint, percent: uint, "obstacle?": text }),
   "oldestAtMs?": uint,
   "progressAtMs?": uint,
+  "hasCooldown?": boolean,
   "receivers?": uint,
   "isQuarantined?": boolean,
 });

@@ -46,7 +46,7 @@ export const restoreRequests = {
   restorePartition: [
     96,
     {
-      /** An encoded `arriveMessages`, `arriveResults` or `arriveState` command. */
+      /** An encoded `arriveMessages`, `arriveResults`, `arriveCheckpoint` or `arriveState` command. */
       arrival: bytes,
     },
     "arrivingReply",

@@ -130,7 +130,7 @@ export const topicReplies = {
     /** Whether a topic on any of the routes has a subscription with a header filter. */
     usesHeaders: boolean,
     /** The queues of all routes, each once. */
-    queues: [{ name: text, id: uint }],
+    queues: [{ name: text, id: uint, "keyHeader?": text, "uniqueHeader?": text }],
     /**
      * One route per message, in order. To bound its cost, the reply may end early, after at least
      * one route.
@@ -144,6 +144,8 @@ export const topicReplies = {
       "unlisted?": uint,
       /** Whether all queues are listed, and the user may publish to each of them. */
       canPublish: boolean,
+      /** Set if any of the queues, listed or not, has a `keyHeader` or a `uniqueHeader`. */
+      "mapsHeaders?": boolean,
     }],
   }],
 } as const;

@@ -4,13 +4,12 @@
  * @module
  */
 
-import { batchMembers, coreOf } from "../../../client/internal.ts";
+import { batchMembers, coreOf, jobIdProblem, parseJobId } from "../../../client/internal.ts";
 import {
   type BatchMember,
   type BatchStatus,
   type Client,
   FlowMQError,
-  parseMessageId,
   RequestTimeoutError,
 } from "../../../mod.ts";
 import { jobJson } from "../../../http/common/job_json.ts";
@@ -51,9 +50,9 @@ export function checkTicket(ticket: string): string {
 
 /** Returns a valid id or ticket, or throws a usage error. */
 function checkBatch(batch: string): string {
-  if (parseTicket(batch) !== undefined || parseMessageId(batch) !== undefined) return batch;
+  if (parseTicket(batch) !== undefined || parseJobId(batch) !== undefined) return batch;
   throw new UsageError(
-    `Invalid batch id ${JSON.stringify(batch)}: expected QUEUE/PARTITION/OFFSET`,
+    `Invalid batch id ${JSON.stringify(batch)}: expected QUEUE/PARTITION/OFFSET or QUEUE/jobs/ID`,
   );
 }
 
@@ -80,7 +79,7 @@ function tooLate(verb: string, batch: BatchStatus): CommandOutput {
 
 /** The batch whose completion job has this id; `undefined` if there is none, or the lookup fails. */
 export async function batchOfJob(client: Client, id: string): Promise<BatchStatus | undefined> {
-  if (parseMessageId(id) === undefined) return undefined;
+  if (parseJobId(id) === undefined) return undefined;
   try {
     return await client.batches.status(id, { timeoutMs: EXTRA_READ_MS });
   } catch (error) {
@@ -121,6 +120,9 @@ const batchCreate = clusterCommand({
   flags: {
     header: headersFlag({ short: "H", help: "A header of the completion job." }),
     priority: priorityFlag,
+    jobId: textFlag({
+      help: "The custom id of the completion job, which then names the batch too.",
+    }),
     unique: textFlag({ help: "Deduplication key: keep one batch with this key in the queue." }),
     onFailure: choiceFlag(["continue", "cancel"], {
       help: "Whether a failed member is counted, or fails the batch and cancels the others.",
@@ -140,8 +142,11 @@ const batchCreate = clusterCommand({
   },
 
   async answer({ flags, positionals: [queue, body] }, withCluster, terminal) {
-    const { header, priority, unique, onFailure, expiresIn: expiresInMs } = flags;
-    const completion = { queue: queue!, body, headers: collectHeaders(header, terminal), priority };
+    const { header, priority, jobId, unique, onFailure, expiresIn: expiresInMs } = flags;
+    const idProblem = jobId === undefined ? undefined : jobIdProblem(jobId);
+    if (idProblem !== undefined) throw new UsageError(`--job-id is an ${idProblem}`);
+    const headers = collectHeaders(header, terminal);
+    const completion = { queue: queue!, body, headers, priority, jobId };
     const batch = await withCluster((client) =>
       client.batches.create({ completion, unique, onFailure, expiresInMs })
     );
@@ -233,7 +238,7 @@ const batchMembersCommand = clusterCommand({
   summary: "List the members of a batch, with their results and errors",
   synonyms: ["batch jobs", "batch results"],
   description: [
-    "Prints one line per member: its id, its state, and its result or last error, separated by " +
+    "Prints one line per member: its id, its state, its result or last error, and its custom id, separated by " +
     "tabs. With --json, each line is an object, as in flowmq job get. The state is unrecorded if " +
     "the record of a finished member has expired.",
     "The queues of the members must have a --result-ttl from before the members are added.",
@@ -266,12 +271,13 @@ const batchMembersCommand = clusterCommand({
   },
 });
 
-function memberLine({ id, state, result, error }: BatchMember): string {
+function memberLine({ id, jobId = "", state, result, error }: BatchMember): string {
   const detail = state === "completed" ? result : error;
   const shown = detail instanceof Uint8Array
     ? `${formatBytes(detail.length)} of binary data`
     : JSON.stringify(detail) ?? "";
-  return [oneLine(id, 300), state, oneLine(shown, Infinity)].join("\t").trimEnd();
+  return [oneLine(id, 300), state, oneLine(shown, Infinity), oneLine(jobId, 500)].join("\t")
+    .trimEnd();
 }
 
 const batchWait = clusterCommand({

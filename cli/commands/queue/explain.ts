@@ -29,7 +29,7 @@ export const explain = clusterCommand({
     "whose copies are blocked. If publishes wait, a sentence names the limit and the fix.",
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
-    "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
+    "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, keyCooldown, queueCooldown, heldBack, noCredit, underWay, " +
     "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, queueFull, limitReached, " +
     "jobRecordsFull, jobRecordsNearlyFull, corrupt, noQuorum and noLeader. A topic can also have noSubscription or copiesBlocked.",
   ],

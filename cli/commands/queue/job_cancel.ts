@@ -6,7 +6,7 @@
 
 import { hasCode } from "../../../client/internal.ts";
 import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
-import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
+import { jobIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { batchOfJob } from "./batch.ts";
 import { forEachMessageId, type ResultDetails } from "./msg_change.ts";
@@ -72,6 +72,5 @@ export const jobCancel = clusterCommand({
       cancellation === "canceledWaiting"
         ? removedBatchOf(client, id)
         : replacementOf(client, id, cancellation),
-    checkJobId,
   ),
 });

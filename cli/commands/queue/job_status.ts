@@ -9,7 +9,7 @@ import { jobJson } from "../../../http/common/job_json.ts";
 import { type JobStatus, parseMessageId, RequestTimeoutError } from "../../../mod.ts";
 import { parseLossless } from "../../../text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
-import { durationFlag, switchFlag } from "../../flags/flags.ts";
+import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { heldJobLines } from "./batch.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -62,6 +62,10 @@ export const jobWait = clusterCommand({
       minimumMs: 1,
       maximumMs: 86_400_000,
     }),
+    newerThan: textFlag({
+      valueName: "ID",
+      help: "Wait for a later job with the custom id than the one with this message id.",
+    }),
     raw: switchFlag({ help: "Print the result without a final newline." }),
   },
   examples: {
@@ -69,7 +73,11 @@ export const jobWait = clusterCommand({
     "flowmq job wait thumbnails/0/3 --raw > small.png": "Save a binary result.",
   },
 
-  async answer({ flags: { json, raw, maxWait }, positionals: [text] }, withCluster, terminal) {
+  async answer(
+    { flags: { json, raw, maxWait, newerThan }, positionals: [text] },
+    withCluster,
+    terminal,
+  ) {
     const { stdout, interrupted: signal } = terminal;
     const place = jobTarget(checkJobId(text!));
     const job = await withCluster(async (client) => {
@@ -77,7 +85,7 @@ export const jobWait = clusterCommand({
         return await finishedJob(
           coreOf(client),
           place,
-          { signal, timeoutMs: maxWait },
+          { signal, timeoutMs: maxWait, newerThan },
           parseLossless,
         );
       } catch (error) {
@@ -108,11 +116,13 @@ function detailRows(job: JobStatus): string[][] {
   const rows = {
     state: reason === undefined ? state : `${state} (${reason})`,
     [parseMessageId(id) ? "redriven as" : "message"]: messageId === id ? undefined : messageId,
+    "custom id": job.jobId === id ? undefined : job.jobId,
     "replaced by": job.replacedBy,
     attempts: formatCount(attempts),
     "last error": JSON.stringify(error),
     progress: JSON.stringify(progress),
     due: dateOf(job.dueAtMs),
+    started: dateOf(job.startedAtMs),
     finished: dateOf(job.finishedAtMs),
     result: result instanceof Uint8Array
       ? `${formatBytes(result.length)} of binary data`

@@ -6,7 +6,7 @@
 
 import type { Client, Promotion, Removal } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
+import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
@@ -29,7 +29,7 @@ const msgRm = clusterCommand({
     "lost.",
     "Several ids are processed independently, and the exit code is that of the first error.",
   ],
-  positionals: [{ ...messageIdArgument, repeats: true }],
+  positionals: [{ ...jobIdArgument, repeats: true }],
   examples: {
     "flowmq msg rm mails/0/17": "Cancel a delayed message.",
     "flowmq msg rm mails/0/17 mails/0/{20..29}": "Remove several messages.",
@@ -65,7 +65,7 @@ const msgPromote = clusterCommand({
     "and the error names that message. Several ids are processed in order, and the exit code is that of " +
     "the first error.",
   ],
-  positionals: [{ ...messageIdArgument, repeats: true }],
+  positionals: [{ ...jobIdArgument, repeats: true }],
   examples: { "flowmq msg promote mails/0/17": "Run a delayed message now." },
 
   answer: forEachMessageId(
@@ -100,10 +100,9 @@ export function forEachMessageId<Result extends string>(
   sentences: Readonly<Record<Result, (id: string) => string>>,
   change: (client: Client, id: string) => Promise<Result>,
   detailsOf?: (client: Client, id: string, result: Result) => Promise<ResultDetails | undefined>,
-  checkId: (id: string) => string = checkMessageId,
 ): Parameters<typeof clusterCommand>[0]["answer"] {
   return async ({ flags: { json }, positionals }, withCluster, { stdout, stderr }) => {
-    const ids = positionals.flatMap(expandRange).map(checkId);
+    const ids = positionals.flatMap(expandRange).map(checkJobId);
     let firstExitCode: ExitCode = ExitCode.ok;
     await withCluster(async (client) => {
       for (const id of ids) {

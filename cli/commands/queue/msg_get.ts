@@ -7,11 +7,7 @@
 import { explainGone } from "../../../client/internal.ts";
 import type { MessageReport, PeekedMessage } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import {
-  checkMessageId,
-  checkMutuallyExclusive,
-  messageIdArgument,
-} from "../../flags/common_arguments.ts";
+import { checkJobId, checkMutuallyExclusive, jobIdArgument } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { switchFlag } from "../../flags/flags.ts";
@@ -40,7 +36,7 @@ export const msgGet = clusterCommand({
     "in the queue, the exit code is 4. An acked message is still shown while the queue's " +
     "history retains it.",
   ],
-  positionals: [messageIdArgument],
+  positionals: [jobIdArgument],
   flags: { raw: switchFlag({ help: "Print only the body, unmodified." }) },
   examples: {
     "flowmq msg get orders/0/17": "Show the message at offset 17 of partition 0.",
@@ -49,7 +45,7 @@ export const msgGet = clusterCommand({
 
   async answer({ flags: { raw, json }, positionals: [text] }, withCluster, { stdout }) {
     checkMutuallyExclusive({ "--raw": raw, "--json": json });
-    const id = checkMessageId(text!);
+    const id = checkJobId(text!);
     const report = await withCluster((client) => client.message(id));
     const { message, nowMs } = report;
     if (message === undefined) throw new CommandError(notFoundMessage(report), ExitCode.notFound);

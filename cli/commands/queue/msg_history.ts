@@ -7,7 +7,7 @@
 import { historyEventJson } from "../../../http/common/json_forms.ts";
 import type { MessageHappening, MessageHistoryReport } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
+import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatCount, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
@@ -60,7 +60,7 @@ export const msgHistory = clusterCommand({
     "index is that of the event's entry in the shard's log. If there are no events, the exit " +
     "code is 4.",
   ],
-  positionals: [messageIdArgument],
+  positionals: [jobIdArgument],
   examples: {
     "flowmq msg history orders/0/17": "Show each delivery, its consumer and its outcome.",
     "flowmq msg history orders/0/17 --json | jq -r 'select(.what == \"acked\").client'":
@@ -68,7 +68,7 @@ export const msgHistory = clusterCommand({
   },
 
   async answer({ positionals: [text] }, withCluster, { stdout }) {
-    const id = checkMessageId(text!);
+    const id = checkJobId(text!);
     const report = await withCluster((client) => client.messageHistory(id));
     const { happenings: events, state, nowMs } = report;
     if (events.length === 0) throw new CommandError(noHistoryMessage(report), ExitCode.notFound);

@@ -42,7 +42,7 @@ import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
 import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "./batch.ts";
-import { customIdProblem } from "../../../queue/format/job_record.ts";
+import { jobIdProblem } from "../../../client/internal.ts";
 
 const flags = {
   key: textFlag({
@@ -164,7 +164,7 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   const problem = routingKeyProblem(values.routingKey);
   if (problem !== undefined) throw new UsageError(`cannot use --routing-key: ${problem}`);
   const { jobId } = values;
-  const idProblem = jobId === undefined ? undefined : customIdProblem(jobId);
+  const idProblem = jobId === undefined ? undefined : jobIdProblem(jobId);
   if (idProblem !== undefined) throw new UsageError(`cannot use --job-id: ${idProblem}`);
   const headers = withRoutingKey(collectHeaders(header, terminal), values.routingKey);
   return {

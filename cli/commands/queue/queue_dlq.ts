@@ -4,6 +4,7 @@
  * @module
  */
 
+import { parseJobId } from "../../../client/basics.ts";
 import { hasSizeLimit } from "../../../queue/format/settings.ts";
 import {
   type Client,
@@ -11,7 +12,6 @@ import {
   type IncomingMessage,
   type IncomingReport,
   type LeftDeadLetter,
-  parseMessageId,
   QueueNotFoundError,
   type RedriveInfo,
   type StartRedriveOptions,
@@ -422,10 +422,10 @@ function tableOf(
 
 /** Checks that `text` is an offset in the dead-letter queue or a message id. */
 function checkDeadLetterId(queue: string, text: string): void {
-  if (/^\d+$/.test(text) || parseMessageId(text) !== undefined) return;
+  if (/^\d+$/.test(text) || parseJobId(text) !== undefined) return;
   throw new UsageError(
     `${JSON.stringify(text)} is not a valid dead letter: ` +
-      `expected an offset, or an id such as ${queue}/0/17`,
+      `expected an offset, or an id such as ${queue}/0/17 or ${queue}/jobs/ID`,
   );
 }
 

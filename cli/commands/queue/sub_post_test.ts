@@ -214,6 +214,18 @@ Deno.test("429 and Retry-After release a message with a delay", () =>
     assertMatch((await call("msg get jobs/0/0")).stdout, /delayed/);
   }));
 
+Deno.test("--cooldown pauses the key of a message for the time of Retry-After", () =>
+  withNode(async (call) => {
+    await using endpoint = startEndpoint(({ text }) =>
+      new Response(null, { status: Number(text), headers: { "retry-after": "120" } })
+    );
+    await call("queue add jobs --fair-keys");
+    for (const status of [429, 503, 500]) await call(`pub jobs ${status} --key k${status}`);
+    await call(`sub jobs --post ${endpoint.url} --cooldown key --count 3`);
+    const { cooldowns } = JSON.parse((await call("queue cooldown jobs --json")).stdout);
+    assertEquals(cooldowns.map(({ key }: { key: string }) => key).sort(), ["k429", "k503"]);
+  }));
+
 Deno.test("messages that are throttled or fail individually do not starve healthy ones", () =>
   withNode(async (call) => {
     await using endpoint = startEndpoint((request) => {

@@ -1,6 +1,6 @@
 /**
  * What consumers and workers do in runs with job records, cancellations or batches: they report
- * progress, return results, and wait for their cancellation signals.
+ * progress, save checkpoints, start cooldowns, return results, and wait for their cancellation signals.
  *
  * @module
  */
@@ -21,6 +21,12 @@ export async function runWorkers(application: Application, client: Client): Prom
     queueChecker.delivered(queue, application.lifeName, seen);
     await runJob(application, job, signal);
     signal.throwIfAborted();
+    if (deliveryCount === 1 && random.chance(0.1)) {
+      const scope = random.chance(0.1) ? "queue" : "key";
+      await job.cooldown({ forMs: random.below(1_000), scope });
+      if (random.chance(0.2)) await client.queue(queue).liftCooldowns().catch(ignoreRefusal);
+      return undefined;
+    }
     if (random.chance(settings.nackChance)) throw new Error(`attempt ${deliveryCount} failed`);
     return answerOf(application, job);
   };
@@ -60,6 +66,7 @@ export async function runJob(
   const { random, workload: { settings, cluster: { queueChecker: { jobs } } } } = application;
   const isSlow = settings.jobs.cancelers > 0 && random.chance(0.1);
   jobs.delivered(delivery, parseMessageId(delivery.jobId)!, isSlow);
+  jobs.resumed(delivery);
   const onAbort = () => {
     if (signal.reason instanceof JobCanceledError) jobs.notified(delivery, "signal");
   };
@@ -70,6 +77,10 @@ export async function runJob(
     jobs.progressing(delivery, value);
     delivery.progress(value);
     await application.sleep(random.wait(settings.workMs / steps));
+  }
+  for (let step = 0; !signal.aborted && random.chance(0.2); step++) {
+    const value = { job: delivery.id, attempt: delivery.deliveryCount, step };
+    await delivery.saveCheckpoint(value).then(() => jobs.saved(delivery, value), ignoreRefusal);
   }
   if (isSlow) await application.sleep(random.wait(500));
   // Jobs that take no time are acked in one request.
@@ -83,6 +94,10 @@ export async function runJob(
     application.waits.delete(pending);
   }
   signal.removeEventListener("abort", onAbort);
+}
+
+function ignoreRefusal(error: unknown): void {
+  if (!(error instanceof FlowMQError)) throw error;
 }
 
 /** Draws a result that is unique to the delivery. Call it right before the ack. */

@@ -53,7 +53,9 @@ export class DeliveryChecker {
   /** Requeues reserved poison candidates whose consumer is detached or whose queue is paused. */
   withdraw(): void {
     for (const partition of this.#host.partitions.values()) {
-      partition.withdraw((one) => partition.paused || !this.#isReceiving(one));
+      partition.withdraw((one, message) =>
+        partition.paused || partition.isCooling(message) || !this.#isReceiving(one)
+      );
     }
   }
 
@@ -257,6 +259,9 @@ export class DeliveryChecker {
     what: string,
     together?: readonly ModelMessage[],
   ): void {
+    if (partition.isCooling(message)) {
+      this.#host.violated("a cooldown delivers nothing", entry, what);
+    }
     if (partition.isAtConcurrencyLimit) {
       const leased = `${partition.leased.size} are leased`;
       this.#host.violated(

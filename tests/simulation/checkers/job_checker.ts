@@ -14,7 +14,7 @@
 import type { Cancellation, JobStatus } from "../../../client/mod.ts";
 import { formatMessageId, type MessagePlace } from "../../../client/common/message_id.ts";
 import { isPendingJob } from "../../../queue/format/job_status.ts";
-import type { ModelMessage } from "../model/message_model.ts";
+import { isAlive, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition, StoredMessage } from "../model/partition_model.ts";
 import type { World } from "../world/world.ts";
 
@@ -156,6 +156,34 @@ export class JobChecker {
     }
     const list = isSlow ? this.slow : this.recent;
     if (isFirst(first.message) && list.push(origin) > 20) list.shift();
+  }
+
+  /** Checks the checkpoint and the failure count that a delivery came with. */
+  resumed(job: DeliveryPlace & { readonly checkpoint: unknown; readonly failures: number }): void {
+    const { message, message: { checkpoints = [] } } = this.#model.find(job)!;
+    const what = `delivery ${job.deliveryCount} of ${formatMessageId(job)}`;
+    const isCurrent = message.state === "leased" && message.deliveryCount === job.deliveryCount;
+    if (isCurrent && job.failures !== job.deliveryCount - 1 - message.unfailed) {
+      throw this.#world.violated("a delivery knows its failures", `${what} has ${job.failures}`);
+    }
+    const last = checkpoints.findLastIndex((one) => one.deliveryCount < job.deliveryCount);
+    const json = JSON.stringify(job.checkpoint);
+    if (last === -1) {
+      if (json !== undefined) this.#world.counters.add("jobs: checkpoints of dead letters");
+      return;
+    }
+    // A delivery may be sent after its lease has ended, with whatever the job has by then.
+    if (!isAlive(message) || checkpoints.slice(last).some((one) => one.json === json)) {
+      return this.#world.counters.add("jobs: checkpoints checked");
+    }
+    throw this.#world.violated("a job resumes from its last checkpoint", `${what} has ${json}`);
+  }
+
+  /** Checks that a confirmed checkpoint is in the log. */
+  saved(place: MessagePlace, value: unknown): void {
+    const json = JSON.stringify(value);
+    if (this.#model.find(place)!.message.checkpoints?.some((one) => one.json === json)) return;
+    throw this.#world.violated("a confirmed checkpoint is stored", json);
   }
 
   /** Records the progress that a handler reports. */

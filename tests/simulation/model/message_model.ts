@@ -83,6 +83,12 @@ export interface ModelMessage
     readonly heldDelivery: number | undefined;
   };
   deliveryCount: number;
+  /** The checkpoints that were accepted, oldest first. */
+  checkpoints?: {
+    readonly json: string;
+    readonly deliveryCount: number;
+    readonly sequence: number;
+  }[];
   /** Number of deliveries that ended without a failure. */
   unfailed: number;
   /** A poison candidate may have crashed its consumers, and must be delivered alone. */

@@ -108,6 +108,8 @@ export class ModelPartition {
   };
   /** How many more deliveries the leader allows. */
   allowance = Infinity;
+  /** When each cooldown ends, by key. That of `undefined` pauses the whole partition. */
+  readonly cooldowns = new Map<string | undefined, number>();
   /** Acked messages that can be replayed. */
   readonly history = new ReplayModel();
   /** Copies for its queue's fan-out targets. */
@@ -285,6 +287,10 @@ export class ModelPartition {
     }
     const before = this.settings;
     this.settings = settings;
+    const { order, fairKeys, keyConcurrency, keyRatePerSecond } = settings;
+    if (order !== "key" && !fairKeys && keyConcurrency + keyRatePerSecond === 0) {
+      for (const key of this.cooldowns.keys()) if (key !== undefined) this.cooldowns.delete(key);
+    }
     this.jobs.update(settings.resultTtlMs, this.#host.nowMs);
     this.#limitRate();
     if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
@@ -435,6 +441,7 @@ export class ModelPartition {
       if (message.state === "delayed") message.dueMs += message.isDated ? datesLaterMs : laterMs;
       if (message.lease?.consumer.sessionId === 0) message.lease.deadlineMs += laterMs;
     }
+    for (const [key, untilMs] of this.cooldowns) this.cooldowns.set(key, untilMs + laterMs);
     this.texts.arrive(laterMs);
     this.jobs.arrive(laterMs);
     this.history.arrive(index, laterMs);
@@ -448,6 +455,12 @@ export class ModelPartition {
       this.consumers.set(nameOfConsumer(consumer), consumer);
     }
     this.renewLeases(() => true);
+  }
+
+  /** Whether a cooldown forbids the delivery of a message. */
+  isCooling({ offset, key }: ModelMessage): boolean {
+    return [undefined, ...this.keys.has(offset) ? [key] : []]
+      .some((one) => (this.cooldowns.get(one) ?? 0) > this.#host.nowMs);
   }
 
   /** Leases a message to a consumer. */
@@ -493,10 +506,10 @@ export class ModelPartition {
   }
 
   /** Cancels the reservations of the selected consumers. */
-  withdraw(which: (consumer: ModelConsumer) => boolean): void {
+  withdraw(which: (consumer: ModelConsumer, message: ModelMessage) => boolean): void {
     for (const message of this.leased) {
       const { consumer, isReserved } = message.lease!;
-      if (isReserved && which(consumer)) this.#withdraw(message);
+      if (isReserved && which(consumer, message)) this.#withdraw(message);
     }
   }
 

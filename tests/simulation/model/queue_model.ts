@@ -607,6 +607,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       // The job checker compares the results that clients read.
       case "arriveResults":
       case "arriveRecords":
+      case "arriveCheckpoint":
         return;
       case "closePartition":
         return this.#moves.closed(command.partitionId);
@@ -617,6 +618,20 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.broughtState(entry, command, reply);
       case "leavePartition":
         return this.#moves.left(command);
+      case "saveCheckpoint":
+        return this.#settles.saveCheckpoint(entry, command, reply);
+      case "setCooldown": {
+        const { cooldowns } = this.partition(entry, command.partitionId);
+        const untilMs = Math.max(cooldowns.get(command.key) ?? 0, this.nowMs + command.forMs);
+        cooldowns.set(command.key, untilMs);
+        this.count(`queue: cooldowns of a ${command.key === undefined ? "partition" : "key"}`);
+        if (reply.kind === "cooldown" && reply.untilMs === untilMs) return;
+        return this.violated("a cooldown is never shortened", entry, JSON.stringify(reply));
+      }
+      case "liftCooldowns": {
+        const { cooldowns } = this.partition(entry, command.partitionId);
+        return command.key === undefined ? cooldowns.clear() : void cooldowns.delete(command.key);
+      }
       case "reportProgress":
         return this.#settles.reportProgress(entry, command);
       case "cancelJob": {

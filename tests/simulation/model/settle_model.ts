@@ -178,6 +178,25 @@ export class SettleModel {
     }
   }
 
+  saveCheckpoint(entry: Entry, command: Command & { kind: "saveCheckpoint" }, reply: Reply): void {
+    const { partitionId, offset, deliveryCount, sequence, value } = command;
+    const lease = { ...command, offsets: [offset], deliveryCounts: [deliveryCount] };
+    const held = holdsOf(this.#host.partition(entry, partitionId), lease, 0);
+    if (reply.kind !== "settled" || (reply.statuses[0] === 0) !== (held !== undefined)) {
+      this.#host.violated("only the lease holder saves a checkpoint", entry, JSON.stringify(reply));
+    }
+    this.#host.count(`queue: checkpoints ${held === undefined ? "without a lease" : "saved"}`);
+    const last = held?.checkpoints?.at(-1);
+    if (held === undefined || last?.deliveryCount === deliveryCount && last.sequence > sequence) {
+      return;
+    }
+    (held.checkpoints ??= []).push({
+      json: new TextDecoder().decode(value),
+      deliveryCount,
+      sequence,
+    });
+  }
+
   /** Applies a settle whose lease has expired while no other consumer has leased the message. */
   #executeLate(partition: ModelPartition, waiting: ModelMessage, command: SettleCommand): void {
     const { operation, delayMs, leaseMs } = command;
@@ -260,7 +279,7 @@ function holdsOf(
   { sessionId = 0, consumerId, offsets, deliveryCounts }:
     | SettleCommand
     | SettleAndPublishCommand
-    | ProgressCommand,
+    | Omit<ProgressCommand, "kind" | "values">,
   at: number,
 ): ModelMessage | undefined {
   const message = partition.messageAt(offsets[at]!);

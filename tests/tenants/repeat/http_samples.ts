@@ -8,6 +8,7 @@ import type { Api } from "../../../http/api/mod.ts";
 import { connect } from "../../../mod.ts";
 import { type Caller, DAY_MS, KILOBYTE, type Sample } from "./application.ts";
 import {
+  keyedQueue,
   newBatch,
   newCustomJob,
   newMessage,
@@ -162,6 +163,17 @@ const API: Readonly<Record<Api["route"], SampleOf>> = {
   "GET /v1/queues/{queue}/messages/{partition}/{offset}/job": allowed(),
   "GET /v1/queues/{queue}/jobs/{jobId}": allowed(),
   "POST /v1/queues/{queue}/jobs/{jobId}:cancel": allowed(),
+  "POST /v1/queues/{queue}/jobs/{jobId}:promote": allowed(),
+  "GET /v1/queues/{queue}/jobs/{jobId}/explanation": allowed(),
+  "POST /v1/queues/{queue}/messages:checkpoint": allowed(async (c, n) => ({
+    body: { leaseId: (await receive(c, 1))[0], checkpoint: n + KILOBYTE.repeat(30) },
+  })),
+  "POST /v1/queues/{queue}/cooldowns": allowed(async (c) => ({
+    queue: (await keyedQueue(c)).name,
+    query: `for=1d&key=${c.app.freshName()}${KILOBYTE}`,
+  })),
+  "GET /v1/queues/{queue}/cooldowns": allowed(),
+  "DELETE /v1/queues/{queue}/cooldowns": allowed(),
 
   "GET /v1/queues/{queue}/dead-letters": allowed(deadLetters),
   "GET /v1/queues/{queue}/dead-letters:search": allowed(async (c, n) => ({

@@ -68,6 +68,10 @@ export async function newCustomJob({ app }: Caller): Promise<string> {
   return jobId;
 }
 
+export function keyedQueue({ app }: Caller): Promise<Target> {
+  return app.once("data keyed", () => app.createQueue({ fairKeys: true }));
+}
+
 export async function newBatch(caller: Caller): Promise<{ offset: number; token: string }> {
   const token = `00${crypto.getRandomValues(new Uint8Array(15)).toHex()}`;
   const { batch } = await send(caller, "createBatch", { token, expiresInMs: DAY_MS, body: BYTES });
@@ -236,6 +240,18 @@ const STEPS: Partial<Record<Kind, Step>> = {
     const leases = await caller.lease(await caller.app.queue(), 20);
     const values = leases.offsets.map((offset) => JSON.stringify(offset + KILOBYTE));
     checkStatuses(await send(caller, "reportProgress", { ...leases, values }));
+  },
+  async saveCheckpoint(caller, n) {
+    const { offsets, deliveryCounts } = await caller.lease(await caller.app.queue(), 20);
+    const value = new TextEncoder().encode(JSON.stringify(n + KILOBYTE.repeat(30)));
+    await Promise.all(offsets.map(async (offset, at) => {
+      const fields = { offset, deliveryCount: deliveryCounts[at]!, value };
+      checkStatuses(await send(caller, "saveCheckpoint", fields));
+    }));
+  },
+  async setCooldown(caller) {
+    const fields = { key: caller.app.freshName() + KILOBYTE, forMs: DAY_MS };
+    await send(caller, "setCooldown", fields, await keyedQueue(caller));
   },
   ...on("replay", async (c) => {
     await c.app.once("data acked", () => settle(c, "ack"));

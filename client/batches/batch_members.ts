@@ -8,14 +8,14 @@ import type { MemberPlace } from "../../queue/format/job_batch.ts";
 import type { JobState } from "../../queue/format/job_status.ts";
 import { showValue } from "../../runtime/realms.ts";
 import { argumentRangeError, argumentTypeError, ErrorCode } from "../../wire/mod.ts";
-import { findMemberPlaces } from "../batches/batch_requests.ts";
+import { findMemberPlaces } from "./batch_requests.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-import { type JobStatus, statusOf } from "./job_status.ts";
+import { type JobStatus, statusOf } from "../jobs/job_status.ts";
 
 /** A member of a job batch. A redrive does not change it, because that ends the membership. */
 export interface BatchMember extends Omit<JobStatus, "state"> {
@@ -29,6 +29,8 @@ export interface BatchMembersOptions extends WaitOptions {
   readonly queue?: string | undefined;
   /** Continues after the member with this id. @default {from the first member} */
   readonly after?: string | undefined;
+  /** Only the members in this state, such as `failed`. @default {all states} */
+  readonly state?: JobState | "unrecorded" | undefined;
   /** The maximum number of members. @default {Infinity} */
   readonly limit?: number | undefined;
 }
@@ -46,9 +48,9 @@ export async function* batchMembers(
   options: BatchMembersOptions,
   parse?: (json: string) => unknown,
 ): AsyncGenerator<BatchMember, void, undefined> {
-  const names = ["queue", "after", "limit", ...waitOptionNames] as const;
+  const names = ["queue", "state", "after", "limit", ...waitOptionNames] as const;
   checkOptionNames<BatchMembersOptions>("list the members of a batch", options, names);
-  const { queue: only, after: afterId, limit = Infinity } = options;
+  const { queue: only, state, after: afterId, limit = Infinity } = options;
   if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit > 0)) {
     throw argumentRangeError(
       `limit must be a positive integer: current value is ${showValue(limit)}`,
@@ -79,8 +81,13 @@ export async function* batchMembers(
     const continues = after?.queue === queue && after.partition === number;
     let fromOffset: number | undefined = continues ? after.offset + 1 : 0;
     while (fromOffset !== undefined && left > 0) {
-      const fields = { batch, source, fromOffset, limit: Math.min(left, PAGE_COUNT) };
-      const { partition, members, nextOffset } = await readPage(core, queue, number, fields, wait);
+      const count = state === undefined ? Math.min(left, PAGE_COUNT) : PAGE_COUNT;
+      const fields = { batch, source, fromOffset, limit: count };
+      const { partition, nextOffset, ...page } = await readPage(core, queue, number, fields, wait);
+      const members = page.members.filter((one) => one.state === (state ?? one.state)).slice(
+        0,
+        left,
+      );
       for (const found of members) {
         const place = { queue, partition: number, offset: found.offset };
         if (found.state !== "unrecorded") yield await statusOf(place, { found, partition }, parse);

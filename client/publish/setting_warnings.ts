@@ -1,0 +1,64 @@
+/**
+ * Warns of message options that the settings of the queue defeat: a TTL that ends before the delay
+ * does, or a job id in a queue without records. They are not rejected, because released versions accept them.
+ *
+ * @module
+ */
+
+import type { ClientCore } from "../cluster/core.ts";
+import { warnOnce } from "../common/warnings.ts";
+import { type MessageProperties, ownJobId } from "./message_properties.ts";
+
+/** Whether a message has its own due time, TTL or job id. */
+export function dependsOnSettings(message: MessageProperties): boolean {
+  const { delayMs, at, atMs, debounceMs, ttlMs } = message;
+  return (delayMs ?? at ?? atMs ?? debounceMs ?? ttlMs ?? ownJobId(message)) !== undefined;
+}
+
+/** Checks a valid message against the cached settings of its queue. */
+export function warnOfSettings(
+  core: ClientCore,
+  queue: string,
+  message: MessageProperties,
+): void {
+  if (!dependsOnSettings(message)) return;
+  const { settings, topic } = core.queues.cached(queue) ?? {};
+  const keepsNoIds = settings?.resultTtlMs === 0 && topic === undefined && !settings.feeds.length;
+  if (keepsNoIds && ownJobId(message) !== undefined) {
+    warnOnce(
+      "jobId without records",
+      `publishes a job to ${JSON.stringify(queue)} that its jobId cannot find, because the queue ` +
+        "keeps no job records. Set its resultTtlMs.",
+    );
+  }
+  const ttlMs = Math.min(message.ttlMs || Infinity, settings?.ttlMs || Infinity);
+  const at = message.at ?? message.atMs;
+  const dueInMs = message.debounceMs ?? message.delayMs ??
+    (at === undefined ? settings?.delayMs ?? 0 : Number(at) - core.runtime.clock.now());
+  if (dueInMs < ttlMs) return;
+  const owner = ttlMs === message.ttlMs ? "its" : "the queue's";
+  warnOnce(
+    "expires before it is due",
+    `publishes a message to ${JSON.stringify(queue)} that expires before it is due: it is due in ` +
+      `${Math.ceil(dueInMs)} ms, but ${owner} ttlMs is ${ttlMs}, counted from the publish. ` +
+      "Raise the TTL or shorten the delay.",
+  );
+}
+
+/** Adds the check to a publish's callback. A queue's settings are unknown before its first publish. */
+export function withSettingWarnings<Result>(
+  core: ClientCore,
+  queue: string,
+  messages: readonly MessageProperties[],
+  stored: (result: Result) => void,
+): (result: Result) => void {
+  // The caller may reuse its objects.
+  const timings = messages.map((message) => {
+    const { delayMs, at, atMs, debounceMs, ttlMs } = message;
+    return { delayMs, at, atMs, debounceMs, ttlMs, jobId: ownJobId(message) };
+  });
+  return (result) => {
+    for (const timing of timings) warnOfSettings(core, queue, timing);
+    stored(result);
+  };
+}

@@ -1,0 +1,43 @@
+import { assertEquals } from "@std/assert";
+import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import type { MachineLimits } from "../format/limits.ts";
+import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
+
+function withLeases(limits: Partial<MachineLimits> = {}) {
+  const shard = new JobsShard(limits);
+  shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  shard.partition(1);
+  const sessionId = shard.session();
+  shard.attach(sessionId);
+  shard.publish(sessionId, 0, 2);
+  const save = (offset: number, bytes: number, sequence = 0) => {
+    const lease = { partitionId: 1, sessionId, consumerId: 1, offset, deliveryCount: 1 };
+    const value = new Uint8Array(bytes);
+    const reply = shard.apply({ kind: "saveCheckpoint", ...lease, sequence, value });
+    return reply.kind === "settled" ? reply.statuses[0] : reply.kind === "refused" && reply.reason;
+  };
+  return { shard, sessionId, save, storedBytes: () => shard.machine.partition(1)!.storedBytes };
+}
+
+Deno.test("a late retry does not replace a newer checkpoint", () => {
+  const { shard, save, storedBytes } = withLeases();
+  assertEquals(save(0, 20, 2), 0);
+  shard.restart();
+  assertEquals([save(0, 10, 1), storedBytes()], [0, 20]);
+});
+
+Deno.test("an expired lease saves no checkpoint, and an ack deletes it", () => {
+  const { shard, sessionId, save, storedBytes } = withLeases();
+  save(0, 20);
+  shard.pass(LEASE_MS);
+  assertEquals([save(0, 30), storedBytes()], [1, 20]);
+  shard.pass(1_000);
+  const { deliveryCount } = shard.machine.partition(1)!.leases(sessionId, 1)[0]!;
+  shard.settle(sessionId, [0], { deliveryCounts: [deliveryCount] });
+  assertEquals(shard.machine.partition(1)!.checkpoints, undefined);
+});
+
+Deno.test("at checkpointsPerPartition, only the first checkpoint of a job is rejected", () => {
+  const { save } = withLeases({ checkpointsPerPartition: 1 });
+  assertEquals([save(0, 1), save(1, 1), save(0, 2)], [0, "limitReached", 0]);
+});
