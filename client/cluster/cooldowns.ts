@@ -6,7 +6,7 @@
 
 import type { Cooldown } from "../../queue/format/machine_snapshot.ts";
 import { showValue } from "../../runtime/realms.ts";
-import { argumentTypeError, COMMAND_BOUNDS, partitionOfKey } from "../../wire/mod.ts";
+import { argumentTypeError, COMMAND_BOUNDS } from "../../wire/mod.ts";
 import type { ClientCore } from "./core.ts";
 import { withFreshQueue } from "./partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
@@ -62,7 +62,8 @@ export function readCooldown(
     throw argumentTypeError(`scope must be "key" or "queue": current value is ${showValue(scope)}`);
   }
   const forMs = cooldownMsOf(options ?? {}, core.runtime.clock.now());
-  return { forMs, key: scope === "key" ? job.key ?? null : undefined };
+  // A `Retry-After` in the past must not cause a busy loop, which would use no attempts.
+  return { forMs: forMs || 1_000, key: scope === "key" ? job.key ?? null : undefined };
 }
 
 /** Starts the cooldown that a job asks for, and returns its end. If that fails, it only warns. */
@@ -108,12 +109,12 @@ export async function startCooldown(
   const names = ["key", "forMs", "until", ...waitOptionNames] as const;
   rejectUnknownOptions<CooldownOptions>("start a cooldown", options, names);
   const forMs = cooldownMsOf(options, core.runtime.clock.now());
-  await core.queues.refreshQueueOnly(queue, waitOf(options), "consume", "manage");
   return await setCooldown(core, queue, options.key, forMs, waitOf(options));
 }
 
 /**
- * Starts a cooldown in every partition that it concerns.
+ * Starts a cooldown in every partition, because a named producer or a queue's growth can put the
+ * messages of a key into any.
  *
  * @param job The job that asks for it. The cooldown of a key must hold it back.
  */
@@ -128,19 +129,13 @@ function setCooldown(
   const what = `start a cooldown in queue ${JSON.stringify(queue)}`;
   const subject = key === undefined ? {} : { key };
   return withFreshQueue(core, queue, async () => {
-    const { partitions, growingFrom } = await core.queues.find(queue, wait, "consume", "manage");
-    // While the queue grows, a key has messages in its old partition and in its new one.
-    const homes = [partitions.length, growingFrom ?? partitions.length]
-      .map((count) => typeof key === "string" ? partitionOfKey(key, count) : 0);
-    const concerned = partitions.filter(({ number }) =>
-      key === undefined || number === job?.partition || homes.includes(number)
-    );
-    const replies = await Promise.all(concerned.map(({ id: partitionId, number, shard }) => {
+    const { partitions } = await core.queues.refreshQueueOnly(queue, wait, "consume", "manage");
+    const replies = await Promise.all(partitions.map(({ id: partitionId, number, shard }) => {
       const own = number === job?.partition && { offset: job.offset };
       const request = { kind: "setCooldown", partitionId, forMs, ...subject, ...own } as const;
       return core.shards.request(what, request, wait, shard);
     }));
-    return { ...subject, untilMs: Math.min(...replies.map(({ untilMs }) => untilMs)) };
+    return { ...subject, untilMs: Math.max(...replies.map(({ untilMs }) => untilMs)) };
   });
 }
 

@@ -19,7 +19,7 @@ import { formatMessageId } from "../common/message_id.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
-import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
+import { checkFieldNames } from "../common/option_names.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { SettleList } from "./settle_list.ts";
@@ -27,7 +27,8 @@ import { SettleList } from "./settle_list.ts";
 /** The optional fields of a nack, release or rejection. */
 export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
 
-const settleOptionNames: OptionNames<Omit<SettleOptions, "stack">> = ["delayMs", "reason"];
+const settleOptionNames: readonly string[] = ["delayMs", "reason"];
+const releaseOptionNames: readonly string[] = [...settleOptionNames, "checkpoint"];
 
 /** For acks, extensions, and nacks without options. */
 export const plainSettle: SettleOptions = {};
@@ -40,7 +41,11 @@ export function readSettleOptions(what: "nack" | "release", given: unknown): Set
   if (given === undefined || given === null) return plainSettle;
   // The caller passed a reason instead of options, as in `nack(error)`.
   if (typeof given !== "object" || hasMessage(given)) return withReason(given);
-  checkFieldNames(what, given, settleOptionNames);
+  checkFieldNames<Record<string, unknown>>(
+    what,
+    given,
+    what === "nack" ? settleOptionNames : releaseOptionNames,
+  );
   const { delayMs, reason } = given as { readonly delayMs?: unknown; readonly reason?: unknown };
   const waitMs = delayMs === undefined || delayMs === null ? undefined : usableDelay(what, delayMs);
   return waitMs === undefined ? withReason(reason) : { delayMs: waitMs, ...withReason(reason) };

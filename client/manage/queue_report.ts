@@ -311,7 +311,7 @@ function sum(
 
 /** The cooldowns of a queue. */
 export interface CooldownList {
-  /** That of the whole queue, and then those of keys, longest first. At most 100 per partition. */
+  /** That of the whole queue, and then those of keys, longest first: up to 100, of up to 256 characters. */
   readonly cooldowns: readonly Cooldown[];
   /** The number of further keys with a cooldown, or of all if the user may not read messages. */
   readonly unlisted: number;
@@ -331,6 +331,6 @@ export async function listCooldowns(
   // Of the same cooldown in several partitions, the longest is listed.
   const byKey = new Map<string | undefined, Cooldown>();
   for (const one of all) if (!byKey.has(one.key)) byKey.set(one.key, one);
-  const unlisted = activity.reduce((sum, { unlistedCooldowns = 0 }) => sum + unlistedCooldowns, 0);
+  const unlisted = Math.max(...activity.map(({ unlistedCooldowns = 0 }) => unlistedCooldowns));
   return { cooldowns: [...byKey.values()], unlisted };
 }

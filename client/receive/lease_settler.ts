@@ -22,6 +22,7 @@ import {
   SHARED_CONSUMER_ID,
   type TypedRequest,
 } from "../../wire/mod.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
@@ -374,6 +375,9 @@ export function checkLeaseId(leaseId: string): LeaseIdParts {
 function checkSettle(settle: LeaseSettle): CheckedSettle {
   const { leaseId, operation: name, delayMs, leaseMs, reason, answer, publish } = settle ?? {};
   const lease = checkLeaseId(leaseId);
+  if (Object.hasOwn(settle, "checkpoint")) {
+    warnOnce("settle checkpoint", "ignores `checkpoint` in settle(): call saveCheckpoint() first");
+  }
   const operation = operations.get(name);
   if (operation === undefined) {
     throw argumentTypeError(

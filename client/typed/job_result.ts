@@ -100,6 +100,11 @@ export function encodeJobValue(
   role: "progress" | "checkpoint",
   value: unknown,
 ): string {
+  if (ArrayBuffer.isView(value)) {
+    throw argumentTypeError(
+      `Cannot store the ${role} of job ${job.id}: it is not JSON. Encode binary data as Base64`,
+    );
+  }
   let text: string;
   try {
     text = toJson(value, role);

@@ -78,16 +78,23 @@ export function findJob(
   };
 }
 
-/** Finds the newest unfinished job with a custom id, or else the newest finished one. */
+/** How many of the newest records with one custom id are compared. A schedule can have millions. */
+const COMPARED_MAX = 1_000;
+
+/** Finds the newest unfinished job with a custom id, or else the last to finish. */
 export function findCustomJob(
   lifecycle: Lifecycle,
   customId: string,
 ): LocatedJob {
-  let [newest, pending] = [-1, -1];
-  for (newest of lifecycle.features.get(JOBS)?.offsetsOf(customId) ?? []) {
-    if (!lifecycle.isSettled(newest)) pending = newest;
+  const offsets = lifecycle.features.get(JOBS)?.offsetsOf(customId) ?? [];
+  const pending = offsets.findLast((offset) => !lifecycle.isSettled(offset));
+  if (pending !== undefined) return findJob(lifecycle, pending);
+  if (offsets.length > 0) {
+    return offsets.slice(-COMPARED_MAX).map((offset) => findJob(lifecycle, offset))
+      .reduce((last, one) =>
+        (last.finishedAtMs ?? 0) > (one.finishedAtMs ?? Infinity) ? last : one
+      );
   }
-  if (newest >= 0) return findJob(lifecycle, pending >= 0 ? pending : newest);
   const { resultTtlMs } = lifecycle.identity.settings;
   return { offset: 0, resultTtlMs, attempts: 0, state: "unknown" };
 }

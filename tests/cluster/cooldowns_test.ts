@@ -96,3 +96,17 @@ Deno.test("HTTP starts, lists and lifts cooldowns", async () => {
   assertEquals(await node.json(`GET ${path}`), { cooldowns: [cooldown], unlisted: 0 });
   assertEquals(await node.json(`DELETE ${path}?key=acme`), { lifted: true });
 });
+
+Deno.test("the cooldown of a key holds back a named producer's messages in any partition", async () => {
+  await using cluster = await TestCluster.start();
+  await using client = await cluster.connect();
+  await client.createQueue("hooks", { fairKeys: true, partitions: 4 });
+  const queue = client.queue("hooks");
+  await using producer = await queue.producer("importer");
+  for (const key of "abcdef") {
+    await producer.publish(key, { key });
+    if (key !== "f") await queue.cooldown({ key, forMs: HOUR_MS });
+  }
+  assertEquals(await drain(queue), "f");
+  assertEquals((await queue.cooldowns()).cooldowns.length, 5);
+});

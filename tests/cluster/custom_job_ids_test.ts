@@ -215,3 +215,17 @@ Deno.test("explain, promote, redrive and batches take custom ids", () =>
     assertEquals((await call("queue dlq redrive mail mail/jobs/seg-2")).code, 0);
     assertEquals((await queue.job("seg-2")).state, "waiting");
   }));
+
+Deno.test("of overlapping jobs in one partition, a custom id names the last to finish", async () => {
+  await using cluster = await TestCluster.start();
+  await using client = await cluster.connect();
+  await client.ensureQueue("mail", { resultTtlMs: 3_600_000 });
+  const queue = client.queue("mail");
+  for (const body of "ab") await queue.publish(body, { jobId: "x" });
+  const [a, b] = await queue.receive({ max: 2 });
+  await queue.settle([{ leaseId: b!.leaseId, operation: "ack", answer: "b" }]);
+  const result = queue.waitForJob("x");
+  await cluster.sleep(5);
+  await queue.settle([{ leaseId: a!.leaseId, operation: "ack", answer: "a" }]);
+  assertEquals(await result, "a");
+});

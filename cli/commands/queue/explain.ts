@@ -35,7 +35,7 @@ export const explain = clusterCommand({
   ],
   positionals: [{
     name: "TARGET",
-    help: "A queue, topic:NAME, or a message: QUEUE/PARTITION/OFFSET.",
+    help: "A queue, topic:NAME, or a job: QUEUE/PARTITION/OFFSET or QUEUE/jobs/ID.",
   }],
   examples: {
     "flowmq explain orders": "Find out why the queue delivers nothing.",

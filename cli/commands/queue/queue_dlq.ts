@@ -122,7 +122,8 @@ const queueDlqRedrive = clusterCommand({
     sourceArgument,
     {
       name: "ID",
-      help: "Redrive only this dead letter: its offset or message id, from flowmq queue dlq ls.",
+      help:
+        "Redrive only this dead letter: its offset or message id, from flowmq queue dlq ls, or QUEUE/jobs/ID.",
       optional: true,
       repeats: true,
     },
