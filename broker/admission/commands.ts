@@ -62,9 +62,12 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
       ? undefined
       : { source: "cleanup", partitionId, memoryBytes: CHECKPOINT_BYTES },
   setCooldown: ({ partitionId, key }, machine) =>
-    key === undefined || machine.partition(partitionId)?.cooldowns?.get(key)
-      ? undefined
-      : { source: "cleanup", partitionId, memoryBytes: cooldownBytes(key) },
+    key === undefined || machine.partition(partitionId)?.cooldowns?.get(key) ? undefined : {
+      source: "cleanup",
+      partitionId,
+      memoryBytes: cooldownBytes(key),
+      table: () => machine.memory.rows.cooldowns(partitionId),
+    },
   replay: ({ partitionId }) => ({ source: "cleanup", partitionId }),
   openSession({ user = "", producer }, { memory }) {
     if (producer !== undefined && memory.sessions.named(producer)) return undefined;

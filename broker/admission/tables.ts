@@ -118,7 +118,7 @@ export const rows: Check = (context, demand) => {
   const { shard: { machine }, host: { memory: { tenants } }, waitsByTenant } = context;
   const name = queueOf(context, demand);
   const tenant = tenants.of(name);
-  const ofTenant = tenant === undefined || resource === "sessions"
+  const ofTenant = tenant === undefined || resource === "sessions" || resource === "cooldowns"
     ? undefined
     : resource === "waits"
     ? Math.min(table.used, waitsByTenant.of(tenant))

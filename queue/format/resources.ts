@@ -19,6 +19,7 @@ export type Resource =
   | "schedules"
   | "subscriptions"
   | "jobBatches"
+  | "cooldowns"
   | "waits"
   | "connections"
   | "channels"

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
 
 /** One owner's part of a table. */
@@ -16,6 +17,7 @@ export interface TableUse {
     | "schedules"
     | "subscriptions"
     | "jobBatches"
+    | "cooldowns"
     | "waits";
   /** For errors: the rows as a plural, and their owner. */
   readonly rows: string;
@@ -87,6 +89,13 @@ export class TableRows {
       jobBatches.usage.live,
       limits.batches,
     ]);
+  }
+
+  /** Each partition has its own table. */
+  cooldowns(id: number): TableUse {
+    const { partitions, limits } = this.#tables;
+    const own = partitions.findBusy(id)?.features.get(COOLDOWNS)?.size ?? 0;
+    return this.ofPartition(id, "cooldowns", "cooldowns", own, [own, limits.cooldownsPerPartition]);
   }
 
   ofPartition(
