@@ -4,12 +4,12 @@
  * @module
  */
 
-import { CHECKPOINT_HEADER } from "../../queue/format/job_record.ts";
 import { TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { originOf, type Transfer, type TransferKind } from "../../queue/format/transfer.ts";
 import { declarationOf, isReplyQueue } from "../../queue/mod.ts";
 import { requestedDelayMs, withAppliedDelay } from "../../queue/ports/exchange_delay.ts";
 import {
+  checkpointHeaderOf,
   commandPartitionId,
   commandTimestampMs,
   decodeCommand,
@@ -131,8 +131,8 @@ export function addTransferred(
       const publishedAtMs = movedPublishTime(data, transfer.position) ??
         source.dateOf(commandTimestampMs(data));
       const before = { ttlMs, publishedAtMs, unique, partitionId: partitionIdOf(data) };
-      // A redriven job that has saved no checkpoint since has its last one as a header.
-      const saved = checkpoint ? decodeUtf8(checkpoint) : headers[CHECKPOINT_HEADER];
+      // A job that has saved no checkpoint in this queue has its last one as a header.
+      const saved = checkpoint ? decodeUtf8(checkpoint) : checkpointHeaderOf(headers);
       const kept = isReplyQueue(queue) ? undefined : saved;
       const annotated = withDeadLetterHeaders(headers, origin.from, before, kept);
       headers = withRouteHeaders(annotated, transfer, headers, ttlMs);

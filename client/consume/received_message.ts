@@ -5,7 +5,7 @@
  */
 
 import {
-  DeadLetterHeader,
+  checkpointHeaderOf,
   decodeMessage,
   decodeUtf8,
   findBody,
@@ -20,7 +20,7 @@ import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOf } from "../publish/batch_membership.ts";
-import { CHECKPOINT_HEADER, customIdOf } from "../../queue/format/job_record.ts";
+import { customIdOf } from "../../queue/format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
@@ -152,8 +152,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    * @ignore
    */
   parseCheckpoint(parse: (json: string) => unknown): unknown {
-    const { headers } = this.#decoded;
-    const json = headers[CHECKPOINT_HEADER] ?? headers[DeadLetterHeader.checkpoint];
+    const json = checkpointHeaderOf(this.#decoded.headers);
     try {
       return json === undefined ? undefined : parse(json);
     } catch {

@@ -55,6 +55,25 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await checkLayout();
   });
 
+  await t.step("a custom id finds its job, and a cooldown is lifted", async () => {
+    await client.createQueue("hooks", { resultTtlMs: 3_600_000, fairKeys: true });
+    const hooks = client.queue("hooks");
+    await hooks.publish("x", { jobId: "<b>order 17" });
+    await hooks.receive();
+    await open("hooks/messages");
+    await page.getByText(/^running for/).waitFor();
+    await page.getByLabel("Job id").fill("<b>order 17");
+    await button("Find job").click();
+    await shows("<b>order 17");
+    await shows("Running for");
+    await hooks.cooldown({ key: "acme", forMs: 3_600_000 });
+    await open("hooks");
+    await button("Lift").waitFor();
+    await checkLayout();
+    await button("Lift").click();
+    await until("it is lifted", async () => (await hooks.cooldowns()).cooldowns.length === 0);
+  });
+
   await t.step("a result keeps its 64-bit integers", async () => {
     await client.createQueue("ids", { resultTtlMs: 3_600_000 });
     await client.queue("ids").publish("next");

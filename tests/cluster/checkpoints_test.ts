@@ -79,6 +79,25 @@ Deno.test("a checkpoint survives redrives and restores, but not a copy of the he
     })
   ));
 
+Deno.test("a checkpoint survives a round through a retry queue", async () => {
+  await using cluster = await TestCluster.start();
+  await using client = await cluster.connect();
+  await client.createQueue("wait", {
+    ttlMs: 1,
+    deadLetterExpired: true,
+    deadLetterForward: "jobs",
+  });
+  await client.createQueue("jobs", { deadLetterForward: "wait" });
+  const queue = client.queue("jobs");
+  await queue.publish("x");
+  const seen: unknown[] = [];
+  await queue.work(async (job) => {
+    if (seen.push(job.checkpoint) !== 2) await job.saveCheckpoint(seen.length);
+    await job.reject("later");
+  }, { maxJobs: 4 });
+  assertEquals(seen, [undefined, 1, 1, 3]);
+});
+
 Deno.test("an invalid value, a lost lease or a cancellation saves no checkpoint", async () => {
   await using cluster = await TestCluster.start();
   await using client = await cluster.connect();

@@ -152,15 +152,19 @@ export function withoutJobId(headers: MessageHeaders): MessageHeaders {
   return others;
 }
 
+/** The JSON of the checkpoint that a message carries, as a delivery or as a dead letter. */
+export function checkpointHeaderOf(headers: MessageHeaders): string | undefined {
+  return headers[CHECKPOINT_HEADER] ?? headers[DeadLetterHeader.checkpoint];
+}
+
 /**
  * Removes the headers that hold a checkpoint, which applications do not see as headers.
  *
  * @returns The same object if there is nothing to remove.
  */
 export function withoutCheckpoint(headers: MessageHeaders): MessageHeaders {
-  const { checkpoint } = DeadLetterHeader;
-  if ((headers[CHECKPOINT_HEADER] ?? headers[checkpoint]) === undefined) return headers;
-  const { [CHECKPOINT_HEADER]: _, [checkpoint]: __, ...others } = headers;
+  if (checkpointHeaderOf(headers) === undefined) return headers;
+  const { [CHECKPOINT_HEADER]: _, [DeadLetterHeader.checkpoint]: __, ...others } = headers;
   return others;
 }
 
