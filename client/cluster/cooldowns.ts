@@ -135,7 +135,7 @@ function setCooldown(
       const request = { kind: "setCooldown", partitionId, forMs, ...subject, ...own } as const;
       return core.shards.request(what, request, wait, shard);
     }));
-    return { ...subject, untilMs: Math.max(...replies.map(({ untilMs }) => untilMs)) };
+    return { ...subject, untilMs: Math.min(...replies.map(({ untilMs }) => untilMs)) };
   });
 }
 

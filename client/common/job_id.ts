@@ -19,7 +19,7 @@ export interface CustomJob {
   readonly queue: string;
   readonly customId: string;
   /** The message of an earlier job with the id, which is not the one that is meant. */
-  readonly newerThan?: MessagePlace;
+  readonly newerThan?: MessagePlace & { readonly finishedAtMs: number };
 }
 
 /** The parts of a job id. */
@@ -53,12 +53,22 @@ export function jobTarget(given: string | number, queue?: string): JobTarget {
 }
 
 /** Excludes an earlier job from those that a custom id names, or throws a `TypeError`. */
-export function withNewerThan(job: JobTarget, messageId: string | undefined): JobTarget {
-  if (messageId === undefined) return job;
-  const newerThan = typeof messageId === "string" ? parseMessageId(messageId) : undefined;
-  if ("customId" in job && newerThan?.queue === job.queue) return { ...job, newerThan };
+export function withNewerThan(
+  job: JobTarget,
+  previous: string | { readonly messageId: string; readonly finishedAtMs?: number } | undefined,
+): JobTarget {
+  if (previous === undefined) return job;
+  const { messageId, finishedAtMs = 0 } = typeof previous === "string"
+    ? { messageId: previous }
+    : { ...previous };
+  const place = typeof messageId === "string" ? parseMessageId(messageId) : undefined;
+  if ("customId" in job && place?.queue === job.queue) {
+    return { ...job, newerThan: { ...place, finishedAtMs } };
+  }
   throw argumentTypeError(
-    `Cannot wait for a job newer than ${JSON.stringify(messageId)}: it must be the messageId ` +
+    `Cannot wait for a job newer than ${
+      JSON.stringify(messageId)
+    }: it must be the status or messageId ` +
       `of an earlier job with the same custom id, ${job.queue}/PARTITION/OFFSET`,
   );
 }

@@ -127,6 +127,8 @@ async function newestJob(
     const absent = { found: { ...found, state: "unknown" }, partition } as const;
     const { newerThan } = job;
     if (newerThan?.partition === partition.number && offset <= newerThan.offset) return absent;
+    // `maxResults` can delete the record of the excluded job before an older one elsewhere.
+    if ((found.finishedAtMs ?? Infinity) < (newerThan?.finishedAtMs ?? 0)) return absent;
     if (await mayBeInTransit(core, job, options)) return { ...absent, isInTransit: true };
     before = now;
   }

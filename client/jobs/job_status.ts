@@ -61,10 +61,10 @@ export interface WaitForJobOptions {
   /** The longest wait. The job is not canceled after it. @default {Infinity} */
   readonly timeoutMs?: number | undefined;
   /**
-   * For a custom id: the `messageId` of the previous job with that id. The wait is then for a later
-   * job, which may still be in an outbox table. @default {any job with the id}
+   * For a custom id: the status of the previous job with that id, or its `messageId`. The wait is
+   * then for a later job, which may still be in an outbox table. @default {any job with the id}
    */
-  readonly newerThan?: string | undefined;
+  readonly newerThan?: JobStatus | string | undefined;
 }
 
 const FAILURES: { readonly [State in JobState]?: string } = {

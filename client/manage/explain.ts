@@ -37,6 +37,7 @@ import { describeBacklog } from "../../health/transit.ts";
 import { transitBacklogs } from "./incoming.ts";
 import { findMessage, findPlace } from "./message_by_id.ts";
 import { parseJobId } from "../common/job_id.ts";
+import { locateJob } from "../jobs/job_lookup.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
 import type { WaitOptions } from "../common/options.ts";
@@ -101,6 +102,14 @@ async function explainOne(
     .some(({ first, last }) => first <= place.offset && place.offset <= last);
   if (isCorrupt) return { ...explainCorruption(before)[0]!, id };
   const report = await findMessage(core, place, options);
+  if (report.state === "gone" && report.departure === undefined) {
+    // Older nodes keep no records.
+    const { found } = await locateJob(core, place, options).catch(() => ({ found: undefined }));
+    if (found?.state === "failed") {
+      const sentence = `${report.id} is no longer in the queue: it failed, and was dead-lettered`;
+      return { reason: "gone", sentence, id: report.id };
+    }
+  }
   const activity = await activityOf(core, report.queue, options);
   return explainMessage(report, activity.find((one) => one.partition === report.partition)!);
 }

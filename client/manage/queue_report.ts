@@ -328,9 +328,9 @@ export async function listCooldowns(
     .sort((a, b) =>
       Number(b.key === undefined) - Number(a.key === undefined) || b.untilMs - a.untilMs
     );
-  // Of the same cooldown in several partitions, the longest is listed.
+  // Of the same cooldown in several partitions, the first to end is listed.
   const byKey = new Map<string | undefined, Cooldown>();
-  for (const one of all) if (!byKey.has(one.key)) byKey.set(one.key, one);
+  for (const one of all) byKey.set(one.key, one);
   const unlisted = Math.max(...activity.map(({ unlistedCooldowns = 0 }) => unlistedCooldowns));
   return { cooldowns: [...byKey.values()], unlisted };
 }

@@ -212,6 +212,11 @@ Deno.test("explain, promote, redrive and batches take custom ids", () =>
     const failed = client.batches.members("done/jobs/video", { state: "failed" });
     assertEquals(await Array.fromAsync(failed, ({ jobId }) => jobId), ["mail/jobs/seg-2"]);
     await until("it is a dead letter", async () => (await queue.deadLetters()).length > 0);
+    await until(
+      "its transfer is confirmed",
+      async () =>
+        (await client.explain("mail/jobs/seg-2"))[0]!.sentence.endsWith("was dead-lettered"),
+    );
     assertEquals((await call("queue dlq redrive mail mail/jobs/seg-2")).code, 0);
     assertEquals((await queue.job("seg-2")).state, "waiting");
   }));
@@ -228,4 +233,23 @@ Deno.test("of overlapping jobs in one partition, a custom id names the last to f
   await cluster.sleep(5);
   await queue.settle([{ leaseId: a!.leaseId, operation: "ack", answer: "a" }]);
   assertEquals(await result, "a");
+});
+
+Deno.test("newerThan ignores an older record that outlasts the excluded one", async () => {
+  await using cluster = await TestCluster.start();
+  await using client = await cluster.connect();
+  await client.ensureQueue("mail", { resultTtlMs: 3_600_000, partitions: 2, maxResults: 2 });
+  const queue = client.queue("mail");
+  const run = async (key: string, jobId: string) => {
+    await queue.publish("x", { key, jobId });
+    await queue.work(() => key, { maxJobs: 1 });
+    await cluster.sleep(5);
+    return await queue.job(jobId);
+  };
+  const [older, newerThan] = [await run("a", "x"), await run("b", "x")];
+  await run("b", "other");
+  const isEvicted = async () => (await queue.job("x")).messageId === older.messageId;
+  await cluster.advanceUntil("the newer record is deleted", isEvicted, 1_000);
+  const options = { newerThan, timeoutMs: 100 };
+  await assertCode(() => queue.waitForJob("x", options), ErrorCode.requestTimeout);
 });
