@@ -215,7 +215,7 @@ export class JobTable implements RecordObserver {
   }
 
   /** The jobs that have a custom id, oldest first. */
-  offsetsOf(customId: string): Iterable<number> {
+  offsetsOf(customId: string): readonly number[] {
     return this.#customIds?.offsetsOf(customId) ?? [];
   }
 
