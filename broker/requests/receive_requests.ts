@@ -266,7 +266,11 @@ function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): vo
       waitId,
       partitions,
       hold: () => shard.admission.hold(demand),
-      respond: (partitions) => call.respond({ kind: "messagesAwaited", partitions }),
+      respond(found) {
+        // The idle time starts now, even if no check for unused queues has seen the poll.
+        for (const id of partitions) uses.record(id);
+        call.respond({ kind: "messagesAwaited", partitions: found });
+      },
       reject: (why) => why === "gone" ? rejectGone(call) : call.rejectNotLeader(),
     }, waitMs);
   });
