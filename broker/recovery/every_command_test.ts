@@ -5,6 +5,7 @@ import { type Command, COMMANDS } from "../../queue/mod.ts";
 import { plantCommandBug, plantMiscount } from "../../tests/cluster/planted_bug.ts";
 import { commandPartitionId, decodeCommand, writeU32 } from "../../wire/mod.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";
+import type { Outcome, RunningShard } from "../common/running_shard.ts";
 
 const SAMPLES = Deno.readTextFileSync(
   new URL("../../wire/commands/testdata/commands.txt", import.meta.url),
@@ -33,13 +34,18 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   const { partitionId } = (await bad.info()).partitions[0]!;
   await client.close();
   const sample = sampleOf(kind, partitionId);
-  const propose = (): Promise<unknown> => {
-    const leader = stage.replicas.get(stage.status(1).leader)!;
-    return cluster.advanceDuring(new Promise((done) => leader.propose(sample.slice(), done)));
+  // The nodes balance their leaders, so the shard may have none for a moment.
+  const propose = async (): Promise<RunningShard> => {
+    for (;; await cluster.advance(10)) {
+      const leader = stage.replicas.get(stage.status(1).leader);
+      if (leader === undefined) continue;
+      const outcome = new Promise<Outcome>((done) => leader.propose(sample.slice(), done));
+      if ((await cluster.advanceDuring(outcome)).kind !== "notLeader") return leader;
+    }
   };
   const text = JSON.stringify(decodeCommand(sample));
   const isSample = (command: Command) => command.kind === kind && JSON.stringify(command) === text;
-  const { appliedIndex } = stage.status(stage.status(1).leader);
+  const appliedIndex = Math.max(...cluster.nodes.keys().map((id) => stage.status(id).appliedIndex));
   using _ = bug === "exception"
     // The entries that built the stage must not fail in a replay.
     ? plantCommandBug((command, machine) =>
@@ -50,10 +56,10 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
       (command, index) => index > appliedIndex && isSample(command),
       !CHANGE_THE_CLUSTER.test(kind),
     );
-  await propose();
+  const leader = await propose();
   if (bug === "miscount") {
     // A handler that deletes the partition leaves nothing to miscount.
-    if (!stage.replicas.get(stage.status(1).leader)!.machine.isActive(partitionId)) return;
+    if (!leader.machine.isActive(partitionId)) return;
     await using publisher = await cluster.connect();
     await cluster.advanceDuring(publisher.queue(bad.name).publish("detects").catch(() => {}));
   }

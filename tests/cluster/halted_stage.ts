@@ -50,7 +50,7 @@ export class Stage implements AsyncDisposable {
     // A replica that lags cannot skip the entry that halts the others.
     await stage.cluster.advanceUntil("all replicas have caught up", () => {
       const indexes = stage.cluster.nodes.keys().map((node) => stage.status(node).appliedIndex);
-      return new Set(indexes).size === 1;
+      return new Set(indexes).size === 1 && stage.status(1).leader !== 0;
     });
     return stage;
   }
