@@ -5,6 +5,7 @@
  */
 
 import { CUSTOM_ID_HEADER, customIdProblem } from "../../queue/format/job_record.ts";
+import { showValue } from "../../runtime/realms.ts";
 import {
   argumentTypeError,
   checkHeaders,
@@ -67,7 +68,7 @@ export function withNewerThan(
   }
   throw argumentTypeError(
     `Cannot wait for a job newer than ${
-      JSON.stringify(messageId)
+      showValue(messageId ?? previous)
     }: it must be the status or messageId ` +
       `of an earlier job with the same custom id, ${job.queue}/PARTITION/OFFSET`,
   );
