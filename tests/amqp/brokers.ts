@@ -26,7 +26,7 @@ export interface Broker extends AsyncDisposable {
 export async function startFlowMq(
   program: SelfCommand,
   serveArguments: readonly string[] = [],
-): Promise<Broker & { readonly servers: readonly string[] }> {
+): Promise<Broker & Pick<LocalCluster, "servers" | "directory">> {
   await using stack = new AsyncDisposableStack();
   const options = { ...allocateAddresses(3), program, serveArguments, adapt: withAmqp };
   const cluster = stack.use(await LocalCluster.start(options));
@@ -34,6 +34,7 @@ export async function startFlowMq(
   const running = stack.move();
   return {
     servers: cluster.servers,
+    directory: cluster.directory,
     urls: cluster.servers.map(amqpUrlOf),
     pids: cluster.nodes.map(({ pid }) => pid!),
     async leaderOf(queue: string): Promise<number> {

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-
 /** Saves the client module in the cluster's directory, and returns its URL. */
-export async function saveServedClient(cluster: LocalCluster): Promise<string> {
+export async function saveServedClient(
+  cluster: { readonly servers: readonly string[]; readonly directory: string },
+): Promise<string> {
   // By default, the HTTP port follows the client port.
   const address = cluster.servers[0]!.replace(/\d+$/, (port) => `${Number(port) + 1}`);
   const response = await fetch(`http://${address}/client.js`);

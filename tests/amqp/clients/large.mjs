@@ -1,11 +1,11 @@
-// Streams messages with a body of 16 MiB through a queue, while an idle connection to each node
+// Streams messages with a body of `bytes` through a queue, while an idle connection to each node
 // watches the server's heartbeats. Prints "streaming", and the figures as JSON after `seconds`.
 import { setTimeout as sleep } from "node:timers/promises";
 import amqp from "amqplib";
 
-const { urls, publishUrl, consumeUrl, perSecond, seconds } = JSON.parse(process.argv[2]);
-const [QUEUE, WINDOW] = ["large", 2];
-const body = Buffer.alloc(16 << 20, 120);
+const { urls, publishUrl, consumeUrl, bytes, perSecond, seconds } = JSON.parse(process.argv[2]);
+const [QUEUE, WINDOW] = ["large", (32 << 20) / bytes];
+const body = Buffer.alloc(bytes, 120);
 
 // amqplib closes a connection after two silent intervals, and this program then fails.
 const connect = (url) => amqp.connect(`${url}?heartbeat=2`, { noDelay: true });
@@ -33,7 +33,7 @@ await input.consume(QUEUE, (message) => {
 console.log("streaming");
 const start = performance.now();
 for (let elapsedMs = 0; elapsedMs < seconds * 1_000; elapsedMs = performance.now() - start) {
-  if (sent - received < WINDOW && sent < elapsedMs * (perSecond ?? Infinity) / 1_000) {
+  while (sent - received < WINDOW && sent < elapsedMs * (perSecond ?? Infinity) / 1_000) {
     output.sendToQueue(QUEUE, body, { persistent: true });
     sent++;
   }

@@ -8,29 +8,22 @@
 import { processUsage } from "../../../cli/local_cluster/local_processes.ts";
 import { type Broker, startFlowMq, startRabbitMq } from "../../amqp/brokers.ts";
 import { QUEUE, runLoad } from "../../amqp/load.ts";
-import { AmqpPrograms } from "../../amqp/programs.ts";
+import type { AmqpPrograms } from "../../amqp/programs.ts";
+import { installUntilExit, sharedAmqplib } from "../amqplib.ts";
 import type { Figures, Row } from "../row.ts";
 
 type Workload = (programs: AmqpPrograms, broker: Broker, leader: number) => Promise<Figures>;
 
-let amqplib: Promise<AmqpPrograms> | undefined;
 let rabbitMq: Promise<AmqpPrograms> | undefined;
-
-/** An installation takes longer than a measurement, so it lasts until the process exits. */
-async function install(conda: readonly string[]): Promise<AmqpPrograms> {
-  const programs = await AmqpPrograms.install({ conda });
-  addEventListener("unload", () => programs[Symbol.dispose]());
-  return programs;
-}
 
 async function rabbitMqBin(): Promise<string> {
   return Deno.env.get("RABBITMQ_BIN") ??
-    `${(await (rabbitMq ??= install(["rabbitmq-server"]))).directory}/conda/bin`;
+    `${(await (rabbitMq ??= installUntilExit(["rabbitmq-server"]))).directory}/conda/bin`;
 }
 
 function row(name: string, workload: Workload): Row {
   async function measure(start: () => Promise<Broker>): Promise<Figures> {
-    const programs = await (amqplib ??= install([]));
+    const programs = await sharedAmqplib();
     await using broker = await start();
     await programs.shell(broker.urls).output(`node declare.mjs ${QUEUE}`);
     return await workload(programs, broker, await broker.leaderOf(QUEUE));

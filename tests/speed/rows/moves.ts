@@ -8,7 +8,7 @@ import { GapMeter } from "../../../cli/bench/gap_meter.ts";
 import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
 import { sleep } from "../../../cli/terminal/waiting.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
-import { connect, type Queue } from "../../../mod.ts";
+import { connect, type CreateQueueOptions, type Queue } from "../../../mod.ts";
 import { allocateAddresses } from "../../loopback.ts";
 import { longestBlockMs } from "../longest_block.ts";
 import type { Figures, Row } from "../row.ts";
@@ -34,10 +34,12 @@ async function fill(
   queue: Queue,
   propertiesOf: (at: number) => MessageProperties = () => ({}),
 ): Promise<void> {
-  const batch = Array.from({ length: BATCH }, (_, at) => ({ body: "job", ...propertiesOf(at) }));
-  let left = MESSAGES / BATCH;
+  let next = 0;
   await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, async () => {
-    while (left-- > 0) await queue.publishBatch(batch);
+    while (next < MESSAGES) {
+      const batch = Array.from({ length: BATCH }, () => ({ body: "job", ...propertiesOf(next++) }));
+      await queue.publishBatch(batch);
+    }
   }));
 }
 
@@ -84,21 +86,36 @@ function growth(name: string, propertiesOf: (at: number) => MessageProperties): 
   };
 }
 
-export const rows: readonly Row[] = [
-  {
-    name: "move",
+function move(name: string, settings: CreateQueueOptions, prepare: Preparation): Row {
+  return {
+    name,
     async measure(program) {
       await using cluster = await startCluster(program);
       await using client = await connect(cluster.servers);
-      const { partitions } = await client.createQueue(QUEUE, { resultTtlMs: 86_400_000 });
+      const { partitions } = await client.createQueue(QUEUE, settings);
       const queue = client.queue(QUEUE);
-      await fill(queue);
-      await queue.work(() => {}, { concurrency: 5 * BATCH, maxJobs: MESSAGES });
-      await fill(queue);
+      await prepare(queue);
       const shards = [1 - partitions[0]!.shard];
       return await interruptions(cluster, queue, () => queue.move({ shards }));
     },
-  },
-  growth("grow", (at) => ({ key: `key-${at % KEYS}` })),
-  growth("grow-delayed", () => ({ delayMs: HOUR_MS })),
+  };
+}
+
+type Preparation = (queue: Queue) => Promise<void>;
+
+const keyed = (at: number): MessageProperties => ({ key: `key-${at % KEYS}` });
+const delayed = (): MessageProperties => ({ delayMs: HOUR_MS });
+const unique = (at: number): MessageProperties => ({ unique: `order-${at}`, uniqueForMs: HOUR_MS });
+
+export const rows: readonly Row[] = [
+  move("move", { resultTtlMs: 24 * HOUR_MS }, async (queue) => {
+    await fill(queue);
+    await queue.work(() => {}, { concurrency: 5 * BATCH, maxJobs: MESSAGES });
+    await fill(queue);
+  }),
+  move("move-keyed", { order: "key" }, (queue) => fill(queue, keyed)),
+  move("move-delayed", {}, (queue) => fill(queue, delayed)),
+  move("move-deduplicated", {}, (queue) => fill(queue, unique)),
+  growth("grow", keyed),
+  growth("grow-delayed", delayed),
 ];

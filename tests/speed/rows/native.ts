@@ -1,23 +1,12 @@
 /**
- * The native protocol. Each executable runs its own `flowmq bench`, so its client is measured too.
+ * Small messages over the native protocol.
  *
  * @module
  */
 
-import { runProgram } from "../../../packaging/run_program.ts";
+import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
+import { bench } from "../own_bench.ts";
 import type { Row } from "../row.ts";
-
-/** The fields of `flowmq bench --json` that the rows use. */
-interface BenchResult {
-  readonly messagesPerSecond: number;
-  readonly nodes: { readonly cpuSecondsPerMillion: number };
-  readonly limitRatio: number;
-}
-
-async function bench(program: string, flags: string): Promise<BenchResult> {
-  const output = await runProgram(program, ["bench", "--json", ...flags.split(" ")]);
-  return JSON.parse(output.trim().split("\n").at(-1)!);
-}
 
 /** Compare the CPU time of these rows with each other: more queues mean smaller batches. */
 function manyQueues(count: number): Row {
@@ -28,7 +17,7 @@ function manyQueues(count: number): Row {
       const result = await bench(program, flags);
       return {
         "messages per second": result.messagesPerSecond,
-        "node CPU per message, µs": result.nodes.cpuSecondsPerMillion,
+        "node CPU per message, µs": result.nodes!.cpuSecondsPerMillion,
       };
     },
   };
@@ -40,10 +29,64 @@ const publishConsume: Row = {
     const result = await bench(program, "--workload publish-consume --messages 1000000 --limit");
     return {
       "messages per second": result.messagesPerSecond,
-      "node CPU per message, µs": result.nodes.cpuSecondsPerMillion,
-      "rate relative to the bare pipeline": result.limitRatio,
+      "node CPU per message, µs": result.nodes!.cpuSecondsPerMillion,
+      "rate relative to the bare pipeline": result.limitRatio!,
     };
   },
 };
 
-export const rows: readonly Row[] = [publishConsume, ...[10, 1_000, 10_000].map(manyQueues)];
+/** Long enough for a snapshot, and for the log to free its first segment. */
+const latency: Row = {
+  name: "latency",
+  async measure(program) {
+    const flags = "--workload latency-at-rate --rate 20000 --duration 12s";
+    const { delivery, lateness } = await bench(program, flags);
+    return {
+      "publish to delivery at 20,000/s: median, ms": delivery!.p50Ms,
+      "p99, ms": delivery!.p99Ms,
+      "p99 of the client's own lag, ms": lateness!.p99Ms,
+    };
+  },
+};
+
+/** The CPU time of each thread of a process, by thread id. */
+function threadTimes(pid: number): Map<number, number> {
+  const folder = `/proc/${pid}/task`;
+  return new Map([...Deno.readDirSync(folder)].map(({ name }) => {
+    return [Number(name), parseInt(Deno.readTextFileSync(`${folder}/${name}/schedstat`))];
+  }));
+}
+
+/** One node with four busy shards. Two cores show how the work divides, but not the throughput. */
+function threads(count: number): Row {
+  return {
+    name: `threads-${count}`,
+    async measure(path) {
+      const serveArguments = ["--shards=4", `--threads=${count}`];
+      const program = { path, args: [] };
+      await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
+      const flags = "--workload publish-consume --partitions 4 --messages 500000";
+      const pid = cluster.node(1).pid!;
+      // The first run starts the threads, and has V8 compile their code.
+      await bench(path, flags, cluster.servers);
+      const before = threadTimes(pid);
+      const { nodes } = await bench(path, flags, cluster.servers);
+      const times = new Map(
+        threadTimes(pid).entries().map(([id, time]) => [id, time - (before.get(id) ?? 0)]),
+      );
+      const scale = nodes!.cpuSecondsPerMillion / times.values().reduce((a, b) => a + b);
+      return {
+        "CPU per message: busiest thread, µs": scale * Math.max(...times.values()),
+        "main thread, µs": scale * times.get(pid)!,
+        "all threads, µs": nodes!.cpuSecondsPerMillion,
+      };
+    },
+  };
+}
+
+export const rows: readonly Row[] = [
+  publishConsume,
+  ...[10, 1_000, 10_000].map(manyQueues),
+  latency,
+  ...[1, 2, 4].map(threads),
+];

@@ -8,8 +8,8 @@ import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
 import { sleep } from "../../../cli/terminal/waiting.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { type Client, connect, type CreateQueueOptions } from "../../../mod.ts";
-import { runProgram } from "../../../packaging/run_program.ts";
 import { longestBlockMs } from "../longest_block.ts";
+import { isBefore } from "../own_bench.ts";
 import type { Row } from "../row.ts";
 
 const QUEUE = "backlog";
@@ -26,6 +26,8 @@ interface Operation {
   readonly settings: CreateQueueOptions;
   /** Set if 0.3.0 lacks the operation. */
   readonly since040?: true;
+  /** @default {1} */
+  readonly nodes?: number;
   /** The properties of the message with a number. */
   readonly message?: (number: number) => MessageProperties;
   /** Runs between the publishing and the measurement. */
@@ -45,6 +47,16 @@ function edit(change: CreateQueueOptions, left: number): Operation["run"] {
       if (ready === left && delayed === 0) return;
     }
   };
+}
+
+/** Leases all messages to consumers that settle none of them, after their first. */
+async function leaseAll(client: Client): Promise<void> {
+  const queue = client.queue(QUEUE);
+  for (let count = 0; count < CONSUMERS; count++) {
+    const consumer = queue.consume({ prefetch: MESSAGES / CONSUMERS, extendForMs: 0 });
+    await (await consumer.next()).value!.ack();
+  }
+  while ((await queue.info()).ready > 0) await sleep(POLL_MS);
 }
 
 const OPERATIONS: readonly Operation[] = [{
@@ -92,15 +104,40 @@ const OPERATIONS: readonly Operation[] = [{
 }, {
   name: "close",
   settings: { leaseMs: HOUR_MS },
-  async prepare(client) {
-    const queue = client.queue(QUEUE);
-    const options = { prefetch: MESSAGES / CONSUMERS };
-    for (let count = 0; count < CONSUMERS; count++) {
-      await (await queue.consume(options).next()).value!.ack();
-    }
-    while ((await queue.info()).ready > 0) await sleep(POLL_MS);
-  },
+  prepare: leaseAll,
   run: (client) => client.close(),
+}, {
+  name: "lease-expiry",
+  settings: { leaseMs: HOUR_MS },
+  prepare: leaseAll,
+  async run(client) {
+    const queue = client.queue(QUEUE);
+    await queue.pause();
+    await client.editQueue(QUEUE, { leaseMs: 1_000 });
+    while ((await queue.info()).leased > 0) await sleep(POLL_MS);
+  },
+}, {
+  name: "failover",
+  settings: { leaseMs: HOUR_MS },
+  nodes: 3,
+  prepare: leaseAll,
+  async run(client) {
+    const { shards } = await client.cluster.metadata();
+    await client.cluster.drainNode(shards[0]!.leader!);
+    // The consumers attach to the new leader, and report their leases.
+    await sleep(3_000);
+    await client.queue(QUEUE).publish(BODY);
+  },
+}, {
+  name: "replay",
+  settings: { historyMs: HOUR_MS },
+  prepare: (client) =>
+    client.queue(QUEUE).work(() => {}, { concurrency: 5 * BATCH, maxJobs: MESSAGES }),
+  async run(client) {
+    const queue = client.queue(QUEUE);
+    const { count } = await queue.replay({ since: new Date(0) });
+    while ((await queue.info()).ready < count) await sleep(POLL_MS);
+  },
 }];
 
 async function fill(client: Client, { message }: Operation): Promise<void> {
@@ -116,8 +153,9 @@ async function fill(client: Client, { message }: Operation): Promise<void> {
 export const rows: readonly Row[] = OPERATIONS.map((operation) => ({
   name: `pause-${operation.name}`,
   async measure(path) {
-    if (operation.since040 && /\b0\.[1-3]\./.test(await runProgram(path, ["version"]))) return {};
-    await using cluster = await LocalCluster.start({ nodes: 1, program: { path, args: [] } });
+    if (operation.since040 && await isBefore(4, path)) return {};
+    const { nodes = 1 } = operation;
+    await using cluster = await LocalCluster.start({ nodes, program: { path, args: [] } });
     await using client = await connect(cluster.servers);
     await client.createQueue(QUEUE, { ...operation.settings, partitions: 1 });
     await fill(client, operation);

@@ -1,5 +1,5 @@
 /**
- * What a cluster and the test broker cost before they have any work.
+ * What a cluster and the test broker cost before they have any work, and the time of a restart.
  *
  * @module
  */
@@ -10,8 +10,10 @@ import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
 import { processUsage } from "../../../cli/local_cluster/local_processes.ts";
 import { exists } from "../../../cli/terminal/paths.ts";
 import { sleep } from "../../../cli/terminal/waiting.ts";
+import { connect } from "../../../mod.ts";
 import { runProgram } from "../../../packaging/run_program.ts";
 import { allocateAddresses } from "../../loopback.ts";
+import { isBefore } from "../own_bench.ts";
 import type { Figures, Row } from "../row.ts";
 
 const NODES = 3;
@@ -26,6 +28,51 @@ const broker = await startTestBroker();
 console.log(performance.now() - beganMs);
 await broker.close();
 `;
+
+const KEY_BATCHES = 10_000;
+const BATCH = 1_000;
+
+function withKeys(batch: number) {
+  return Array.from({ length: BATCH }, (_, at) => ({
+    body: "x",
+    unique: `${batch * BATCH + at}`.padStart(36, "order-"),
+    uniqueForMs: 86_400_000,
+  }));
+}
+
+/** Opens ten million deduplication windows in a queue that a worker empties, and kills the node. */
+async function restartWithKeys(path: string): Promise<Figures> {
+  if (await isBefore(5, path)) return {};
+  const options = { program: { path, args: [] }, serveArguments: ["--memory-limit=1GiB"] };
+  await using cluster = await LocalCluster.start({ nodes: 1, ...options });
+  const node = cluster.node(1);
+  const fillStartMs = performance.now();
+  {
+    await using client = await connect(cluster.servers);
+    await client.createQueue("keys");
+    const queue = client.queue("keys");
+    const worker = queue.work(() => {}, { concurrency: 4 * BATCH, maxJobs: KEY_BATCHES * BATCH });
+    let next = 0;
+    await Promise.all([0, 1].map(async () => {
+      while (next < KEY_BATCHES) await queue.publishBatch(withKeys(next++));
+    }));
+    await worker;
+  }
+  const { memoryPeakBytes } = processUsage([node.pid!])!;
+  await node.kill();
+  const startMs = performance.now();
+  await node.start();
+  await using client = await connect(cluster.servers, { requestTimeoutMs: 300_000 });
+  for (const batch of [0, KEY_BATCHES / 2, KEY_BATCHES - 1]) {
+    const receipts = await client.queue("keys").publishBatch(withKeys(batch));
+    if (!receipts.every(({ duplicate }) => duplicate)) throw new Error("A window was lost");
+  }
+  return {
+    "restart until a publish is confirmed, s": (performance.now() - startMs) / 1_000,
+    "new keys per second": 1_000 * KEY_BATCHES * BATCH / (startMs - fillStartMs),
+    "peak memory before the restart, MB": memoryPeakBytes / 1e6,
+  };
+}
 
 export const rows: readonly Row[] = [{
   name: "idle",
@@ -51,4 +98,7 @@ export const rows: readonly Row[] = [{
     const args = ["--input-type=module", "--eval", START_TEST_BROKER, pathToFileURL(module).href];
     return { "import and first start on Node, ms": Number(await runProgram("node", args)) };
   },
+}, {
+  name: "restart-keys",
+  measure: restartWithKeys,
 }];
