@@ -166,7 +166,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
   /** The size to cut a history to, if it is about to make publishers wait. */
   #shortenedHistory(partitionId: number): number | undefined {
     const { memory } = this.shard.machine;
-    const { historyBytes = 0 } = memory.retainedBy(partitionId);
+    const isRecording = this.shard.machine.activityOf(partitionId)?.optionalBytes !== undefined;
+    const { historyBytes = 0 } = isRecording ? memory.retainedBy(partitionId) : {};
     if (historyBytes === 0 || historyBytes < memory.bytesOf(partitionId) / 2) {
       this.#histories.delete(partitionId);
       return undefined;

@@ -259,5 +259,6 @@ export type Feature = keyof typeof FEATURES;
 
 /** Whether a feature is enabled at a level. */
 export function hasFeature(level: number, feature: Feature): boolean {
-  return level >= FEATURES[feature];
+  // The lookup is slow, because V8 keeps so large an object in a hash table.
+  return level >= FEATURE_LEVEL || level >= FEATURES[feature];
 }

@@ -415,12 +415,17 @@ export function partitionSettings(settings: QueueSettings): QueueSettings {
  * a setting must therefore never change.
  */
 export function nonDefaultSettings(settings: QueueSettings): Partial<QueueSettings> {
+  if (lastCompared?.settings === settings) return { ...lastCompared.nonDefault };
   const nonDefault: Record<string, unknown> = {};
   for (const name of NAMES) {
     if (!isSameSetting(settings[name], DEFAULTS[name])) nonDefault[name] = settings[name];
   }
-  return nonDefault;
+  lastCompared = { settings, nonDefault };
+  return { ...nonDefault };
 }
+
+/** The queues of a snapshot mostly share one object of settings. */
+let lastCompared: { settings: QueueSettings; nonDefault: Partial<QueueSettings> } | undefined;
 
 /** The settings that need a feature level above 0, and that older versions therefore lack. */
 const NEWER_SETTING_NAMES = NAMES.filter((name) => {

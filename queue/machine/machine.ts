@@ -463,7 +463,7 @@ export class ShardMachine {
   }
 
   /** The memory that its state uses. */
-  get memory(): Omit<MemoryLedger, "changed"> {
+  get memory(): Omit<MemoryLedger, "changed" | "postpone"> {
     return this.#tables.memory;
   }
 

@@ -544,7 +544,8 @@ export class ShardTables {
 
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
-    this.resized(partition);
+    const isThrottled = this.throttles.size > 0 && this.throttles.has(partition.identity.id);
+    if (isThrottled || !this.memory.postpone(partition)) this.resized(partition);
     if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
     if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);

@@ -45,6 +45,9 @@ export interface ChargedTables {
 /** The key slots that one call of `reclaim` visits. */
 const RECLAIM_SLOTS = 32_768;
 
+/** The postponed charges that one measurement catches up on. */
+const POSTPONED_AT_ONCE = 32;
+
 export class MemoryLedger {
   readonly rows: TableRows;
   readonly #tables: ChargedTables;
@@ -52,6 +55,8 @@ export class MemoryLedger {
   readonly #charges = new Counts<number>();
   /** The partitions to measure again. That happens on demand, to keep it out of the hot path. */
   readonly #changed = new Set<number>();
+  /** The same for partitions that have stayed small, oldest first. */
+  readonly #postponed = new Set<Partition>();
   /** The partitions with many unused keys, in the order of their turns. */
   readonly #reclaimable = new Set<number>();
   #byTenant: TenantLedger | undefined;
@@ -68,9 +73,22 @@ export class MemoryLedger {
 
   /** Called after a command has changed, created or removed a partition. */
   changed(partition: Partition): void {
+    // A deleted partition must not stay in memory.
+    if (partition.isPostponed) this.#postponed.delete(partition);
+    partition.isPostponed = false;
     if (!partition.isCharged) return;
     partition.isCharged = false;
     this.#changed.add(partition.identity.id);
+  }
+
+  /**
+   * Postpones the charge of a changed partition if it has stayed small, and returns whether it did.
+   * With thousands of busy queues, measuring each after each message costs a quarter of the CPU time.
+   */
+  postpone(partition: Partition): boolean {
+    if (!partition.wasSmall || !partition.isSmall) return false;
+    if (!partition.isPostponed) this.#postponed.add(partition);
+    return partition.isPostponed = true;
   }
 
   /** The memory of the whole shard. The cost is linear in the partitions that have changed. */
@@ -204,16 +222,27 @@ export class MemoryLedger {
   }
 
   #chargeChanged(): void {
+    if (this.#postponed.size > 0) this.#chargePostponed();
     if (this.#changed.size === 0) return;
     for (const id of this.#changed) this.#charge(id);
     this.#changed.clear();
+  }
+
+  #chargePostponed(): void {
+    for (const partition of this.#postponed.values().take(POSTPONED_AT_ONCE)) {
+      this.#postponed.delete(partition);
+      partition.isPostponed = false;
+      this.#charge(partition.identity.id);
+    }
   }
 
   #charge(id: number): void {
     const partition = this.#tables.partitions.findBusy(id);
     const bytes = partition?.memoryBytes ?? 0;
     this.#charges.add(id, bytes - this.#charges.of(id));
-    if (partition !== undefined) partition.isCharged = true;
-    if (partition?.unusedKeys !== undefined) this.#reclaimable.add(id);
+    if (partition === undefined) return;
+    partition.isCharged = true;
+    partition.wasSmall = partition.isSmall;
+    if (partition.unusedKeys !== undefined) this.#reclaimable.add(id);
   }
 }

@@ -67,6 +67,9 @@ export type QueueState = Pick<
 /** The memory of a partition without messages that is not idle. */
 const PARTITION_BYTES = 1_800;
 
+/** This many plain messages take at most about twice that. */
+const SMALL_COUNT_MAX = 16;
+
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -77,6 +80,10 @@ export class Partition {
   isBusy = false;
   /** Owned by `MemoryLedger`: whether its charge is up to date. */
   isCharged = true;
+  /** Owned by `MemoryLedger`: whether it was small when last charged, and has the same consumers. */
+  wasSmall = false;
+  /** Owned by `MemoryLedger`: whether its next charge is postponed. */
+  isPostponed = false;
 
   readonly #consumers = new PartitionConsumers();
   readonly #ranges = new MessageRanges();
@@ -191,6 +198,13 @@ export class Partition {
   get memoryBytes(): number {
     return PARTITION_BYTES + this.consumers.size * CONSUMER_BYTES + this.#messages.memoryBytes +
       this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
+  }
+
+  /** Whether it only passes a few plain messages on to a consumer, so that its memory hardly varies. */
+  get isSmall(): boolean {
+    const { count, keyed } = this.#messages;
+    return count <= SMALL_COUNT_MAX && keyed === undefined && this.features.active.length === 0 &&
+      this.#consumers.ring.head !== undefined;
   }
 
   /** The parts of it that a plain purge keeps: all but the proportion of the waiting messages. */
@@ -366,6 +380,7 @@ export class Partition {
   }
 
   attach(consumer: Consumer, nowMs: number): void {
+    this.wasSmall = false;
     this.#consumers.add(consumer);
     this.setLease(consumer, consumer.leaseMs, nowMs);
     this.refresh(consumer);
@@ -382,6 +397,7 @@ export class Partition {
    * Removes a consumer and releases its messages. `failure` is `undefined` for a graceful close.
    */
   detach(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
+    this.wasSmall = false;
     this.#consumers.remove(consumer);
     this.lifecycle.releaseHeldBy(consumer, failure, nowMs);
     this.#messages.leases.removeConsumer(consumer);
