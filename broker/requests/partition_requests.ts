@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandOf, queueNameProblem } from "../../queue/mod.ts";
+import { type CommandOf, hasFeature, queueNameProblem } from "../../queue/mod.ts";
 import {
   decodeMessage,
   parseRequestHeaders,
@@ -111,12 +111,30 @@ function retirePartition(call: ShardCall, request: RequestOf<"retirePartition">)
   });
 }
 
-function replay(call: ShardCall, request: RequestOf<"replay">): void {
-  const sinceMs = Math.max(0, request.sinceMs - call.shard.machine.calendarAheadMs);
-  call.propose({ ...request, sinceMs }, ({ reply, term, index }) => {
-    if (reply.kind !== "replayed") return call.rejectWithReply(reply);
-    call.respond({ ...reply, term, index });
-  });
+function replay(
+  call: ShardCall,
+  { kind, partitionId, untilIndex, ...request }: RequestOf<"replay">,
+): void {
+  const { shard } = call;
+  const slice = (sinceMs: number, earlier?: number): void => {
+    const beforeMs = hasFeature(shard.machine.level, "slicedReplays")
+      ? shard.machine.partition(partitionId)?.replaySliceEndMs(sinceMs, untilIndex)
+      : undefined;
+    const range = { sinceMs, untilIndex, ...beforeMs !== undefined && { beforeMs } };
+    const command = {
+      kind,
+      partitionId,
+      ...range,
+      ...earlier !== undefined && { continues: true },
+    };
+    call.propose(command, ({ reply, term, index }) => {
+      if (reply.kind !== "replayed") return call.rejectWithReply(reply);
+      const count = (earlier ?? 0) + reply.count;
+      if (beforeMs === undefined) call.respond({ ...reply, count, term, index });
+      else slice(beforeMs, count);
+    });
+  };
+  slice(Math.max(0, request.sinceMs - shard.machine.calendarAheadMs));
 }
 
 function cancelJob(call: ShardCall, request: RequestOf<"cancelJob">): void {

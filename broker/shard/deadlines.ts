@@ -33,7 +33,7 @@ export class Deadlines {
   }
 
   /**
-   * Calls `done` once a partition has no bulk change (`queue/partition/bulk_change.ts`), so that a
+   * Calls `done` once a partition has no bulk change (`queue/features/bulk_change.ts`), so that a
    * response never precedes its effect.
    *
    * @param lost Called instead if this node stops leading. The next leader finishes the change.

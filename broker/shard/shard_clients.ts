@@ -126,22 +126,21 @@ export class ShardClients {
     partitionId: number,
     held: Iterable<readonly [offset: number, deliveryCount: number]>,
   ): void {
-    const has = new Map(held);
+    const known = [...held];
     // The attach itself may have leased messages. Those are sent as effects of the same command.
     const { deliveries } = this.#shard.machine.effects;
     for (let i = 0; i < deliveries.count; i++) {
       if (
         deliveries.sessionId[i] === sessionId && deliveries.consumerId[i] === consumerId &&
         deliveries.partitionId[i] === partitionId
-      ) has.set(deliveries.offset[i]!, deliveries.deliveryCount[i]!);
+      ) known.push([deliveries.offset[i]!, deliveries.deliveryCount[i]!]);
     }
     const partition = this.#shard.machine.partition(partitionId);
-    for (const offset of has.keys()) {
+    for (const [offset] of known) {
       if (!partition?.isCanceled(offset)) continue;
       this.deliveries.canceled({ sessionId, consumerId, partitionId }, offset);
     }
-    for (const lease of partition?.leases(sessionId, consumerId) ?? []) {
-      if (has.get(lease.offset) === lease.deliveryCount) continue;
+    for (const lease of partition?.leases(sessionId, consumerId, known) ?? []) {
       const consumer = { sessionId, consumerId, partitionId };
       this.jobNotices.sendReleases(consumer, lease.offset, lease.deliveryCount);
       this.deliveries.addOne(sessionId, consumerId, partitionId, lease);

@@ -26,6 +26,7 @@ interface Shard {
   readonly nowMs: number;
   readonly level: number;
   readonly index: number;
+  readonly limits: { readonly dueAtOnce: number };
 }
 
 interface ModelJob {
@@ -59,6 +60,8 @@ export class JobsModel {
   readonly #jobs = new Map<number, ModelJob>();
   readonly #ended = new Set<number>();
   readonly #failed = new Set<number>();
+  /** By offset: when a job without a record yet was purged. */
+  readonly #purged = new Map<number, number>();
 
   constructor(owner: Owner, shard: Shard) {
     this.#owner = owner;
@@ -70,7 +73,7 @@ export class JobsModel {
   }
 
   get firstDeadlineMs(): number {
-    return Math.min(...this.#expiries().values());
+    return this.#purged.size > 0 ? this.#shard.nowMs : Math.min(...this.#expiries().values());
   }
 
   /** The log entries that hold results. */
@@ -85,6 +88,18 @@ export class JobsModel {
     }
   }
 
+  /** Records up to `countMax` purged jobs, and returns their number. */
+  recordPurged(countMax: number): number {
+    const hasNotes = this.#jobs.values().some(({ status }) => status.finishedAtMs === undefined);
+    const isSkipped = this.isThrottled && !hasNotes;
+    const jobs = [...this.#purged].slice(0, isSkipped ? Infinity : Math.max(0, countMax));
+    for (const [offset, endedMs] of jobs) {
+      this.#purged.delete(offset);
+      this.#end(this.#owner.messages[offset]!, "removed", false, endedMs);
+    }
+    return isSkipped ? 0 : jobs.length;
+  }
+
   /** Drops up to `countMax` expired records in the order in which they ended, and returns their number. */
   dropExpired(countMax: number): number {
     const due = [...this.#expiries()].filter(([, atMs]) => atMs <= this.#shard.nowMs)
@@ -94,7 +109,9 @@ export class JobsModel {
   }
 
   applySettings(): void {
-    if (!this.isEnabled) this.#jobs.clear();
+    if (this.isEnabled) return;
+    this.recordPurged(Infinity);
+    this.#jobs.clear();
   }
 
   set(offset: number, status: ModelJob["status"]): void {
@@ -120,7 +137,7 @@ export class JobsModel {
     else if (kind === nacked || kind === rejected) {
       if (detail) this.annotate(offset, { error: detail });
     } else if (kind === purged) {
-      for (const one of this.#owner.messages) if (one.state === "purged") this.#end(one, "removed");
+      this.#purge();
     } else if (STATES.has(kind)) {
       if (kind === dead) this.annotate(offset, { reason: detail as DeathReason });
       if (kind === HistoryEventKind.replaced) this.annotate(offset, { replacedBy: detail! });
@@ -161,6 +178,11 @@ export class JobsModel {
       ...message && this.#jobs.get(offset)?.status,
     };
     if (message === undefined) return { ...found, state: "unknown" };
+    const finishedAtMs = this.#purged.get(offset);
+    if (finishedAtMs !== undefined && (this.#jobs.has(offset) || !this.#failed.has(offset))) {
+      const state = found.reason === undefined ? "removed" : "failed";
+      return { ...found, state, attempts: message.deliveryCount, finishedAtMs };
+    }
     if (!isLive(message)) return { state: "unrecorded", ...found };
     const live = { ...found, attempts: message.deliveryCount };
     if (isParked(message)) return { ...live, state: "failed" };
@@ -168,7 +190,26 @@ export class JobsModel {
     return { ...live, state: message.state === "leased" ? "running" : "waiting" };
   }
 
-  #end({ offset, deliveryCount: attempts }: ModelMessage, state: JobState, isAcked = false): void {
+  #purge(): void {
+    const { messages } = this.#owner;
+    const { level, limits, nowMs } = this.#shard;
+    const purged = messages.filter(({ state, offset }) =>
+      state === "purged" && !this.#ended.has(offset) && !this.#purged.has(offset)
+    );
+    const isSliced = level >= 5 && this.isEnabled &&
+      purged.length + messages.filter(isLive).length > limits.dueAtOnce;
+    for (const one of purged) {
+      if (isSliced) this.#purged.set(one.offset, nowMs);
+      else this.#end(one, "removed");
+    }
+  }
+
+  #end(
+    { offset, deliveryCount: attempts }: ModelMessage,
+    state: JobState,
+    isAcked = false,
+    finishedAtMs = this.#shard.nowMs,
+  ): void {
     if (this.#ended.has(offset)) return;
     this.#ended.add(offset);
     const lacksReason = this.#shard.level >= 5 && state === "removed" && this.#failed.has(offset);
@@ -188,7 +229,7 @@ export class JobsModel {
     const stored = length > 16 && this.#shard.level >= 4
       ? { storedResult: { entryIndex: this.#shard.index, position: 0, length } }
       : length > 0 && { result: Uint8Array.from(result) };
-    this.set(offset, { state, attempts, finishedAtMs: this.#shard.nowMs, ...stored });
+    this.set(offset, { state, attempts, finishedAtMs, ...stored });
   }
 
   /** When each record expires, in the order in which the jobs ended. */
@@ -197,9 +238,11 @@ export class JobsModel {
     const endOf = (offset: number) => this.#jobs.get(offset)?.status.finishedAtMs;
     const recorded = [...this.#ended].filter((offset) => endOf(offset) !== undefined);
     const excess = maxResults === 0 ? 0 : recorded.length - Math.ceil(maxResults / partitions);
+    // A purged job's record can follow that of a job that ended later.
+    let atMs = 0;
     return new Map(recorded.map((offset, at) => {
       const ttlMs = at < excess ? Math.min(resultTtlMs, 1_000) : resultTtlMs;
-      return [offset, Math.ceil((endOf(offset)! + ttlMs) / 1_000) * 1_000];
+      return [offset, atMs = Math.max(atMs, Math.ceil((endOf(offset)! + ttlMs) / 1_000) * 1_000)];
     }));
   }
 }

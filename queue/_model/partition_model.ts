@@ -303,6 +303,7 @@ export class PartitionModel {
     let count = this.#advanceHistory(countMax);
     this.cancellations.dropExpired(this.#shard.nowMs);
     count += this.#texts.dropExpired(countMax - count);
+    count += this.jobs.recordPurged(countMax - count);
     count += this.jobs.dropExpired(countMax - count);
     const isDue = (_: unknown, untilMs: number) => untilMs <= this.#shard.nowMs;
     return count + this.keys.endCooldowns(this.messages, isDue, countMax - count);

@@ -50,6 +50,6 @@ export function listFor<Item>(
   return list?.dueMs === dueMsOf(endsMs) ? list : undefined;
 }
 
-function dueMsOf(endsMs: number): number {
+export function dueMsOf(endsMs: number): number {
   return Math.ceil(endsMs / STEP_MS) * STEP_MS;
 }

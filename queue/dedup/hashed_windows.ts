@@ -13,10 +13,10 @@ import { jobOrigin } from "../format/job_record.ts";
 import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { countStep } from "../structures/work.ts";
-import { appendTo, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.ts";
+import { appendTo, dueMsOf, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.ts";
 import type { Fingerprint } from "./fingerprint.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "./window_index.ts";
-import { type HashedWindow, ROWS_MAX, WindowRows } from "./window_rows.ts";
+import { type HashedWindow, ROWS_MAX, WindowColumns, WindowRows } from "./window_rows.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** The measured memory of the table's objects. */
@@ -52,7 +52,26 @@ export interface HashedWindowCapture {
   entries(): Generator<HashedWindow>;
 }
 
+/** The rows of a chunk when it was captured. */
+interface CapturedRows {
+  readonly chunk: Chunk;
+  readonly start: number;
+  readonly end: number;
+  readonly removed: Uint8Array | undefined;
+}
+
+/** For repacking. It holds nothing between two parts, so all tables share it. */
+let sharedColumns: WindowColumns | undefined;
+
+function emptyColumns(): WindowColumns {
+  sharedColumns ??= new WindowColumns();
+  sharedColumns.count = 0;
+  return sharedColumns;
+}
+
 export class HashedWindows {
+  /** Whether its snapshot states the number of rows, so that a restore sizes the index once. */
+  statesTotal = false;
   /** By id. */
   readonly #chunks: (Chunk | undefined)[] = [undefined];
   readonly #freeIds: number[] = [];
@@ -128,13 +147,35 @@ export class HashedWindows {
         for (let row = start; row < end; row++) if (!isRemoved(removed, row)) yield chunk.at(row);
       }
     };
-    return { entries, parts: () => partsOf(entries()) };
+    const total = this.statesTotal ? this.#index.size : undefined;
+    const parts = () =>
+      partsOf(ranges).map((part, at) => at > 0 || total === undefined ? part : { ...part, total });
+    return { entries, parts };
   }
 
   /** Appends the rows of a snapshot part. */
   restore(part: FingerprintSnapshot): void {
     const rows = WindowRows.of(part);
-    for (let row = 0; row < rows.count; row++) this.add(rows.at(row));
+    const columns = emptyColumns();
+    rows.unpack(0, rows.count, columns);
+    if (part.total !== undefined) {
+      this.statesTotal = true;
+      this.#index.reserve(part.total);
+    }
+    for (let start = 0, end = 0; start < rows.count; start = end) {
+      const dueMs = dueMsOf(columns.endsMs(start));
+      do end++; while (end < rows.count && dueMsOf(columns.endsMs(end)) === dueMs);
+      const chunk = this.#newChunk();
+      this.#bytes -= chunk.memoryBytes;
+      chunk.live = chunk.pack(columns, start, end).count;
+      this.#bytes += chunk.memoryBytes;
+      appendTo(this.#lists, dueMs, chunk);
+      for (let row = 0; row < chunk.count; row++) {
+        const handle = handleOf(chunk.id, row);
+        this.#index.add(handle);
+        if (columns.unscoped[start + row] !== "") this.#addMember(chunk.at(row), handle);
+      }
+    }
   }
 
   checkInvariants(): void {
@@ -250,13 +291,21 @@ function isRemoved(removed: Uint8Array | undefined, row: number): boolean {
 }
 
 /** Repacks the rows, so that the parts match on every replica. */
-function* partsOf(entries: Iterable<HashedWindow>): Generator<FingerprintSnapshot> {
-  let rows: WindowRows | undefined;
-  for (const one of entries) {
-    (rows ??= new WindowRows(false)).append(one);
-    if (rows.count < ROWS_MAX) continue;
-    yield rows.part;
-    rows = undefined;
+function* partsOf(ranges: readonly CapturedRows[]): Generator<FingerprintSnapshot> {
+  let columns = emptyColumns();
+  const pack = (): FingerprintSnapshot =>
+    new WindowRows(false).pack(columns, 0, columns.count).part;
+  for (const { chunk, start, end, removed } of ranges) {
+    for (let from = start; from < end;) {
+      const last = Math.min(end, from + ROWS_MAX - columns.count);
+      let to = removed === undefined ? last : from;
+      while (to < last && !isRemoved(removed, to)) to++;
+      chunk.unpack(from, to, columns);
+      from = to < last ? to + 1 : to;
+      if (columns.count < ROWS_MAX) continue;
+      yield pack();
+      columns = emptyColumns();
+    }
   }
-  if (rows !== undefined) yield rows.part;
+  if (columns.count > 0) yield pack();
 }

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { fingerprintOf, formatFingerprint, parseFingerprint } from "./fingerprint.ts";
 import { HashedWindows } from "./hashed_windows.ts";
-import type { HashedWindow } from "./window_rows.ts";
+import { type HashedWindow, ROWS_MAX, WindowRows } from "./window_rows.ts";
 
 function windowOf(n: number, endsMs: number, more: Partial<HashedWindow> = {}): HashedWindow {
   const place = { placeHash: 2 ** 32 - 1 - n, partition: 0, offset: n, index: n >> 3, term: 2 };
@@ -113,4 +113,21 @@ Deno.test("a truncated snapshot part is rejected", () => {
   table.add(windowOf(1, 100));
   const [part] = table.capture().parts();
   assertThrows(() => table.restore({ ...part!, rows: part!.rows.subarray(1) }), RangeError);
+});
+
+Deno.test("snapshot parts have the bytes of rows that were appended one by one, as in 0.5.0", () => {
+  const table = new HashedWindows();
+  table.statesTotal = true;
+  for (let n = 0; n < 3_000; n++) {
+    table.add(windowOf(n, 5_000 + 17 * n, n % 1_500 === 0 ? { digest: "d", term: 2 ** 40 } : {}));
+  }
+  for (let n = 0; n < 3_000; n += 7) table.shorten(fingerprintOf(`${n}`), 4_000);
+  const windows = [...table.capture().entries()];
+  const expected = [0, 1, 2].map((part) => {
+    const rows = new WindowRows(false);
+    for (const one of windows.slice(part * ROWS_MAX, (part + 1) * ROWS_MAX)) rows.append(one);
+    return part === 0 ? { ...rows.part, total: windows.length } : rows.part;
+  });
+  assertEquals([...table.capture().parts()], expected);
+  assertEquals([...restored(table).capture().entries()], windows);
 });

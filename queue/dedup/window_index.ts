@@ -16,6 +16,7 @@ export const NO_ROW = 0;
 const PAGE_BITS = 9;
 const PAGE = 1 << PAGE_BITS;
 const PAGE_BYTES = 4 * PAGE + 220;
+const RESERVED_BUCKETS_MAX = 1 << 24;
 
 export function handleOf(chunkId: number, row: number): number {
   return chunkId * ROWS_MAX + row;
@@ -64,6 +65,13 @@ export class WindowIndex<Key> {
       handle = rows.link(row);
     }
     return NO_ROW;
+  }
+
+  /** Sizes an empty index for a number of rows. Growing it takes longer than adding them. */
+  reserve(rows: number): void {
+    if (this.size > 0 || !(rows > 2 * this.#buckets)) return;
+    this.#buckets = Math.min(Math.ceil(rows / 2), RESERVED_BUCKETS_MAX);
+    while (this.#pages.length * PAGE < this.#buckets) this.#pages.push(new Uint32Array(PAGE));
   }
 
   /** Adds a row whose key is not in the index. */

@@ -22,6 +22,8 @@ export const ROWS_MAX = 1 << ROW_BITS;
 
 const FINGERPRINT_BYTES = 12;
 const FIXED_BYTES = FINGERPRINT_BYTES + 4;
+const WORDS = FIXED_BYTES / 4;
+const FIELDS = 5;
 const LINK_BYTES = 4;
 const NO_WIDTHS: readonly number[] = [0, 0, 0, 0, 0];
 
@@ -50,6 +52,21 @@ export interface HashedWindow extends FirstMessage {
   readonly fingerprint: Fingerprint;
   /** For a job batch member: the formatted fingerprint of its key without the scope. Else empty. */
   readonly unscoped: string;
+}
+
+/** Up to `ROWS_MAX` unpacked rows. Snapshots repack millions through this, without an object for each. */
+export class WindowColumns {
+  count = 0;
+  /** For each row: the words of its fingerprint, and its place hash. */
+  readonly words: Int32Array = new Int32Array(WORDS * ROWS_MAX);
+  /** For each row: its last five fields. */
+  readonly values: Float64Array = new Float64Array(FIELDS * ROWS_MAX);
+  readonly digests: string[] = new Array(ROWS_MAX).fill("");
+  readonly unscoped: string[] = new Array(ROWS_MAX).fill("");
+
+  endsMs(row: number): number {
+    return this.values[FIELDS * row]!;
+  }
 }
 
 export class WindowRows {
@@ -82,7 +99,8 @@ export class WindowRows {
     result.#digests = digests?.slice();
     result.#unscoped = unscoped?.slice();
     result.count = rows.length / result.#rowBytes;
-    const isValid = Number.isInteger(result.count) && bases.length === NO_WIDTHS.length &&
+    const isValid = Number.isInteger(result.count) && result.count <= ROWS_MAX &&
+      bases.length === NO_WIDTHS.length &&
       widths.length === NO_WIDTHS.length && bases.every(Number.isFinite) &&
       widths.every((width) => [0, 1, 2, 4, 8].includes(width));
     if (!isValid) throw new RangeError("Cannot restore deduplication windows: malformed rows");
@@ -94,12 +112,12 @@ export class WindowRows {
     return OVERHEAD_BYTES + this.#view.byteLength + slots * SLOT_BYTES + this.#stringBytes;
   }
 
-  /** Only for rows without links. */
+  /** Only for rows without links, to which nothing more is appended. */
   get part(): FingerprintSnapshot {
     return {
       bases: Float64Array.from(this.#bases),
       widths: Uint8Array.from(this.#widths),
-      rows: new Uint8Array(this.#view.buffer, 0, this.count * this.#rowBytes).slice(),
+      rows: new Uint8Array(this.#view.buffer, 0, this.count * this.#rowBytes),
       ...this.#digests && { digests: this.#digests },
       ...this.#unscoped && { unscoped: this.#unscoped },
     };
@@ -130,6 +148,58 @@ export class WindowRows {
     this.#digests = this.#withString(this.#digests, one.digest);
     this.#unscoped = this.#withString(this.#unscoped, one.unscoped);
     this.count++;
+  }
+
+  /** Appends some of its rows to `columns`. */
+  unpack(start: number, end: number, columns: WindowColumns): void {
+    const [view, rowBytes, { words, values, count: first }] = [this.#view, this.#rowBytes, columns];
+    const count = end - start;
+    let fieldAt = start * rowBytes + this.#head;
+    for (let row = 0, at = fieldAt; row < count; row++, at += rowBytes) {
+      for (let word = 0; word < WORDS; word++) {
+        words[WORDS * (first + row) + word] = view.getInt32(at + 4 * word, true);
+      }
+      columns.digests[first + row] = this.#digests?.[start + row] ?? "";
+      columns.unscoped[first + row] = this.#unscoped?.[start + row] ?? "";
+    }
+    fieldAt += FIXED_BYTES;
+    for (let field = 0; field < FIELDS; fieldAt += this.#widths[field++]!) {
+      const [base, width] = [this.#bases[field]!, this.#widths[field]!];
+      for (let row = 0, at = fieldAt; row < count; row++, at += rowBytes) {
+        values[FIELDS * (first + row) + field] = base + read(view, at, width);
+      }
+    }
+    columns.count += count;
+  }
+
+  /** Gives an empty table the rows of `columns` from `start` to `end`, as `append` would. */
+  pack(columns: WindowColumns, start: number, end: number): this {
+    const { words, values } = columns;
+    const bases = this.#bases = Array.from(values.subarray(FIELDS * start, FIELDS * (start + 1)));
+    const widths = this.#widths = bases.map((base, field) => {
+      let width = 0;
+      for (let row = start; row < end; row++) {
+        width = Math.max(width, widthOf(values[FIELDS * row + field]! - base));
+      }
+      return width;
+    });
+    const rowBytes = this.#rowBytes += sum(widths);
+    const view = this.#view = new DataView(new ArrayBuffer((end - start) * rowBytes));
+    for (let row = start, at = this.#head; row < end; row++, at += rowBytes, this.count++) {
+      for (let word = 0; word < WORDS; word++) {
+        view.setInt32(at + 4 * word, words[WORDS * row + word]!, true);
+      }
+      this.#digests = this.#withString(this.#digests, columns.digests[row]!);
+      this.#unscoped = this.#withString(this.#unscoped, columns.unscoped[row]!);
+    }
+    for (let field = 0, fieldAt = this.#head + FIXED_BYTES; field < FIELDS; field++) {
+      const [base, width] = [bases[field]!, widths[field]!];
+      for (let row = start, at = fieldAt; width > 0 && row < end; row++, at += rowBytes) {
+        write(view, at, width, values[FIELDS * row + field]! - base);
+      }
+      fieldAt += width;
+    }
+    return this;
   }
 
   at(row: number): HashedWindow {

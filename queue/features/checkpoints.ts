@@ -59,6 +59,14 @@ export class Checkpoints {
     this.storedBytes -= this.get(offset)?.bytes ?? 0;
     this.#byOffset.delete(offset);
   }
+
+  /** Drops all other checkpoints, without visiting them. */
+  keepOnly(offsets: IteratorObject<number>): void {
+    const kept = offsets.flatMap((offset) => this.get(offset) ? [this.get(offset)!] : []).toArray();
+    this.storedBytes = 0;
+    this.#byOffset.clear();
+    for (const one of kept.sort((a, b) => a.entryIndex - b.entryIndex)) this.set(one);
+  }
 }
 
 export const CHECKPOINTS: PartitionFeature<Checkpoints, CheckpointsPart> = {
@@ -78,18 +86,11 @@ export const CHECKPOINTS: PartitionFeature<Checkpoints, CheckpointsPart> = {
   parked: null,
   due: null,
   ending: (checkpoints, _, offset) => checkpoints.delete(offset),
-  purging(checkpoints, { messages }) {
-    for (const { offset } of checkpoints.values()) {
-      if (messages.isWaiting(offset)) checkpoints.delete(offset);
-    }
-  },
+  purging: (checkpoints, { messages }) => checkpoints.keepOnly(messages.leases.offsets()),
   drained: null,
   renewed: null,
   // A move may have copied them in another order.
-  arrived(checkpoints) {
-    const all = [...checkpoints.values()].sort((a, b) => a.entryIndex - b.entryIndex);
-    for (const one of all) checkpoints.set(one);
-  },
+  arrived: (checkpoints) => checkpoints.keepOnly(checkpoints.values().map(({ offset }) => offset)),
   deadlines: null,
   outbox: null,
   retention: null,

@@ -79,7 +79,8 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
         ...part,
         bases: part.bases.with(0, part.bases[0]! + shiftMs),
       }),
-      restored: null,
+      // The cluster may have older nodes.
+      restored: ({ total: _, ...part }) => part,
       retains: null,
       needs: { feature: "windowFingerprints", subject: "compact deduplication windows" },
     },

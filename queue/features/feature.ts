@@ -193,7 +193,8 @@ export interface FeatureHost {
   replace(offset: number, byOffset: number): void;
   route(offset: number, isMatched: boolean): void;
   cancel(offset: number): unknown;
-  sendParked(nowMs: number): void;
+  sendParked(nowMs: number, discardedMax?: number): number;
+  dropWhile(excess: "isOverfull" | "hasExcessReady", countMax: number): number;
   /** Call after a transition that may have ended messages. */
   freeEnded(): void;
   /** Call after retained messages were given up outside a hook. */

@@ -43,7 +43,7 @@ import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { JobBudget } from "./job_budget.ts";
-import { countStep } from "../structures/work.ts";
+import { countStep, sliceOf } from "../structures/work.ts";
 import type { JobShard } from "./job_table.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
@@ -144,6 +144,9 @@ const STEP_MS = 1_000;
 
 /** The number of offsets to scan linearly before looking up the next retained message. */
 const STEPS_MAX = 1_000;
+
+/** A replay whose leader has failed between two slices continues after this time. */
+const NEXT_SLICE_MS_MAX = 1_000;
 
 export class History {
   readonly #shard: PartitionShard;
@@ -280,18 +283,29 @@ export class History {
   /**
    * Starts a replay of the messages acked at or after `sinceMs`, by an entry up to `untilIndex`.
    * Returns their number.
+   *
+   * @param beforeMs Leaves later acks to the next call. Nothing is sent meanwhile, to keep the order.
    */
-  replay(sinceMs: number, untilIndex: number): number {
+  replay(sinceMs: number, untilIndex: number, beforeMs = Infinity): number {
     let count = 0;
-    for (const offset of this.#events.acked(sinceMs, untilIndex)) {
-      // An earlier replay has already selected this message.
+    for (const { offset, atMs } of this.#events.acked(sinceMs, untilIndex)) {
+      if (atMs >= beforeMs) break;
+      countStep();
+      // An earlier replay may have selected this message.
       if (!this.#replayable.has(offset)) continue;
       this.#replayable.delete(offset);
       this.#replaying.add(offset);
       count++;
     }
-    this.#nextReplayMs = this.#shard.nowMs;
+    this.#nextReplayMs = this.#shard.nowMs + (beforeMs === Infinity ? 0 : NEXT_SLICE_MS_MAX);
     return count;
+  }
+
+  /** The `beforeMs` with which a replay visits about a slice of acks; `undefined` if no more follow. */
+  replaySliceEndMs(sinceMs: number, untilIndex: number): number | undefined {
+    const slice = sliceOf(this.#shard);
+    return this.#events.acked(sinceMs, untilIndex)
+      .find(({ atMs }, at) => at >= slice && atMs > sinceMs)?.atMs;
   }
 
   /**
@@ -308,6 +322,7 @@ export class History {
         this.#nextReplayMs = nowMs + (hasShares ? SHARE_RETRY_MS : FULL_RETRY_MS);
         break;
       }
+      countStep();
       this.#replaying.delete(offset);
       this.record(HistoryEventKind.replayed, offset);
       count++;

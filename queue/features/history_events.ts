@@ -174,16 +174,18 @@ export class HistoryEvents {
   }
 
   /**
-   * Yields the offsets acked at or after `sinceMs` and at a log index up to `untilIndex`, in ack
-   * order.
+   * Yields the acks at or after `sinceMs` and at a log index up to `untilIndex`, in order.
    */
-  *acked(sinceMs: number, untilIndex: number): Generator<number, void> {
+  *acked(
+    sinceMs: number,
+    untilIndex: number,
+  ): Generator<Pick<HistoryEvent, "offset" | "atMs">, undefined> {
     for (const [chunk, start] of this.#filled()) {
       if (chunk.atMs[chunk.length - 1]! < sinceMs) continue;
       for (let at = start; at < chunk.length; at++) {
         if (chunk.index[at]! > untilIndex) return;
         if (chunk.what[at] === HistoryEventKind.acked && chunk.atMs[at]! >= sinceMs) {
-          yield chunk.offset[at]!;
+          yield { offset: chunk.offset[at]!, atMs: chunk.atMs[at]! };
         }
       }
     }

@@ -89,8 +89,8 @@ Deno.test("HistoryEvents.of() and acked() return the matching events", () => {
     [100],
     [102, 104],
   ]);
-  assertEquals([...events.acked(0, 999)], [12, 15, 11]);
-  assertEquals([...events.acked(1_004, 999)], [15, 11]);
-  assertEquals([...events.acked(0, 104)], [12, 15]);
-  assertEquals([...events.acked(1_006, 999)], []);
+  assertEquals([...events.acked(0, 999).map(({ offset }) => offset)], [12, 15, 11]);
+  assertEquals([...events.acked(1_004, 999).map(({ offset }) => offset)], [15, 11]);
+  assertEquals([...events.acked(0, 104).map(({ offset }) => offset)], [12, 15]);
+  assertEquals([...events.acked(1_006, 999).map(({ offset }) => offset)], []);
 });

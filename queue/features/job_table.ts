@@ -29,7 +29,9 @@ import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type PartOf, type Throttles } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
-import { countStep } from "../structures/work.ts";
+import type { Messages } from "../messages/messages.ts";
+import { countStep, type SlicedShard, sliceOf } from "../structures/work.ts";
+import { type PurgedJob, PurgedJobs } from "./purged_jobs.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { CustomIds, type CustomIdsCapture, partsOfCustomIds } from "./custom_ids.ts";
@@ -44,9 +46,6 @@ const STEP_MS = 1_000;
 /** The approximate memory use of a note without its text, and of the link to a redriven job. */
 const NOTE_BYTES = 120;
 const LINK_BYTES = 120;
-
-/** A purge is one command, so it records at most this many jobs that have no note. */
-const PURGE_RECORDS_MAX = 700_000;
 
 /** The limit of notes, of links and of custom ids. A `Map` with deletions can throw from 2²³ entries on. */
 const ENTRIES_MAX = 8_000_000;
@@ -74,9 +73,8 @@ export function isFailure(ending: JobEnding): ending is DeathReason {
 }
 
 /** The shard state that a job table depends on. */
-export interface JobShard {
+export interface JobShard extends SlicedShard {
   readonly nowMs: number;
-  readonly level: number;
   readonly jobBudget: JobBudget;
   readonly throttles: Throttles;
   readonly effects: { readonly jobsEnded: { push(partitionId: number, offset: number): unknown } };
@@ -87,7 +85,7 @@ interface JobPartition {
   isParked(offset: number): boolean;
 }
 
-export type JobPart = PartOf<"jobNotes" | "jobRecords" | "customIds">;
+export type JobPart = PartOf<"jobNotes" | "jobRecords" | "purgedJobs" | "customIds">;
 
 /** A captured job table. */
 export interface JobsCapture {
@@ -97,6 +95,7 @@ export interface JobsCapture {
   readonly copied: RecordRange | undefined;
   readonly storedBytes: number;
   readonly pause: RecordsPause | undefined;
+  readonly purges: readonly Iterable<JobPart>[];
   readonly customIds: CustomIdsCapture | undefined;
 }
 
@@ -109,6 +108,8 @@ export class JobTable implements RecordObserver {
   readonly #links = new LargeMap<number, number[]>();
   /** Absent while there are none, because its index takes memory. */
   #customIds: CustomIds | undefined;
+  /** Oldest first. */
+  readonly #purges: PurgedJobs[] = [];
   #budget: JobBudget;
   readonly #bytes = new JobBytes();
   #noteBytes = 0;
@@ -121,7 +122,12 @@ export class JobTable implements RecordObserver {
   }
 
   get isEmpty(): boolean {
-    return this.#records.isEmpty && this.#notes.size === 0 && this.#customIds === undefined;
+    return this.#records.isEmpty && !this.#hasLiveState && !this.isPurging;
+  }
+
+  /** Whether purged jobs wait for their records. */
+  get isPurging(): boolean {
+    return this.#purges.length > 0;
   }
 
   /** Its part of the shard's budget. */
@@ -135,7 +141,8 @@ export class JobTable implements RecordObserver {
    */
   memoryBytes(liveCount: number): number {
     const { ackedBytes, otherBytes, packedIdBytes } = this.#bytes;
-    const bytes = ackedBytes + otherBytes + packedIdBytes;
+    let bytes = ackedBytes + otherBytes + packedIdBytes;
+    for (const purge of this.#purges) bytes += purge.memoryBytes;
     if (this.#hasThrottles || !this.#hasShares) return bytes;
     const count = Math.min(liveCount, this.#partition.identity.settings.maxResults || Infinity);
     return bytes + count * (RECORD_BYTES + INLINE_RESULT_BYTES_MAX);
@@ -148,9 +155,9 @@ export class JobTable implements RecordObserver {
     return ackedBytes + otherBytes - this.#noteBytes + Math.floor(fraction * packedIdBytes);
   }
 
-  /** The most memory that a purge of `count` jobs adds. */
+  /** The most memory that the command of a purge of `count` jobs adds. */
   purgeBytes(count: number): number {
-    return Math.min(count, PURGE_RECORDS_MAX) * RECORD_BYTES;
+    return Math.min(count, sliceOf(this.#shard)) * RECORD_BYTES;
   }
 
   /** Whether messages with a custom id are accepted. */
@@ -206,7 +213,20 @@ export class JobTable implements RecordObserver {
   }
 
   recordOf(offset: number): JobRecord | undefined {
-    return this.#records.get(offset);
+    const record = this.#records.get(offset);
+    if (record !== undefined || !this.isPurging) return record;
+    const job = this.#purges.values().map((purge) => purge.get(offset)).find((one) => one);
+    const note = this.#notes.get(offset);
+    if (job === undefined || job.wasParked && note === undefined) return undefined;
+    const { attempts, endedMs } = job;
+    return {
+      ...note,
+      offset,
+      attempts,
+      endedMs,
+      ending: note?.ending ?? "removed",
+      result: NO_RESULT,
+    };
   }
 
   /** The newest message in this partition that a redrive created for a job. */
@@ -255,6 +275,7 @@ export class JobTable implements RecordObserver {
     ending: JobEnding,
     attempts: number,
     result: JobResult = NO_RESULT,
+    purged?: PurgedJob,
   ): boolean {
     const note = this.#notes.size === 0 ? undefined : this.#notes.get(offset);
     if (note !== undefined) this.#dropNote(offset, note);
@@ -263,7 +284,7 @@ export class JobTable implements RecordObserver {
     if (ending === "removed") ending = note?.ending ?? ending;
     if (ending !== "acked") {
       const use = BULK_ENDINGS.has(ending) ? "bulk" : "failures";
-      const isLost = ending === "removed" && this.#lacksReason(offset);
+      const isLost = ending === "removed" && (purged?.wasParked ?? this.#lacksReason(offset));
       // A note takes more memory than its record, so that record always fits.
       if (
         note === undefined && (isLost || !this.#fits(RECORD_BYTES + result.length, use, ending))
@@ -275,24 +296,21 @@ export class JobTable implements RecordObserver {
     const keepsDetails = note !== undefined && this.#keepsDetails(note, ending);
     const { error, progress } = keepsDetails ? note : NO_NOTE;
     const origin = note?.origin;
-    const endedMs = this.#shard.nowMs;
+    const endedMs = purged?.endedMs ?? this.#shard.nowMs;
     this.#records.add({ offset, endedMs, ending, attempts, result, error, progress, origin });
     return true;
   }
 
   /** Ends the waiting jobs in a purge, as many as there is memory for. Call it before the purge. */
-  purge(
-    messages: {
-      offsets(): Iterable<number>;
-      isWaiting(offset: number): boolean;
-      deliveryCountOf(offset: number): number;
-    },
-  ): void {
+  purge(messages: Messages): void {
+    if (hasFeature(this.#shard.level, "slicedPurges") && messages.count > sliceOf(this.#shard)) {
+      const purge = new PurgedJobs(messages.captureWaiting(), this.#shard.nowMs);
+      if (!purge.isEmpty) this.#purges.push(purge);
+      return this.wake(ANY_JOB);
+    }
     let isFull = false;
-    const sizeMax = this.#hasThrottles ? this.#records.size + PURGE_RECORDS_MAX : Infinity;
     for (const offset of messages.offsets()) {
-      isFull ||= this.#records.size >= sizeMax;
-      if (isFull && this.#notes.size === 0 && this.#customIds === undefined) break;
+      if (isFull && !this.#hasLiveState) break;
       if (!messages.isWaiting(offset)) continue;
       if (isFull && !this.#notes.has(offset)) this.#dropCustomId(offset);
       else if (!this.end(offset, "removed", messages.deliveryCountOf(offset))) {
@@ -300,6 +318,22 @@ export class JobTable implements RecordObserver {
       }
     }
     this.wake(ANY_JOB);
+  }
+
+  /** Writes the records of up to `countMax` purged jobs, and returns their number. */
+  recordPurged(countMax: number): number {
+    // None of them would get a record.
+    if (this.isPurging && this.#isThrottled && !this.#hasLiveState) this.#purges.length = 0;
+    let count = 0;
+    while (count < countMax && this.isPurging) {
+      const purge = this.#purges[0]!;
+      for (const job of purge.take(countMax - count)) {
+        this.end(job.offset, "removed", job.attempts, NO_RESULT, job);
+        count++;
+      }
+      if (purge.isEmpty) this.#purges.shift();
+    }
+    return count;
   }
 
   /**
@@ -385,6 +419,7 @@ export class JobTable implements RecordObserver {
       copied: omitsRecords ? this.#records.range : undefined,
       storedBytes: this.storedBytes,
       pause: this.#activePause,
+      purges: this.#purges.map((purge) => purge.capture()),
       customIds,
     };
   }
@@ -392,6 +427,10 @@ export class JobTable implements RecordObserver {
   restore(part: JobPart): void {
     if (part.kind === "customIds") {
       return part.id.forEach((id, at) => this.identify(part.offset[at]!, id));
+    }
+    if (part.kind === "purgedJobs") {
+      if (part.purge !== undefined) this.#purges.push(PurgedJobs.restore(part.purge));
+      return this.#purges.at(-1)?.restore(part);
     }
     if (part.kind === "jobRecords") {
       this.#pause = part.pause;
@@ -402,12 +441,15 @@ export class JobTable implements RecordObserver {
 
   checkInvariants(messages: { has(offset: number): boolean; hasEnded(offset: number): boolean }) {
     this.#records.checkInvariants((offset) => messages.hasEnded(offset));
+    for (const purge of this.#purges) purge.checkInvariants((offset) => messages.hasEnded(offset));
+    const awaitsRecord = (offset: number): boolean =>
+      messages.has(offset) || this.#purges.some((purge) => purge.get(offset) !== undefined);
     for (const offset of this.#notes.keys()) {
-      invariant(messages.has(offset), "Only live jobs have a note");
+      invariant(awaitsRecord(offset), "Only jobs that await their record have a note");
     }
     for (const offset of this.#customIds?.offsets() ?? []) {
       invariant(
-        messages.has(offset) || this.#records.has(offset),
+        awaitsRecord(offset) || this.#records.has(offset),
         "Only live and recorded jobs have a custom id",
       );
     }
@@ -415,6 +457,11 @@ export class JobTable implements RecordObserver {
       !this.isEmpty || this.memoryBytes(0) === 0 && this.#links.size === 0,
       "An empty job table uses no memory",
     );
+  }
+
+  /** Whether the end of a job may have anything to drop. */
+  get #hasLiveState(): boolean {
+    return this.#notes.size > 0 || this.#customIds !== undefined;
   }
 
   get #hasShares(): boolean {
@@ -513,7 +560,7 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 
 /** Generates the snapshot parts for a captured table. */
 export function* partsOfJobs(
-  { notes, records, copied, storedBytes, pause, customIds }: JobsCapture,
+  { notes, records, copied, storedBytes, pause, purges, customIds }: JobsCapture,
 ): Generator<JobPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
@@ -540,5 +587,6 @@ export function* partsOfJobs(
     };
     if (storedBytes > 0) { for (const { length } of storedResultsIn(group)) storedBytes -= length; }
   }
+  for (const parts of purges) yield* parts;
   if (customIds !== undefined) yield* partsOfCustomIds(customIds);
 }

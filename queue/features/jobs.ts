@@ -41,8 +41,11 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   renewed: null,
   arrived: null,
   deadlines: {
-    firstMs: (jobs) => jobs.firstDeadlineMs,
-    advance: (jobs, _host, _nowMs, countMax) => jobs.dropExpired(countMax),
+    firstMs: (jobs, { shard }) => jobs.isPurging ? shard.nowMs : jobs.firstDeadlineMs,
+    advance: (jobs, _host, _nowMs, countMax) => {
+      const count = jobs.recordPurged(countMax);
+      return count + jobs.dropExpired(countMax - count);
+    },
   },
   outbox: null,
   retention: null,
@@ -69,6 +72,20 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
       restored: null,
       retains: null,
       needs: null,
+    },
+    purgedJobs: {
+      restore: (jobs, part) => jobs.restore(part),
+      moved: (part, { shiftMs, backup }) => {
+        const { purge } = part;
+        if (purge === undefined) return part;
+        return {
+          ...part,
+          purge: { ...purge, endedMs: purge.endedMs + shiftMs - (backup?.ageMs ?? 0) },
+        };
+      },
+      restored: null,
+      retains: null,
+      needs: { feature: "slicedPurges", subject: "Purges in progress" },
     },
     customIds: {
       restore: (jobs, part) => jobs.restore(part),

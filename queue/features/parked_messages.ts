@@ -128,7 +128,7 @@ export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
   deadlines: null,
   outbox: {
     isWaiting: (parked) => !parked.isEmpty,
-    send: (_, host) => host.sendParked(host.shard.nowMs),
+    send: (_, host) => void host.sendParked(host.shard.nowMs),
   },
   retention: null,
   checkInvariants: (parked, host) => parked.checkInvariants((offset) => host.isParked(offset)),

@@ -206,6 +206,10 @@ export const COMMANDS = {
       /** In log time. */
       sinceMs: "uint",
       untilIndex: "uint",
+      /** From feature level 5: acks from this time on are left to a following command. */
+      beforeMs: "uint?",
+      /** Set in that following command, which no limit rejects. */
+      continues: "boolean?",
     },
   },
 

@@ -253,6 +253,12 @@ export const FEATURES = {
   completionIds: 5,
   /** A queue can take the keys of AMQP messages from their headers (`keyHeader`, `uniqueHeader`). */
   keyHeaders: 5,
+  /** A large purge writes its job records in slices (`purged_jobs.ts`). */
+  slicedPurges: 5,
+  /** The leader divides a large replay into several commands (`partition_requests.ts`). */
+  slicedReplays: 5,
+  /** A snapshot states how many deduplication windows follow (`hashed_windows.ts`). */
+  windowCounts: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -146,6 +146,22 @@ export type PartitionContent =
     /** Only in a move: `records` is empty, because the new shard already has this range. */
     readonly copied?: RecordRange;
   }
+  /**
+   * The jobs of one purge that have no record yet (`purged_jobs.ts`): a part with `purge`, then parts
+   * with `passed`, then parts with `rows`. From feature level 5.
+   */
+  | {
+    readonly kind: "purgedJobs";
+    readonly purge?: Pick<PartitionPart, "nextOffset" | "freshOffset" | "skipped" | "gaps"> & {
+      readonly endedMs: number;
+    };
+    readonly passed?: OffsetRuns;
+    readonly rows?: {
+      readonly offset: Float64Array;
+      readonly attempts: Uint32Array;
+      readonly wasParked: Uint8Array;
+    };
+  }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /** Only if the partition has a history. A long client list spans several of these parts. */
@@ -629,6 +645,8 @@ export interface FingerprintSnapshot {
   /** The bytes that each of those five fields takes in a row. */
   readonly widths: Uint8Array;
   readonly rows: Uint8Array;
+  /** From feature level 5, in the first part: the number of rows in all. */
+  readonly total?: number;
   /** The `uniqueDigest` of each first message, or empty; absent if none has one. */
   readonly digests?: readonly string[];
   /** For each job batch member, the fingerprint of its plain key; absent if there is no member. */

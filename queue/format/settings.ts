@@ -410,6 +410,9 @@ export function partitionSettings(settings: QueueSettings): QueueSettings {
   return isBare ? settings : sharedSettings({ ...settings, tags, sqsAttributes, amqpDeclaration });
 }
 
+/** The queues of a snapshot mostly share one object of settings. */
+let lastCompared: { settings: QueueSettings; nonDefault: Partial<QueueSettings> } | undefined;
+
 /**
  * Omits default values to save space; {@linkcode queueSettings} fills them in again. The default of
  * a setting must therefore never change.
@@ -423,9 +426,6 @@ export function nonDefaultSettings(settings: QueueSettings): Partial<QueueSettin
   lastCompared = { settings, nonDefault };
   return { ...nonDefault };
 }
-
-/** The queues of a snapshot mostly share one object of settings. */
-let lastCompared: { settings: QueueSettings; nonDefault: Partial<QueueSettings> } | undefined;
 
 /** The settings that need a feature level above 0, and that older versions therefore lack. */
 const NEWER_SETTING_NAMES = NAMES.filter((name) => {

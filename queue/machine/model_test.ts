@@ -522,6 +522,25 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
   );
 });
 
+Deno.test("ShardMachine.apply() matches the reference model with purges of many jobs", () => {
+  const commands: Command[] = [
+    { kind: "raiseLevel", level: FEATURE_LEVEL },
+    { kind: "purgePartition", partitionId: 1 },
+  ];
+  const [upgrade, purge] = commands.map((command): Step => ({
+    kind: "command",
+    command,
+    passMs: 0,
+  }));
+  const unlimited = { resultTtlMs: 3_000, maxMessages: 0, maxBytes: 0, maxReady: -1 };
+  compare(
+    settings.map((one) => ({ ...one, ...unlimited })),
+    fc.oneof({ weight: 14, arbitrary: step }, fc.constant(purge!)),
+    Math.ceil(RUNS / 5),
+    fc.constant([upgrade!]),
+  );
+});
+
 Deno.test("ShardMachine.apply() matches the reference model with direct replies", () => {
   compare(settings, replyStep, Math.ceil(RUNS / 10), replySetUp);
 });

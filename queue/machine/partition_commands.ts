@@ -468,7 +468,7 @@ function forgetDeparture(tables: ShardTables, partitionId: number): Reply {
 
 /** Requeues the acked messages that the history retains. */
 export function replay(tables: ShardTables, command: CommandOf<"replay">): Reply {
-  const { partitionId, sinceMs, untilIndex } = command;
+  const { partitionId, sinceMs, untilIndex, beforeMs, continues } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   if (
@@ -486,13 +486,13 @@ export function replay(tables: ShardTables, command: CommandOf<"replay">): Reply
         "can be replayed",
     );
   }
-  if (history.replaying >= tables.limits.replaying) {
+  if (!continues && history.replaying >= tables.limits.replaying) {
     return refused(
       "overloaded",
       `${history.replaying} messages of queue "${queueName}" are already being replayed`,
     );
   }
-  const count = history.replay(sinceMs, untilIndex);
+  const count = history.replay(sinceMs, untilIndex, beforeMs);
   tables.touch(partition);
   return { kind: "replayed", count };
 }

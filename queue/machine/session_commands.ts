@@ -16,7 +16,7 @@ import type { CommandMeta, CommandOf } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import type { Failure } from "../features/feature.ts";
-import { sliceOf } from "../partition/bulk_change.ts";
+import { sliceOf } from "../structures/work.ts";
 import type { Partition } from "../partition/partition.ts";
 import { limitReached, OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { Session } from "../sessions/session_table.ts";

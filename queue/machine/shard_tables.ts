@@ -31,7 +31,7 @@ import {
 } from "../format/machine_snapshot.ts";
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
-import { sliceOf } from "../partition/bulk_change.ts";
+import { sliceOf } from "../structures/work.ts";
 import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";

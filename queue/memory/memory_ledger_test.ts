@@ -50,6 +50,7 @@ Deno.test("a purge with --leased is advised for leases, even beside more waiting
 Deno.test("fewer results are advised for the records of jobs that did not complete", () => {
   const shard = withMessages(RECORDS);
   shard.apply(PURGE);
+  while (shard.machine.nextDeadlineMs(shard.nowMs) !== undefined) shard.pass(0);
   const settings = queueSettings({ ...RECORDS, maxResults: 1_000 });
   assertAdvice(shard, "--max-results 1000", {
     kind: "updatePartition",

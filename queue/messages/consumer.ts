@@ -35,6 +35,8 @@ export class SlotList {
 export interface LeaseLane {
   readonly leaseMs: number;
   readonly leases: SlotList;
+  /** No lease expires earlier, whatever its slot says: see `LeaseTable.extendAll`. */
+  deadlineMsMin: number;
   /** The number of consumers that use this duration. */
   consumers: number;
 }

@@ -367,6 +367,7 @@ export class Deduplicator {
     const plain = unscopedKey(text);
     const unscoped = plain === undefined ? "" : formatFingerprint(fingerprintOf(plain));
     fingerprint ??= fingerprintOf(text);
+    this.hashed.statesTotal ||= hasFeature(this.#shard.level, "windowCounts");
     // The fields are listed, because a spread would cost as much as the hash.
     this.hashed.add({
       fingerprint,

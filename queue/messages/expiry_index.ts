@@ -24,6 +24,7 @@ import {
   RangeIndex,
 } from "../structures/range_index.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
+import { countStep } from "../structures/work.ts";
 
 /** The maximum range length, which bounds the work of expiring one range in a single command. */
 export const RANGE_MAX = 4_096;
@@ -48,6 +49,8 @@ export class ExpiryIndex {
   /** The expiry time and first offset of the last expired range. */
   #lastExpiredMs = 0;
   #lastExpiredOffset = 0;
+  /** Set while all ranges are unpinned and expire in offset order, as with one TTL for all. */
+  #isUniform = true;
 
   /** The number of ranges. */
   get size(): number {
@@ -82,8 +85,8 @@ export class ExpiryIndex {
 
   /**
    * Applies a change of the queue's TTL to all unpinned ranges; a TTL of 0 is none. Without a
-   * previous TTL, the age of a message is unknown, so the new one counts from now. Scans all
-   * ranges, of which the queue's TTL makes at most one per millisecond.
+   * previous TTL, the age of a message is unknown, so the new one counts from now. Unless all
+   * messages keep the queue's TTL, this scans the ranges: at most one per millisecond of publishing.
    *
    * @param nextLive Finds the first live message from an offset on; `Infinity` if there is none.
    */
@@ -94,16 +97,21 @@ export class ExpiryIndex {
     nextLive: (offset: number) => number,
   ): void {
     this.#allocate();
+    // A shifted expiry time may now precede that of the last expired range, so all ranges are
+    // queued again.
+    this.restoreLastExpired(0, 0);
+    const shiftMs = toMs - fromMs;
+    if (this.#isUniform && fromMs > 0 && toMs > 0 && (this.#ranges.first ?? 0) + shiftMs > 0) {
+      this.#ranges.shiftValues(shiftMs);
+      return this.#heap.clear();
+    }
+    countStep(this.#ranges.size);
     if (fromMs === 0) this.#setFirstTtl(nowMs + toMs, end, nextLive);
     else {
-      const shiftMs = toMs - fromMs;
       this.#ranges.replaceValues((value) =>
         value <= 0 ? value : toMs === 0 ? 0 : Math.max(1, value + shiftMs)
       );
     }
-    // A shifted expiry time may now precede that of the last expired range, so all ranges are
-    // queued again.
-    this.restoreLastExpired(0, 0);
     this.#rebuildHeap();
   }
 
@@ -201,6 +209,7 @@ export class ExpiryIndex {
 
   #append(offset: number, value: number): void {
     const { newest = 0, newestOffset } = this.#ranges;
+    this.#isUniform = (this.#isUniform || newestOffset < 0) && continuesUniformly(newest, value);
     this.#ranges.append(offset, value);
     if (this.#needsEntry(newestOffset, newest, offset, value)) {
       this.#heap.push(Math.abs(value), offset);
@@ -239,7 +248,14 @@ export class ExpiryIndex {
   }
 
   #rebuildHeap(): void {
-    if (this.#ranges !== NO_EXPIRIES) this.#heap = this.#buildHeap();
+    if (this.#ranges === NO_EXPIRIES) return;
+    this.#heap = this.#buildHeap();
+    let before = 0;
+    this.#isUniform = true;
+    this.#ranges.forEach((_, value) => {
+      this.#isUniform &&= continuesUniformly(before, value);
+      before = value;
+    });
   }
 
   #buildHeap(): RankHeap {
@@ -267,4 +283,8 @@ export class ExpiryIndex {
     return expiresAtMs > this.#lastExpiredMs ||
       (expiresAtMs > 0 && expiresAtMs === this.#lastExpiredMs && offset > this.#lastExpiredOffset);
   }
+}
+
+function continuesUniformly(before: number, value: number): boolean {
+  return value > 0 && value >= before && Number.isSafeInteger(value);
 }

@@ -84,6 +84,13 @@ export class FreshMessages {
     }
   }
 
+  capture(): FreshMessages {
+    const copy = new FreshMessages();
+    copy.state = this.state;
+    copy.passed = this.passed.capture();
+    return copy;
+  }
+
   clear(): void {
     this.firstOffset = this.nextOffset;
     this.passed = NONE_PASSED;

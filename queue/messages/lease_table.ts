@@ -27,6 +27,7 @@ import { NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { Spares } from "../structures/spares.ts";
+import { countStep } from "../structures/work.ts";
 import { LargeSet } from "../structures/large_collections.ts";
 
 /** An empty table of up to this capacity returns its slots to the pool. */
@@ -142,7 +143,8 @@ export class LeaseTable {
   }
 
   deadlineAt(slot: number): number {
-    return this.#loneHolder === undefined ? this.#slots.deadlineAt(slot) : this.#loneDeadlineMs;
+    if (this.#loneHolder !== undefined) return this.#loneDeadlineMs;
+    return Math.max(this.#slots.deadlineAt(slot), this.holderAt(slot).lane?.deadlineMsMin ?? 0);
   }
 
   /** The duration of a lease, from its start or last extension. */
@@ -152,7 +154,8 @@ export class LeaseTable {
 
   /** When a lease began, or when it was last extended before the snapshot that it was restored from. */
   startAt(slot: number): number {
-    return this.#slots.startAt(slot) || this.deadlineAt(slot) - this.durationAt(slot);
+    const deadlineMs = this.#loneHolder ? this.#loneDeadlineMs : this.#slots.deadlineAt(slot);
+    return this.#slots.startAt(slot) || deadlineMs - this.durationAt(slot);
   }
 
   /** The lease that a consumer was granted first; `NO_SLOT` if it holds none. */
@@ -162,15 +165,7 @@ export class LeaseTable {
 
   /** The offsets that a consumer holds, sorted so that every replica gets the same order. */
   heldBy(consumer: Consumer): number[] {
-    const offsets: number[] = [];
-    let isSorted = true;
-    for (let slot = this.oldestOf(consumer), last = -1; offsets.length < consumer.held;) {
-      const offset = this.offsetAt(slot);
-      isSorted &&= last < offset;
-      offsets.push(last = offset);
-      if (offsets.length < consumer.held) slot = this.#slots.next(slot, Chain.holder);
-    }
-    return isSorted ? offsets : Array.from(Float64Array.from(offsets).sort());
+    return this.#slotsOf(consumer).map((slot) => this.offsetAt(slot));
   }
 
   /** Yields all leased offsets, unordered. */
@@ -188,6 +183,7 @@ export class LeaseTable {
     if (lane?.leaseMs === leaseMs) return;
     this.#storeLone();
     const slots = this.#slotsOf(consumer);
+    countStep(slots.length);
     for (const slot of slots) this.#slots.unlink(lane!.leases, Chain.lane, slot);
     if (lane !== undefined) this.#leaveLane(lane);
     consumer.lane = this.#enterLane(leaseMs);
@@ -252,15 +248,10 @@ export class LeaseTable {
     this.#append(slot, nowMs + leaseMs);
   }
 
-  /** Restarts all consumer leases, keeping their order. */
+  /** Restarts all consumer leases, keeping their order. This visits none of them. */
   extendAll(nowMs: number): void {
     this.#storeLone();
-    for (const { leaseMs, leases } of this.#lanes) {
-      for (let slot = leases.first; slot !== NO_SLOT; slot = this.#slots.next(slot, Chain.lane)) {
-        this.#slots.setStart(slot, this.startAt(slot));
-        this.#slots.setDeadline(slot, nowMs + leaseMs);
-      }
-    }
+    for (const lane of this.#lanes) lane.deadlineMsMin = nowMs + lane.leaseMs;
   }
 
   /** Copies the consumer leases, by lane and then deadline, each with the `place` of its holder. */
@@ -408,11 +399,15 @@ export class LeaseTable {
   /** The slots of a consumer's leases, sorted by offset. */
   #slotsOf(consumer: Consumer): number[] {
     if (consumer === this.#loneHolder) return [LONE_SLOT];
-    const slots = [...this.#slots.slotsIn(consumer.leases, Chain.holder)];
+    const slots: number[] = [];
     // They were usually leased in that order.
-    const isSorted = slots.every((slot, at) =>
-      at === 0 || this.offsetAt(slots[at - 1]!) < this.offsetAt(slot)
-    );
+    let isSorted = true;
+    for (let slot = consumer.leases.first, last = -1; slot !== NO_SLOT;) {
+      isSorted &&= last < this.offsetAt(slot);
+      last = this.offsetAt(slot);
+      slots.push(slot);
+      slot = this.#slots.next(slot, Chain.holder);
+    }
     return isSorted ? slots : slots.sort((a, b) => this.offsetAt(a) - this.offsetAt(b));
   }
 
@@ -438,7 +433,7 @@ export class LeaseTable {
   #enterLane(leaseMs: number): LeaseLane {
     let lane = this.#lanes.find((lane) => lane.leaseMs === leaseMs);
     if (lane === undefined) {
-      lane = { leaseMs, leases: new SlotList(), consumers: 0 };
+      lane = { leaseMs, leases: new SlotList(), deadlineMsMin: 0, consumers: 0 };
       this.#lanes = this.#lanes.concat(lane).sort((a, b) => a.leaseMs - b.leaseMs);
     }
     lane.consumers++;
@@ -453,7 +448,7 @@ export class LeaseTable {
   #append(slot: number, deadlineMs: number): void {
     const { leases } = this.holderAt(slot).lane!;
     invariant(
-      leases.last === NO_SLOT || this.deadlineAt(leases.last) <= deadlineMs,
+      leases.last === NO_SLOT || this.#slots.deadlineAt(leases.last) <= deadlineMs,
       "A new lease expires last in its lane",
     );
     this.#slots.link(leases, Chain.lane, slot);

@@ -308,6 +308,7 @@ export class MessageTable {
     const copy = new MessageTable();
     copy.#pages = this.#pages.capture();
     copy.#size = this.#size;
+    copy.#columnsUsed = this.#columnsUsed;
     copy.#firstBaseMs = this.#firstBaseMs;
     copy.#datedBaseMs = this.#datedBaseMs;
     if (this.#page === LONE_PAGE) copy.#setLone(this.#offset, this.#loneSlot);

@@ -74,6 +74,13 @@ export interface MessagesState {
   readonly keys: KeysCapture | undefined;
 }
 
+/** A capture of the ready and delayed messages. `table` also has the leased ones, which `rowCount` omits. */
+export interface WaitingMessages {
+  readonly fresh: FreshMessages;
+  readonly table: MessageTable;
+  readonly rowCount: number;
+}
+
 /** The message fields of the partition's snapshot header. */
 export type MessagesPart = Pick<
   PartitionPart,
@@ -396,6 +403,7 @@ export class Messages {
     startsTtlWhenDue: (offset: number) => boolean,
   ): void {
     if (this.#keyed !== undefined) this.#keyed.nowMs = nowMs;
+    countStep(this.nextOffset - firstOffset);
     for (let offset = firstOffset; offset < this.nextOffset; offset++) {
       const options = details?.at(offset - firstOffset) ?? NO_DETAILS;
       const { key, delayMs = settings.delayMs, atMs, ttlMs = 0, priority: wanted = 0 } = options;
@@ -541,6 +549,11 @@ export class Messages {
     this.#ranges.held.subtract(offset);
   }
 
+  captureWaiting(): WaitingMessages {
+    const rowCount = this.#table.size - this.leases.size;
+    return { fresh: this.#fresh.capture(), table: this.#table.capture(), rowCount };
+  }
+
   /** Removes all ready and delayed messages, and returns their number. */
   endWaiting(): number {
     const count = this.ready + this.delayed;
@@ -550,6 +563,7 @@ export class Messages {
     this.#fresh.clear();
     this.#lines.clear();
     this.#delayed.clear();
+    countStep(this.leases.size);
     for (const offset of this.leases.offsets()) {
       const hash = before.hashOf(offset);
       if (hash !== NO_KEY) this.#table.setHash(offset, hash);

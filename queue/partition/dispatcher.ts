@@ -175,7 +175,7 @@ export class Dispatcher {
   get #isUnrestricted(): boolean {
     const { paused, settings } = this.#partition.identity;
     return !paused && settings.maxConcurrency === 0 && !this.rate.isLimited &&
-      !this.#partition.hasBulkChange && this.#lifecycle.features.active.length === 0;
+      this.#lifecycle.isPlain;
   }
 
   /** Hot path: delivers a run of fresh messages, and looks up each published batch only once. */
@@ -187,7 +187,7 @@ export class Dispatcher {
     const count = Math.min(messages.freshInLine, this.#allowance);
     for (let left = count; left > 0 && ring.head !== undefined; left--) {
       const consumer = ring.head;
-      const offset = messages.leaseFresh(consumer, nowMs);
+      const offset = this.#lifecycle.deliverFresh(consumer, nowMs);
       this.delivered++;
       ring.endTurn(consumer);
       if (!effects.hasClients) continue;

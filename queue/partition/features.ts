@@ -5,6 +5,7 @@
  */
 
 import { BATCHES } from "../features/batches.ts";
+import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
@@ -38,6 +39,8 @@ const TABLE = [
   { feature: CANCELLATIONS, deadlines: 5, snapshot: 0 },
   { feature: COOLDOWNS },
   { feature: CHECKPOINTS },
+  // It ends when no other work is due.
+  { feature: BULK_CHANGE, deadlines: Number.MAX_SAFE_INTEGER },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

@@ -7,7 +7,7 @@
 
 import { type CommandOf, SettleOperation } from "../format/commands.ts";
 import type { SessionTable } from "../sessions/session_table.ts";
-import { type SlicedShard, sliceOf } from "./bulk_change.ts";
+import { type SlicedShard, sliceOf } from "../structures/work.ts";
 import type { PartitionTable } from "./partition_table.ts";
 
 interface ReleaseTables extends SlicedShard {

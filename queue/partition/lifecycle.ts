@@ -15,6 +15,7 @@
 
 import { MemberOutcome } from "../batches/member_counts.ts";
 import { BATCHES } from "../features/batches.ts";
+import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS, recordCancellation } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
@@ -54,14 +55,15 @@ import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import type { Tally } from "../messages/tally.ts";
 import { deadLetterTargetOf, routeOf } from "../routing/dead_letter_route.ts";
-import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
+import { NO_SET } from "../structures/empty_collections.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
-import { sliceOf } from "./bulk_change.ts";
+import { sliceOf } from "../structures/work.ts";
 import { Features } from "./features.ts";
 import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
-import { LargeMap, LargeSet } from "../structures/large_collections.ts";
+import { LargeSet, sortedNumbers } from "../structures/large_collections.ts";
+import { OffsetMap } from "../structures/offset_map.ts";
 
 /** The state of a live message. Clients see `held` and `parked` as delayed, and `reserved` as leased. */
 export type LifecycleState =
@@ -146,6 +148,7 @@ interface Owner {
   /** Whether its queue is a dead-letter queue, whose messages are not dead-lettered again. */
   readonly isDeadLetterPartition: boolean;
   readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
+  readonly limits: { readonly isOverfull: boolean; readonly hasExcessReady: boolean } | undefined;
   readonly tally: Tally;
 }
 
@@ -156,6 +159,7 @@ interface LifecycleTables {
 }
 
 const NO_DETAILS: EndDetails = {};
+const NO_RELEASES = new OffsetMap();
 const NOTHING_ENDED: LifecyclePart = {};
 
 export class Lifecycle implements FeatureHost {
@@ -169,7 +173,7 @@ export class Lifecycle implements FeatureHost {
   /** The offsets of the poison candidates. */
   poisonCandidates: Set<number> = NO_SET;
   /** By offset: the number of deliveries that were released without a failure. Few have any. */
-  #releaseCounts: Map<number, number> = NO_MAP;
+  #releaseCounts = NO_RELEASES;
 
   readonly features: Features = new Features(this);
   readonly shard: PartitionShard;
@@ -191,7 +195,8 @@ export class Lifecycle implements FeatureHost {
   }
 
   get memoryBytes(): number {
-    return (this.#releaseCounts.size + this.poisonCandidates.size) * 60 + this.features.memoryBytes;
+    return this.#releaseCounts.memoryBytes + this.poisonCandidates.size * 60 +
+      this.features.memoryBytes;
   }
 
   // States
@@ -339,6 +344,16 @@ export class Lifecycle implements FeatureHost {
     return deliveryCount;
   }
 
+  /** Whether no feature observes transitions, so that runs of deliveries and acks need no hooks. */
+  get isPlain(): boolean {
+    return this.features.active.length === 0;
+  }
+
+  /** Hot path: leases the oldest fresh message of a plain partition, and returns its offset. */
+  deliverFresh(to: Consumer, nowMs: number): number {
+    return this.messages.leaseFresh(to, nowMs);
+  }
+
   /** Leases a ready poison candidate to a consumer that still holds other messages. */
   reserve(offset: number, consumer: Consumer, nowMs: number): void {
     this.messages.lease(offset, consumer, nowMs);
@@ -404,9 +419,7 @@ export class Lifecycle implements FeatureHost {
 
   /** Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number. */
   #ackRun(consumer: Consumer, { offsets, deliveryCounts }: SettleRequest): number {
-    if (this.features.active.length + this.#releaseCounts.size + this.poisonCandidates.size > 0) {
-      return 0;
-    }
+    if (!this.isPlain || this.#releaseCounts.size + this.poisonCandidates.size > 0) return 0;
     const count = this.messages.endLeases(consumer, offsets, deliveryCounts);
     this.#partition.tally.acked += count;
     return count;
@@ -554,7 +567,7 @@ export class Lifecycle implements FeatureHost {
    * `countMax` in total, leaving the rest due. Leases count only with `countsLeases`.
    */
   advanceTime(nowMs: number, countMax: number, countsLeases: boolean): number {
-    let count = 0;
+    let count = this.features.get(BULK_CHANGE)?.begin(this, nowMs, countMax) ?? 0;
     const { messages } = this;
     const { leases } = messages;
     for (; count < countMax; count += countsLeases ? 1 : 0) {
@@ -652,6 +665,16 @@ export class Lifecycle implements FeatureHost {
       !this.#partition.isDeadLetterPartition &&
       this.#send(offset, this.messages.deliveryCountOf(offset), { reason: "overflow" }, nowMs);
     if (!isSent) this.#end(offset, ENDINGS.overflowed);
+  }
+
+  /** Drops up to `countMax` of the oldest ready messages while a limit is exceeded, and returns their number. */
+  dropWhile(excess: "isOverfull" | "hasExcessReady", countMax: number): number {
+    const { messages } = this;
+    let count = 0;
+    for (; count < countMax && messages.ready > 0 && this.#partition.limits?.[excess]; count++) {
+      this.overflow(messages.oldestReady, this.shard.nowMs);
+    }
+    return count;
   }
 
   /** Moves parked messages to the outbox while it has capacity, and returns their number. */
@@ -810,14 +833,32 @@ export class Lifecycle implements FeatureHost {
     for (const { feature, state } of this.features.active) feature.purging?.(state, this, ending);
     const waiting = messages.endWaiting();
     this[ending.counter] += waiting;
-    for (const table of [this.#releaseCounts, this.poisonCandidates]) {
-      for (const offset of table.keys()) if (!messages.has(offset)) table.delete(offset);
-    }
+    this.#keepOnlyLeased();
     // Later acks for these succeed.
     const held = leased ? [...messages.leases.offsets()].sort((a, b) => a - b) : [];
     for (const offset of held) this.#revoke(offset, ENDINGS.removed);
     this.freeEnded();
     return waiting + held.length;
+  }
+
+  /** Drops the release counts and poison candidates of the messages that a purge has ended. */
+  #keepOnlyLeased(): void {
+    const { messages } = this;
+    const [counts, candidates] = [this.#releaseCounts, this.poisonCandidates];
+    if (!hasFeature(this.shard.level, "slicedPurges")) {
+      // The order of the release counts is part of the state.
+      for (const table of [counts, candidates]) {
+        for (const offset of table.keys()) if (!messages.has(offset)) table.delete(offset);
+      }
+    } else if (counts.size + candidates.size > 0) {
+      this.#releaseCounts = NO_RELEASES;
+      this.poisonCandidates = NO_SET;
+      for (const offset of sortedNumbers(messages.leases.offsets())) {
+        const count = counts.get(offset);
+        if (count !== undefined) this.#setReleaseCount(offset, count);
+        if (candidates.has(offset)) this.#markPoisonCandidate(offset);
+      }
+    }
   }
 
   // Ending
@@ -869,7 +910,7 @@ export class Lifecycle implements FeatureHost {
     const ended = dead + expired + dropped + purged + repeated;
     if (ended + unfailed.size + suspects.size === 0) return NOTHING_ENDED;
     return {
-      ...(unfailed.size === 0 ? {} : { unfailed: pairsOf(unfailed) }),
+      ...(unfailed.size === 0 ? {} : { unfailed: unfailed.pairs() }),
       ...(dead === 0 ? {} : { dead }),
       ...(expired === 0 ? {} : { expired }),
       ...(dropped === 0 ? {} : { dropped }),
@@ -931,7 +972,7 @@ export class Lifecycle implements FeatureHost {
   }
 
   #setReleaseCount(offset: number, count: number): void {
-    if (this.#releaseCounts === NO_MAP) this.#releaseCounts = new LargeMap();
+    if (this.#releaseCounts === NO_RELEASES) this.#releaseCounts = new OffsetMap();
     this.#releaseCounts.set(offset, count);
   }
 
@@ -960,15 +1001,4 @@ const ALL_OK: Uint8Array[] = [];
 
 function allOk(count: number): Uint8Array {
   return count < 256 ? ALL_OK[count] ??= new Uint8Array(count) : new Uint8Array(count);
-}
-
-/** Flattens a map into one array of keys and values, because a million small arrays would be slow. */
-function pairsOf(map: ReadonlyMap<number, number>): Float64Array {
-  const pairs = new Float64Array(2 * map.size);
-  let at = 0;
-  for (const [key, value] of map) {
-    pairs[at++] = key;
-    pairs[at++] = value;
-  }
-  return pairs;
 }

@@ -12,6 +12,7 @@ import type { JobBatches } from "../batches/job_batches.ts";
 import { extrasOf } from "../catalog/extras.ts";
 import type { Copies } from "../fanout/copies.ts";
 import { BATCHES } from "../features/batches.ts";
+import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
@@ -41,7 +42,7 @@ import { Messages } from "../messages/messages.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { changesDestination } from "../routing/dead_letter_route.ts";
 import { invariant } from "../structures/invariant.ts";
-import { type BulkChange, sliceOf } from "./bulk_change.ts";
+import { sliceOf } from "../structures/work.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { Features } from "./features.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -93,10 +94,8 @@ export class Partition {
   readonly #shard: PartitionShard;
   /** Whether its queue is a dead-letter queue. */
   isDeadLetterPartition = false;
-  /** Set once its queue has had a size limit. */
   #limits: PartitionLimits | undefined;
   #growth: PartitionGrowth | undefined;
-  #bulk: BulkChange | undefined;
 
   constructor(identity: PartitionIdentity, shard: PartitionShard = NO_SHARD) {
     this.#identity = identity;
@@ -163,7 +162,12 @@ export class Partition {
 
   /** Whether a bulk change is in progress: see `bulk_change.ts`. */
   get hasBulkChange(): boolean {
-    return this.#bulk !== undefined;
+    return this.features.get(BULK_CHANGE) !== undefined;
+  }
+
+  /** Set once its queue has had a size limit. */
+  get limits(): Pick<PartitionLimits, "isOverfull" | "hasExcessReady"> | undefined {
+    return this.#limits;
   }
 
   get nextOffset(): number {
@@ -296,9 +300,9 @@ export class Partition {
    * dispatch, so that a message for which a consumer has credit never counts.
    */
   dropUndelivered(): boolean {
-    if (this.#bulk !== undefined || !this.#limits?.hasExcessReady) return false;
-    this.#dropExcessReady(sliceOf(this.#shard));
-    if (this.#limits.hasExcessReady) this.#bulk = { dropsReady: true };
+    if (!this.#limits?.hasExcessReady || this.hasBulkChange) return false;
+    this.lifecycle.dropWhile("hasExcessReady", sliceOf(this.#shard));
+    if (this.#limits.hasExcessReady) this.features.ensure(BULK_CHANGE).dropsReady = true;
     this.lifecycle.freeEnded();
     return true;
   }
@@ -328,7 +332,6 @@ export class Partition {
       this.lifecycle.nextExpiryMs,
       this.features.firstDeadlineMs,
       this.dispatcher.rate.restsUntilMs,
-      this.#bulk === undefined ? Infinity : this.#shard.nowMs,
     );
     return first === Infinity ? undefined : first;
   }
@@ -337,7 +340,8 @@ export class Partition {
   publish(messages: NewMessages, nowMs: number): PublishedBatch {
     const batch = this.lifecycle.publish(messages, nowMs);
     // A batch pays for its own messages, so that publishers cannot outrun a bulk change.
-    if (this.#bulk?.dropsReady && this.#dropExcessReady(messages.count) > 0) {
+    const dropsReady = this.#limits !== undefined && this.features.get(BULK_CHANGE)?.dropsReady;
+    if (dropsReady && this.lifecycle.dropWhile("hasExcessReady", messages.count) > 0) {
       this.lifecycle.freeEnded();
     }
     if (this.#limits?.isOverfull) this.#enforceLimits(messages.count);
@@ -373,7 +377,9 @@ export class Partition {
       // The old dead-letter queue may have been the only obstacle.
       this.lifecycle.sendParked(nowMs);
       this.lifecycle.freeEnded();
-      if (state.settings.discardDeadLetters && this.features.get(PARKING)) this.#bulk ??= {};
+      if (state.settings.discardDeadLetters && this.features.get(PARKING)) {
+        this.features.ensure(BULK_CHANGE);
+      }
     }
     // The update that starts a move must not drop messages. The next publish drops the excess.
     if (this.#limits?.isOverfull && state.movingTo === undefined) this.#enforceLimits(0);
@@ -438,8 +444,7 @@ export class Partition {
   /** Does about `countMax` steps of due work: see {@linkcode Lifecycle.advanceTime}. */
   advanceTime(nowMs: number, countMax: number, countsLeases = false): number {
     this.dispatcher.rate.advanceTime(nowMs);
-    if (this.#bulk === undefined) return this.lifecycle.advanceTime(nowMs, countMax, countsLeases);
-    return this.#continueBulkChange(this.#bulk, nowMs, countMax);
+    return this.lifecycle.advanceTime(nowMs, countMax, countsLeases);
   }
 
   /** Restarts the leases of all consumers. Sessionless leases keep their deadlines. */
@@ -526,7 +531,7 @@ export class Partition {
     if (this.#messages.count > 0 || this.consumers.size > 0) return undefined;
     const { growingFrom, movingTo } = this.#identity;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
-    if (this.#bulk !== undefined || !this.features.isIdle) return undefined;
+    if (!this.features.isIdle) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;
     return parts.next().done ? part : undefined;
@@ -540,7 +545,6 @@ export class Partition {
     const flag = part.isTopic && { isTopic: part.isTopic };
     const partition = new Partition({ ...identity, ...flag, ...extrasOf(part) }, shard);
     partition.#growth?.restore(part);
-    partition.#bulk = part.bulk;
     partition.#messages.restore(part);
     partition.dispatcher.restore(part);
     partition.lifecycle.restore(part);
@@ -581,7 +585,6 @@ export class Partition {
       dispatcher: this.dispatcher,
       lifecycle: this.lifecycle,
       growth: this.#growth,
-      bulk: this.#bulk,
     };
   }
 
@@ -607,7 +610,7 @@ export class Partition {
       messages.changeTtl({ fromMs: before.ttlMs, toMs: ttlMs }, nowMs);
       // The next command expires the messages of a small backlog.
       const isDue = (this.#ranges.expiries.firstDueMs() ?? Infinity) <= nowMs;
-      if (isDue && messages.count > slice) this.#bulk ??= {};
+      if (isDue && messages.count > slice) this.features.ensure(BULK_CHANGE);
     }
     if (retroactiveDelay && before.delayMs > 0 && delayMs !== before.delayMs) {
       messages.changeDelay({ fromMs: before.delayMs, toMs: delayMs });
@@ -615,24 +618,8 @@ export class Partition {
       // its key that were still delayed.
       this.lifecycle.releaseDue(nowMs, slice);
       this.lifecycle.freeEnded();
-      if (messages.due(nowMs) !== undefined) this.#bulk ??= {};
+      if (messages.due(nowMs) !== undefined) this.features.ensure(BULK_CHANGE);
     }
-  }
-
-  /** Does about `countMax` steps of a bulk change and of due work. It ends when fewer are left. */
-  #continueBulkChange({ dropsReady }: BulkChange, nowMs: number, countMax: number): number {
-    const { lifecycle } = this;
-    let count = 0;
-    if (this.#identity.settings.discardDeadLetters) {
-      count += lifecycle.sendParked(nowMs, countMax - count);
-    }
-    lifecycle.freeEnded();
-    count += lifecycle.advanceTime(nowMs, countMax - count, true);
-    count += this.#dropOldest(countMax - count);
-    if (dropsReady) count += this.#dropExcessReady(countMax - count);
-    lifecycle.freeEnded();
-    if (count < countMax) this.#bulk = undefined;
-    return count;
   }
 
   #applySettings(): void {
@@ -652,26 +639,8 @@ export class Partition {
 
   /** Drops the oldest ready messages, after `added` new ones, until the partition is within its limits. */
   #enforceLimits(added: number): void {
-    this.#dropOldest(added + (this.#bulk === undefined ? sliceOf(this.#shard) : 0));
+    this.lifecycle.dropWhile("isOverfull", added + (this.hasBulkChange ? 0 : sliceOf(this.#shard)));
     this.lifecycle.freeEnded();
-    if (this.ready > 0 && this.#limits!.isOverfull) this.#bulk ??= {};
-  }
-
-  #dropOldest(countMax: number): number {
-    return this.#dropWhile("isOverfull", countMax);
-  }
-
-  #dropExcessReady(countMax: number): number {
-    return this.#dropWhile("hasExcessReady", countMax);
-  }
-
-  /** Drops up to `countMax` of the oldest ready messages while a limit is exceeded, and returns their number. */
-  #dropWhile(excess: "isOverfull" | "hasExcessReady", countMax: number): number {
-    const messages = this.#messages;
-    let count = 0;
-    for (; count < countMax && messages.ready > 0 && this.#limits?.[excess]; count++) {
-      this.lifecycle.overflow(messages.oldestReady, this.#shard.nowMs);
-    }
-    return count;
+    if (this.ready > 0 && this.#limits!.isOverfull) this.features.ensure(BULK_CHANGE);
   }
 }

@@ -26,7 +26,6 @@ import {
 import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/message_ranges.ts";
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
-import type { BulkChange } from "./bulk_change.ts";
 import type { FeaturesCapture } from "./features.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
@@ -41,7 +40,6 @@ export interface PartitionTables {
   readonly dispatcher: Dispatcher;
   readonly lifecycle: Lifecycle;
   readonly growth: PartitionGrowth | undefined;
-  readonly bulk: BulkChange | undefined;
 }
 
 /** A captured partition. Immutable. */
@@ -55,7 +53,7 @@ export interface PartitionState {
 }
 
 export function capturePartition(tables: PartitionTables, nowMs: number): PartitionState {
-  const { identity, messages, dispatcher, lifecycle, growth, bulk } = tables;
+  const { identity, messages, dispatcher, lifecycle, growth } = tables;
   const features = lifecycle.features.capture();
   const { nextOffset, freshOffset, bytesPublished, ...rest } = messages.part;
   const { consumers, ring } = tables.consumers.capture();
@@ -71,7 +69,6 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
       ...rest,
       ...lifecycle.part,
       ...features.header,
-      ...bulk && { bulk },
     },
     consumers,
     ring,

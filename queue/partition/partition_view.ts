@@ -46,6 +46,7 @@ import { COOLDOWNS, type Cooldowns } from "../features/cooldowns.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { FeatureStates } from "../features/feature.ts";
+import { OffsetSet } from "../structures/offset_set.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 import { neededOffsets } from "./retention.ts";
@@ -306,17 +307,31 @@ export class PartitionView {
     return consumer && this.#info(consumer);
   }
 
-  /** A consumer's leases, sorted by offset; empty for an unknown consumer. */
-  leases(sessionId: number, consumerId: number): HeldMessage[] {
+  /**
+   * A consumer's leases, sorted by offset; empty for an unknown consumer.
+   *
+   * @param known Deliveries to leave out.
+   */
+  leases(
+    sessionId: number,
+    consumerId: number,
+    known: Iterable<readonly [offset: number, deliveryCount: number]> = [],
+  ): HeldMessage[] {
     const consumer = this.#find(sessionId, consumerId);
-    return consumer === undefined ? [] : this.heldBy(consumer);
+    if (consumer === undefined) return [];
+    const omitted = new OffsetSet();
+    for (const [offset, deliveryCount] of known) {
+      const isHeld = this.#lifecycle.ownership(consumer, offset, deliveryCount) === "held";
+      if (isHeld && !omitted.has(offset)) omitted.add(offset);
+    }
+    return omitted.size === consumer.held ? [] : this.heldBy(consumer, omitted);
   }
 
   /** The messages delivered to a consumer and not yet settled, sorted by offset. */
-  heldBy(consumer: Consumer): HeldMessage[] {
+  heldBy(consumer: Consumer, omitted?: OffsetSet): HeldMessage[] {
     const { messages } = this.#lifecycle;
     return messages.leases.heldBy(consumer)
-      .filter((offset) => this.#lifecycle.stateOf(offset) !== "reserved")
+      .filter((offset) => !omitted?.has(offset) && this.#lifecycle.stateOf(offset) !== "reserved")
       .map((offset) => ({
         ...this.#placeOf(offset),
         deliveryCount: messages.deliveryCountOf(offset),
@@ -381,6 +396,11 @@ export class PartitionView {
 
   get history(): HistoryReport | undefined {
     return this.features.get(HISTORY)?.report;
+  }
+
+  /** See `History.replaySliceEndMs`. */
+  replaySliceEndMs(sinceMs: number, untilIndex: number): number | undefined {
+    return this.features.get(HISTORY)?.replaySliceEndMs(sinceMs, untilIndex);
   }
 
   /** The retained events of a message; `undefined` if the partition has no history. */

@@ -34,9 +34,16 @@ export type MakeNumbers = (first: number, capacity: number) => Numbers;
 /** Unordered values. */
 class AnyNumbers implements Numbers {
   readonly #numbers: Float64Array;
+  readonly #shift: number;
 
-  constructor(capacity: number) {
-    this.#numbers = new Float64Array(capacity);
+  constructor(numbers: Float64Array, shift = 0) {
+    this.#numbers = numbers;
+    this.#shift = shift;
+  }
+
+  /** The same numbers plus an integer, without a copy. */
+  shifted(by: number): AnyNumbers {
+    return new AnyNumbers(this.#numbers, this.#shift + by);
   }
 
   reaches(): boolean {
@@ -44,11 +51,11 @@ class AnyNumbers implements Numbers {
   }
 
   set(place: number, number: number): void {
-    this.#numbers[place] = number;
+    this.#numbers[place] = number - this.#shift;
   }
 
   at(place: number): number {
-    return this.#numbers[place]!;
+    return this.#numbers[place]! + this.#shift;
   }
 
   packed(): Numbers {
@@ -56,7 +63,7 @@ class AnyNumbers implements Numbers {
   }
 }
 
-const anyNumbers: MakeNumbers = (_, capacity) => new AnyNumbers(capacity);
+const anyNumbers: MakeNumbers = (_, capacity) => new AnyNumbers(new Float64Array(capacity));
 
 /** Rows `start <= i < length` are live. `start` is 0 in all chunks but the first. */
 interface Chunk {
@@ -221,11 +228,20 @@ export class RangeIndex {
     if (this.#size === 0) return;
     this.#chunks = this.#chunks.map((chunk) => {
       const { start, length, capacity } = chunk;
-      const values = new AnyNumbers(capacity);
+      const values = new AnyNumbers(new Float64Array(capacity));
       for (let row = start; row < length; row++) values.set(row, replace(chunk.values.at(row)));
       return { ...chunk, values };
     });
     this.#lastValue = replace(this.#lastValue);
+  }
+
+  /** Adds an integer to each value, with one step per chunk. Only for unordered, integer values. */
+  shiftValues(by: number): void {
+    this.#lastValue += by;
+    if (this.#size === 0) return;
+    this.#chunks = this.#chunks.map((chunk) => {
+      return { ...chunk, values: (chunk.values as AnyNumbers).shifted(by) };
+    });
   }
 
   /** Visits the ranges in order. Much faster than the iterator. */

@@ -13,7 +13,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     breaks: "the work of a command is bounded",
     edits: [{
       file: "queue/partition/partition.ts",
-      find: "added + (this.#bulk === undefined ? sliceOf(this.#shard) : 0)",
+      find: "added + (this.hasBulkChange ? 0 : sliceOf(this.#shard))",
       replace: "Infinity",
     }],
     foundBy: { file: "tests/simulation/scenarios/backlog_test.ts", name: "lower limit" },

@@ -9,7 +9,8 @@
 import { type NodeConfig, type ShardLimits, shardLimits } from "../../../broker/common/config.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import { RANGE_MAX } from "../../../queue/messages/expiry_index.ts";
-import { sliceOf } from "../../../queue/partition/bulk_change.ts";
+import { type Command, hasFeature, type ShardMachine } from "../../../queue/mod.ts";
+import { sliceOf } from "../../../queue/structures/work.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../wire/mod.ts";
 import type { World } from "../world/world.ts";
@@ -35,6 +36,8 @@ export class BoundsChecker {
    * no uncommitted entries accepts an append of any size.
    */
   #largestStep = 0;
+  /** By shard: the leases before the next entry. */
+  readonly #leased = new Map<number, number>();
   /** Cumulative entry bytes, by shard and index. */
   readonly #bytesTo = new Map<number, number[]>();
 
@@ -75,8 +78,9 @@ export class BoundsChecker {
   applied({ id, machine }: Shard, { index, data }: Entry): void {
     // Work in proportion to the entry's own messages is allowed, and a range expires as a whole.
     const stepsMax = STEPS_PER_SLICE * sliceOf(machine) + RANGE_MAX + data.length;
-    // A purge is atomic, so it is not sliced.
-    if (machine.steps > stepsMax && decodeCommand(data).kind !== "purgePartition") {
+    const leased = this.#leased.get(id) ?? 0;
+    this.#leased.set(id, machine.liveCounts().leased);
+    if (machine.steps > stepsMax && !isAllowed(decodeCommand(data), machine, stepsMax, leased)) {
       const what = `shard ${id}, entry ${index}: ${machine.steps} steps, of at most ${stepsMax}`;
       throw this.#world.violated("the work of a command is bounded", what);
     }
@@ -94,4 +98,19 @@ export class BoundsChecker {
       return behind < Math.max(this.#limits.snapshotBytes, LOG_PER_STATE * bytes);
     });
   }
+}
+
+/** Whether a command may exceed `stepsMax` as it has. */
+function isAllowed(
+  { kind }: Command,
+  { level, steps }: ShardMachine,
+  stepsMax: number,
+  leased: number,
+): boolean {
+  // Older levels define these as one step, and their logs must replay that way.
+  if (kind === "purgePartition" && !hasFeature(level, "slicedPurges")) return true;
+  if (kind === "replay" && !hasFeature(level, "slicedReplays")) return true;
+  // These may visit each lease twice, but no waiting message.
+  return (kind === "purgePartition" || kind === "updatePartition") &&
+    steps <= stepsMax + 2 * leased;
 }

@@ -41,7 +41,11 @@ Deno.test("BoundsChecker detects a leader with too much in flight, but allows on
 Deno.test("BoundsChecker detects when a snapshot is due", () => {
   const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
   const replica = (storedSnapshot?: { index: number; bytes: number }) =>
-    ({ id: 0, machine: { level: 0 }, store: { storedSnapshot } }) as unknown as Shard;
+    ({
+      id: 0,
+      machine: { liveCounts: () => ({ leased: 0 }), level: 0 },
+      store: { storedSnapshot },
+    }) as unknown as Shard;
   assertEquals(checker.logsAreShort([replica()]), true, "nothing was ever applied");
   checker.applied(replica(), entry(1, 600));
   assertEquals(checker.logsAreShort([replica()]), true);
@@ -60,12 +64,19 @@ Deno.test("BoundsChecker detects a command with too much work, once bulk changes
     steps: number,
     command: Parameters<typeof encodeCommand>[0] = { kind: "tick" },
   ) => {
-    const machine = { level, steps, limits: { dueAtOnce: 100 } };
+    const machine = {
+      level,
+      steps,
+      limits: { dueAtOnce: 100 },
+      liveCounts: () => ({ leased: 200 }),
+    };
     const applied = { ...entry(1, 0), data: encodeCommand(command) };
     checker.applied({ id: 0, machine } as unknown as Shard, applied);
   };
   apply(3, 5_000);
   apply(4, 4_000);
   apply(4, 5_000, { kind: "purgePartition", partitionId: 1 });
+  apply(5, 5_000, { kind: "purgePartition", partitionId: 1 });
+  assertThrows(() => apply(5, 6_000, { kind: "purgePartition", partitionId: 1 }), Error, "6000");
   assertThrows(() => apply(4, 5_000), Error, "5000 steps, of at most 47");
 });

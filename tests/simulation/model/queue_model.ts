@@ -660,6 +660,7 @@ export class ShardModel implements PartitionHost, ShardHost {
           sinceMs,
           untilIndex,
           reported,
+          command.beforeMs,
         );
         if (reported === count) return;
         const what = `${JSON.stringify(reply)} for ${count} messages`;

@@ -48,8 +48,9 @@ export class ReplayModel {
   }
 
   /** Selects the messages acked since a given time for replay. Returns their count, which is `reported` if evictions explain that. */
-  replay(sinceMs: number, untilIndex: number, reported = Infinity): number {
-    const isMeant = ({ atMs, index }: Ack) => atMs >= sinceMs && index <= untilIndex;
+  replay(sinceMs: number, untilIndex: number, reported = Infinity, beforeMs = Infinity): number {
+    const isMeant = ({ atMs, index }: Ack) =>
+      atMs >= sinceMs && atMs < beforeMs && index <= untilIndex;
     const meant = this.#acks.filter(isMeant)
       .filter(({ atMs }, at, { length }) =>
         atMs > this.evictableUntilMs || at >= length - reported

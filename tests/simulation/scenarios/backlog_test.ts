@@ -67,3 +67,34 @@ Deno.test("a new leader finishes a bulk change, and the old one rejoins", async 
   leader.start();
   await end();
 });
+
+Deno.test("a purge of many jobs is recorded in slices, across a failover", async () => {
+  const { stage, queue, machine, end } = await setUp(3, { resultTtlMs: HOUR_MS });
+  const { id } = await stage.wait(queue.publish("last", { jobId: "custom" }));
+  assertEquals(await stage.wait(queue.purge()), COUNT + 1);
+  const recordCount = () => [...machine().partitions()][0]!.results!.recordCount;
+  assert(recordCount() < COUNT);
+  const { leader } = stage;
+  leader.kill();
+  assertEquals((await stage.wait(queue.job(id))).state, "removed");
+  leader.start();
+  await stage.until(() => recordCount() === COUNT + 1);
+  await end();
+});
+
+Deno.test("a replay of many messages is selected in slices, and keeps their order", async () => {
+  const { stage, queue, end } = await setUp(1, { historyMs: HOUR_MS });
+  const consumer = queue.consume({ prefetch: COUNT });
+  const deliveries = [];
+  while (deliveries.length < COUNT) deliveries.push((await stage.wait(consumer.next())).value!);
+  // The newest messages are acked first, so they are in the first slices.
+  while (deliveries.length > 0) {
+    await stage.wait(Promise.all(deliveries.splice(-SLICE).map((one) => one.ack())));
+  }
+  assertEquals((await stage.wait(queue.replay({ since: 0 }))).count, COUNT);
+  for (let offset = 0; offset < COUNT; offset++) {
+    const { headers } = (await stage.wait(consumer.next())).value!;
+    assertEquals(headers["flowmq-replayed-from"], `jobs/0/${offset}`);
+  }
+  await end();
+});

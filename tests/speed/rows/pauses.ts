@@ -108,13 +108,13 @@ const OPERATIONS: readonly Operation[] = [{
   run: (client) => client.close(),
 }, {
   name: "lease-expiry",
-  settings: { leaseMs: HOUR_MS },
-  prepare: leaseAll,
+  settings: { leaseMs: 8_000 },
+  async prepare(client) {
+    await leaseAll(client);
+    await client.queue(QUEUE).pause();
+  },
   async run(client) {
-    const queue = client.queue(QUEUE);
-    await queue.pause();
-    await client.editQueue(QUEUE, { leaseMs: 1_000 });
-    while ((await queue.info()).leased > 0) await sleep(POLL_MS);
+    while ((await client.queue(QUEUE).info()).leased > 0) await sleep(POLL_MS);
   },
 }, {
   name: "failover",

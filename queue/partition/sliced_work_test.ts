@@ -2,8 +2,9 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { TestShard } from "../_model/test_shard.ts";
-import type { Command, CommandOf } from "../format/commands.ts";
+import { type Command, type CommandOf, SettleOperation } from "../format/commands.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { hashAll } from "../machine/state_hash.ts";
 
 const SLICE = 4;
 const COUNT = 40;
@@ -160,4 +161,68 @@ Deno.test("leftover due work continues only with a tick, or with a slice of new 
   assertEquals(shard.stats.ready, 2 * SLICE);
   shard.pass(0);
   assertEquals(shard.stats.ready, 3 * SLICE);
+});
+
+/** A backlog with jobs in every state: leased, released, failed with an error, and fresh. */
+function mixedJobs(level: number): Backlog {
+  const shard = new Backlog(level, { resultTtlMs: HOUR_MS });
+  shard.consume(3 * SLICE);
+  const settle = (operation: SettleOperation, offsets: number[], reason?: string): void => {
+    const leases = { sessionId: SESSION, consumerId: 1, offsets, deliveryCounts: [1, 1] };
+    shard.run({ kind: "settle", ...PARTITION, ...leases, operation, ...reason && { reason } });
+  };
+  shard.run({ kind: "detachSession", sessionId: SESSION, attachIndex: SESSION });
+  settle(SettleOperation.return, [1, 7]);
+  settle(SettleOperation.nack, [2, 9], "no connection");
+  return shard;
+}
+
+function jobsOf({ machine }: Backlog) {
+  return Array.from({ length: COUNT }, (_, offset) => machine.partition(1)!.job(offset));
+}
+
+Deno.test("a large purge reports every job as removed at once, and records them in slices", () => {
+  const [whole, sliced] = [mixedJobs(4), mixedJobs(5)];
+  sliced.stepsMax = 0;
+  for (const shard of [whole, sliced]) shard.purge();
+  const expected = jobsOf(whole);
+  assertEquals([expected[2]!.state, expected[2]!.error], ["removed", "no connection"]);
+  assertEquals([sliced.stats, sliced.machine.partition(1)!.results!.recordCount], [whole.stats, 0]);
+  while (sliced.machine.nextDeadlineMs(sliced.nowMs) !== undefined) {
+    assertEquals(jobsOf(sliced), expected);
+    sliced.nowMs++;
+    sliced.run({ kind: "tick" });
+  }
+  assertEquals(jobsOf(sliced), expected);
+  assertEquals(sliced.machine.partition(1)!.results!.recordCount, sliced.stats.purged);
+  assert(sliced.stepsMax <= 2 * SLICE, `${sliced.stepsMax} steps`);
+});
+
+Deno.test("jobs that are published or released while a purge writes its records stay", () => {
+  const shard = mixedJobs(5);
+  shard.purge();
+  const { leased } = shard.stats;
+  shard.publish(SLICE);
+  shard.close({ kind: "detachConsumer", sessionId: SESSION, consumerId: 1, ...PARTITION });
+  shard.finish();
+  assertEquals([shard.stats.purged, shard.stats.ready], [COUNT - leased, leased + SLICE]);
+});
+
+Deno.test("a failover restarts all leases without visiting them", () => {
+  const shard = new Backlog(4, { leaseMs: 2_000 });
+  shard.consume();
+  shard.nowMs += 1_500;
+  shard.apply({ kind: "beginTerm" });
+  assertEquals([shard.machine.steps, shard.machine.nextDeadlineMs()], [0, shard.nowMs + 2_000]);
+  shard.restart();
+  assertEquals(shard.machine.nextDeadlineMs(), shard.nowMs + 2_000);
+});
+
+Deno.test("a longer retroactive TTL visits no message, and keeps an earlier capture", () => {
+  const shard = new Backlog(4, { ttlMs: HOUR_MS, retroactiveTtl: true });
+  const [firstMs, hash] = [shard.machine.nextDeadlineMs()!, shard.machine.stateHash()];
+  const capture = shard.machine.capture();
+  shard.edit({ ttlMs: 2 * HOUR_MS });
+  assertEquals([shard.stepsMax, shard.machine.nextDeadlineMs()], [0, firstMs + HOUR_MS]);
+  assertEquals(hashAll(capture.parts()), hash);
 });
