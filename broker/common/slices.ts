@@ -6,6 +6,7 @@
 
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
+import { PollGuard } from "./poll_guard.ts";
 
 /** A slice ends at whichever limit it reaches first. */
 const STEPS_MAX = 32;
@@ -48,8 +49,11 @@ export class Slices {
   pause(): Promise<void> {
     this.#onPause();
     const clock = this.#clock;
+    const guard = PollGuard.of(clock);
+    guard.count(clock.monotonic() - this.#startedAtMs);
     return new Promise((resolve) => {
       const resume = (): void => {
+        if (guard.pauses(resume)) return;
         this.#steps = 0;
         this.#startedAtMs = clock.monotonic();
         resolve();

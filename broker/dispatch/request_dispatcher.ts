@@ -46,6 +46,7 @@ export class RequestDispatcher {
    * Authorizes and serves a request. Exactly one response goes to `link`, possibly asynchronously.
    */
   serve(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
+    shard.pollGuard.polled();
     if (shard.access.isOpen) this.#serveNow(link, frame, shard, request);
     else this.#serveLater(link, frame, shard, request);
   }

@@ -50,6 +50,7 @@ import type {
   Snapshot,
 } from "../../raft/mod.ts";
 import { type CommandFrom, hasFeature, type ShardMachine } from "../../queue/mod.ts";
+import { stepCount, stepsSince } from "../../queue/structures/work.ts";
 import { ForgottenEntriesError, type ShardStore } from "../../storage/mod.ts";
 import {
   commandTimestampMs,
@@ -96,12 +97,16 @@ import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
 import { applyCommand, ApplyError, decodeEntry } from "../snapshots/apply_failure.ts";
 import { haltedState } from "../replication/halted_state.ts";
+import { PollGuard } from "../common/poll_guard.ts";
 import { Admission } from "../admission/admission.ts";
 import { TransitBackpressure } from "../cluster/transit_backpressure.ts";
 
-/** A turn yields after applying this many commands, or after this long. */
-const APPLY_COMMANDS_MAX = 4_096;
+/** A turn yields after applying commands for this long, or once `PollGuard` pauses it. */
 const APPLY_MS_MAX = 10;
+
+/** About how fast entries are applied. An estimate saves reading the clock. */
+const STEPS_PER_MS = 1_000;
+const BYTES_PER_MS = 256 << 10;
 
 const NO_ENTRIES: readonly Entry[] = [];
 
@@ -138,6 +143,7 @@ export class Shard implements RunningShard {
   /** Records cluster-wide facts in the log. */
   readonly clusterFacts: ClusterFacts;
   readonly deadlines: Deadlines;
+  readonly pollGuard: PollGuard;
   readonly repair: SegmentRepair;
   readonly scrubber: Scrubber;
   /** Repairs the corrupt replica that this one replaces, until this one has joined. */
@@ -182,6 +188,7 @@ export class Shard implements RunningShard {
     const fail = (error: unknown) => this.#fail(error);
     this.#time = new LogTime(clock, host.clusterClock);
     this.deadlines = new Deadlines(this);
+    this.pollGuard = PollGuard.of(clock);
     this.#machine = openMachine(id, store.readState(), limits.machine);
     loadLiveSet(this, clock)?.then(() => this.#reclaim(), fail);
     this.#proposals = new Proposals(limits.proposalBytesMax);
@@ -438,6 +445,7 @@ export class Shard implements RunningShard {
 
   step(message: Message): void {
     const wasQuiesced = this.#raft.isQuiesced;
+    this.pollGuard.polled();
     this.#change(() => {
       this.#host.observer?.received?.(this, message);
       this.#raft.step(message);
@@ -516,6 +524,7 @@ export class Shard implements RunningShard {
 
   /** Cancels timers and background tasks, and releases all waiting requests. */
   #endTasks(): void {
+    this.pollGuard.polled();
     this.leaderSearch.stop();
     this.scrubber.close();
     this.repair.exchange.close();
@@ -626,12 +635,14 @@ export class Shard implements RunningShard {
     soon(this.#run);
   }
 
+  readonly #resume = (): void => this.wake();
+
   readonly #run = (): void => {
     this.#scheduled = false;
-    if (this.#closed) return;
+    if (this.#closed || this.pollGuard.pauses(this.#resume)) return;
     this.#coarseMs = -1;
     try {
-      let commands = this.#applyAll(this.#committed);
+      this.#applyAll(this.#committed);
       this.#committed = NO_ENTRIES;
       this.#proposals.beginTurn();
       const isDelayed = !this.#proposals.isEmpty && this.#knowsTime() && !this.#propose();
@@ -643,9 +654,9 @@ export class Shard implements RunningShard {
           this.#applyLater(ready.committedEntries);
           break;
         }
-        commands += this.#applyAll(ready.committedEntries);
+        this.#applyAll(ready.committedEntries);
         // Most turns end here, without reading the clock.
-        if (commands >= APPLY_COMMANDS_MAX || !this.#raft.hasReady()) break;
+        if (!this.#raft.hasReady() || this.pollGuard.pauses(this.#resume)) break;
         const nowMs = this.#host.clock.monotonic();
         endMs ??= nowMs + APPLY_MS_MAX;
         if (nowMs > endMs) break;
@@ -733,22 +744,23 @@ export class Shard implements RunningShard {
     this.#host.observer?.restored?.(this, snapshot.metadata.index);
   }
 
-  /** Returns the number of commands applied. */
-  #applyAll(entries: readonly Entry[]): number {
-    if (entries.length === 0) return 0;
+  #applyAll(entries: readonly Entry[]): void {
+    if (entries.length === 0) return;
     let commands = 0;
     let bytes = 0;
+    const stepsBefore = stepCount();
     for (const entry of entries) {
       commands += this.#apply(entry);
       bytes += entry.data.length;
     }
     const { index } = entries.at(-1)!;
     this.#raft.applied(index);
-    this.#snapshots.applied(commands, bytes);
+    const steps = stepsSince(stepsBefore);
+    this.#snapshots.applied(commands, bytes, steps);
+    this.pollGuard.count((steps + commands) / STEPS_PER_MS + bytes / BYTES_PER_MS);
     this.#host.disk.stored(bytes);
     // A follower does not read applied entries again. Cached, they would be promoted to old space.
     if (!this.#leading) this.store.evictThrough(index);
-    return commands;
   }
 
   /** Returns the number of commands in the entry, as a measure of the work. */

@@ -74,6 +74,12 @@ const ENTRIES_MAX_WITH_MANY_PARTS = 1 << 20;
 const PARTS_PER_INTERVAL = 8_192;
 const INTERVALS_MAX_WITH_MANY_PARTS = 4;
 
+/**
+ * With a large state, a restart would replay far more than it loads. A snapshot is therefore also due
+ * after this many steps of the state machine, about two seconds, if the disk's load stays light.
+ */
+const REPLAY_STEPS_MAX = 1_000_000;
+
 /** Small parts are encoded in one step until they total this size. */
 const STEP_BYTES = 4 << 10;
 
@@ -127,6 +133,7 @@ export class SnapshotManager {
   /** The feature level at the last check. */
   #level = 0;
   #bytesApplied = 0;
+  #stepsApplied = 0;
   /** The number of parts in the last snapshot that this process wrote. */
   #parts = 0;
   /** The applied bytes that the snapshot in progress covers. */
@@ -175,7 +182,8 @@ export class SnapshotManager {
   }
 
   /** Counts applied entries toward the next snapshot. */
-  applied(entries: number, bytes: number): void {
+  applied(entries: number, bytes: number, steps = 0): void {
+    this.#stepsApplied += steps;
     const forParts = Math.min(ENTRIES_PER_PART * this.#parts, ENTRIES_MAX_WITH_MANY_PARTS);
     const entriesMax = Math.max(ENTRIES_MAX, forParts);
     this.#bytesApplied += bytes + entries * this.#intervalForParts / entriesMax;
@@ -184,7 +192,7 @@ export class SnapshotManager {
   /** Resets the count after another node's snapshot was installed. */
   restored(): void {
     this.#space.loaded(this.#stateBytes);
-    this.#bytesApplied = this.#bytesCaptured = 0;
+    this.#bytesApplied = this.#bytesCaptured = this.#stepsApplied = 0;
   }
 
   /**
@@ -220,7 +228,7 @@ export class SnapshotManager {
     if (!repairs && index <= (this.#store.storedSnapshot?.index ?? 0)) return;
     if (!this.#space.fits()) return this.#measure(machine, index);
     this.#bytesCaptured = this.#bytesApplied;
-    this.#bytesApplied = 0;
+    this.#bytesApplied = this.#stepsApplied = 0;
     this.#begunMs = this.#clock.monotonic();
     this.#pauseEndMs = isLowOnSpace ? this.#begunMs + PAUSE_WHEN_LOW_MS : 0;
     this.#busy = true;
@@ -287,11 +295,19 @@ export class SnapshotManager {
     const intervalBytes = isDiskLow
       ? LOG_PER_STATE_WHEN_LOW * stateBytes
       : Math.max(this.#interval, this.#intervalForParts);
-    if (this.#bytesApplied >= intervalBytes) return true;
+    if (this.#bytesApplied >= intervalBytes || this.#isReplayLong) return true;
     if (!usesTime) return this.#space.isEstimateLarge && this.#clock.monotonic() >= this.#extraAtMs;
     const nowMs = this.#clock.monotonic();
     return nowMs - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW ||
       this.#space.isWorthwhile && nowMs >= this.#extraAtMs;
+  }
+
+  get #isReplayLong(): boolean {
+    if (this.#stepsApplied < REPLAY_STEPS_MAX || this.#interval === this.#intervalBytes) {
+      return false;
+    }
+    const atMs = Math.max(this.#extraAtMs, this.#begunMs + this.#stateBytes / REWRITE_BYTES_PER_MS);
+    return this.#clock.monotonic() >= atMs;
   }
 
   /** The applied bytes between two snapshots, unless the disk is low or they have many parts. */
