@@ -17,12 +17,12 @@
  */
 
 import {
-  concatBytes,
   decodeUtf8,
-  encodeUtf8,
+  encodeUtf8Into,
   isUtf8,
   readU32,
   readU64,
+  utf8Length,
   writeU32,
   writeU64,
 } from "../format/bytes.ts";
@@ -51,25 +51,28 @@ export interface DedupWindowOptions {
 
 /** Encodes the windows of a command, keyed by message position. */
 export function encodeDedupWindows(times: ReadonlyMap<number, DedupWindowOptions>): Uint8Array {
-  return concatBytes(Array.from(times, ([position, time]) => {
-    const { uniqueForMs = 0, uniqueDigest = "", debounceMs, debounceMaxMs = 0 } = time;
-    const tail = debounceMs === undefined
-      ? encodeUtf8(uniqueDigest)
-      : encodeDebounce(debounceMs, debounceMaxMs);
-    const bytes = new Uint8Array(headBytes + tail.length);
-    writeU32(bytes, 0, position);
-    writeU64(bytes, 4, uniqueForMs);
-    bytes[12] = tail.length;
-    bytes.set(tail, headBytes);
-    return bytes;
-  }));
+  let length = 0;
+  for (const time of times.values()) length += headBytes + tailBytesOf(time);
+  const bytes = new Uint8Array(length);
+  let at = 0;
+  for (const [position, time] of times) {
+    const { uniqueForMs = 0, uniqueDigest, debounceMs, debounceMaxMs = 0 } = time;
+    const tailBytes = tailBytesOf(time);
+    writeU32(bytes, at, position);
+    writeU64(bytes, at + 4, uniqueForMs);
+    bytes[at + 12] = tailBytes;
+    at += headBytes;
+    if (debounceMs !== undefined) {
+      writeU64(bytes, at, debounceMs);
+      writeU64(bytes, at + 8, debounceMaxMs);
+    } else if (uniqueDigest) encodeUtf8Into(uniqueDigest, bytes, at);
+    at += tailBytes;
+  }
+  return bytes;
 }
 
-function encodeDebounce(debounceMs: number, debounceMaxMs: number): Uint8Array {
-  const bytes = new Uint8Array(debounceBytes);
-  writeU64(bytes, 0, debounceMs);
-  writeU64(bytes, 8, debounceMaxMs);
-  return bytes;
+function tailBytesOf({ debounceMs, uniqueDigest = "" }: DedupWindowOptions): number {
+  return debounceMs === undefined ? utf8Length(uniqueDigest) : debounceBytes;
 }
 
 /** Reads the entry at `at` if it is that of a debounced message. */

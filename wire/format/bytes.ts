@@ -12,6 +12,7 @@ import { MalformedFrameError } from "./errors.ts";
 
 const two32 = 0x1_0000_0000;
 const safeHighMax = 0x1f_ffff;
+const shortTextBytes = 64;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -121,6 +122,10 @@ function isLowSurrogate(unit: number): boolean {
  * @throws {MalformedFrameError} when the bytes are not UTF-8.
  */
 export function decodeUtf8(bytes: Uint8Array): string {
+  // A call of the decoder takes longer than copying a short key.
+  if (bytes.length <= shortTextBytes && isAscii(bytes)) {
+    return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  }
   try {
     return decoder.decode(bytes);
   } catch (error) {
@@ -128,6 +133,12 @@ export function decodeUtf8(bytes: Uint8Array): string {
       cause: error,
     });
   }
+}
+
+function isAscii(bytes: Uint8Array): boolean {
+  let bits = 0;
+  for (let i = 0; i < bytes.length; i++) bits |= bytes[i]!;
+  return bits < 0x80;
 }
 
 /** Whether `bytes[start..end)` is valid UTF-8. Does not allocate a string. */

@@ -40,24 +40,19 @@ function withKeys(batch: number) {
   }));
 }
 
-/** Opens ten million deduplication windows in a queue that a worker empties, and kills the node. */
+/** Opens ten million deduplication windows in a queue that drops its messages, and kills the node. */
 async function restartWithKeys(path: string): Promise<Figures> {
   if (await isBefore(5, path)) return {};
   const options = { program: { path, args: [] }, serveArguments: ["--memory-limit=1GiB"] };
   await using cluster = await LocalCluster.start({ nodes: 1, ...options });
   const node = cluster.node(1);
   const fillStartMs = performance.now();
-  {
+  let next = 0;
+  await Promise.all([0, 1].map(async () => {
     await using client = await connect(cluster.servers);
-    await client.createQueue("keys");
-    const queue = client.queue("keys");
-    const worker = queue.work(() => {}, { concurrency: 4 * BATCH, maxJobs: KEY_BATCHES * BATCH });
-    let next = 0;
-    await Promise.all([0, 1].map(async () => {
-      while (next < KEY_BATCHES) await queue.publishBatch(withKeys(next++));
-    }));
-    await worker;
-  }
+    await client.createQueue("keys", { maxMessages: BATCH, overflow: "dropOldest" });
+    while (next < KEY_BATCHES) await client.queue("keys").publishBatch(withKeys(next++));
+  }));
   const { memoryPeakBytes } = processUsage([node.pid!])!;
   await node.kill();
   const startMs = performance.now();
