@@ -83,9 +83,10 @@ function row(name: string, open: (cluster: Cluster) => Promise<Port>): Row {
       const port = await open(cluster);
       const medium = await port.megabytesPerSecond(MEDIUM_BYTES);
       const large = await port.megabytesPerSecond(LARGE_BYTES);
-      let p99Ms = 0;
+      const p99Ms = await port.smallP99Ms();
+      // Separately, because the pings take a large share of two cores.
       const blockMs = await longestBlockMs(cluster.servers, async () => {
-        p99Ms = await port.smallP99Ms();
+        await port.smallP99Ms();
       });
       const peaks = cluster.pids.map((pid) => processUsage([pid])!.memoryPeakBytes);
       return {
