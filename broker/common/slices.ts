@@ -53,7 +53,7 @@ export class Slices {
     guard.count(clock.monotonic() - this.#startedAtMs);
     return new Promise((resolve) => {
       const resume = (): void => {
-        if (guard.pauses(resume)) return;
+        if (guard.pauses(() => waitForTurn(clock, resume))) return;
         this.#steps = 0;
         this.#startedAtMs = clock.monotonic();
         resolve();

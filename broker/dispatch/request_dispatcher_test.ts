@@ -37,6 +37,7 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
     term: 1,
     leading: true,
     hasBegunTerm: true,
+    pollGuard: { polled() {} },
     machine,
     clusterFacts: { includes: (wanted: number) => wanted <= level },
     admission: { admit: () => undefined, leasesAllowed: (_: number, count: number) => count },

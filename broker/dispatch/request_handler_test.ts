@@ -33,6 +33,7 @@ function fullQueue(hasBegunTerm: boolean) {
     full: false,
     configuration: {},
     counters: new ShardCounters(),
+    pollGuard: { polled() {} },
     machine: {
       earlyRejection: () => rejection,
       quarantine: { isEmpty: true },
@@ -103,6 +104,7 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
+    pollGuard: { polled() {} },
     machine: {
       memory: { sessions: new Map() },
       access: new AccessTable(),

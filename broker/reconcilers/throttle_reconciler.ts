@@ -70,8 +70,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 
   /**
-   * Throttles a partition ahead of a purge whose first records would not fit, because many purges
-   * can be applied before the next check. Returns a function to call when the purge has ended.
+   * Throttles a partition ahead of a purge whose records would not fit, because they are added
+   * faster than the checks run. Returns a function to call when the purge has ended.
    */
   beforePurge(partitionId: number): (() => void) | undefined {
     const { machine } = this.shard;

@@ -54,6 +54,7 @@ class Rig {
         leasesAllowed: (_partitionId: number, count: number) => count,
       },
       reportDamage: () => false,
+      pollGuard: { polled() {} },
       machine,
       clusterFacts: { includes: (level: number) => level === this.machine.level + 1 && level > 1 },
       access: { isOpen: true, whenOpen: (goOn: () => void) => goOn() },

@@ -15,6 +15,7 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   const commands: CommandOf<"addSchedule">[] = [];
   const shard = {
     calendarMs: Date.UTC(2027, 0),
+    pollGuard: { polled() {} },
     machine: {
       identity: () => undefined,
       schedules: { find: () => there && { timing: there, message } },
@@ -76,6 +77,7 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
     calendarMs: 0,
     hasBegunTerm: true,
     clusterFacts: { includes: (level: number) => level <= agreed },
+    pollGuard: { polled() {} },
     machine,
     access: { isOpen: true },
     authorizer: { denial: () => undefined },

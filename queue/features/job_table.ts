@@ -155,9 +155,9 @@ export class JobTable implements RecordObserver {
     return ackedBytes + otherBytes - this.#noteBytes + Math.floor(fraction * packedIdBytes);
   }
 
-  /** The most memory that the command of a purge of `count` jobs adds. */
+  /** The most memory that a purge of `count` jobs adds. */
   purgeBytes(count: number): number {
-    return Math.min(count, sliceOf(this.#shard)) * RECORD_BYTES;
+    return count * RECORD_BYTES;
   }
 
   /** Whether messages with a custom id are accepted. */
@@ -445,7 +445,7 @@ export class JobTable implements RecordObserver {
     const awaitsRecord = (offset: number): boolean =>
       messages.has(offset) || this.#purges.some((purge) => purge.get(offset) !== undefined);
     for (const offset of this.#notes.keys()) {
-      invariant(awaitsRecord(offset), "Only jobs that await their record have a note");
+      invariant(awaitsRecord(offset), "Only jobs without a record have a note");
     }
     for (const offset of this.#customIds?.offsets() ?? []) {
       invariant(
