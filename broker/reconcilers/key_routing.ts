@@ -68,12 +68,16 @@ export class KeyRouting {
     return lastId;
   }
 
-  /** The ids of the first misrouted transfers, by the partition that their keys moved to next. */
+  /**
+   * The ids of the first misrouted transfers, by the partition that their keys moved to next. It
+   * stops early only once it has found one. Otherwise a rejected batch would be sent again forever.
+   */
   misrouted(transfers: IteratorObject<Transfer>, partitions: number): Map<number, number[]> {
     const reader = new StepReader(this.#shard, this.#clock);
     const ids = new Map<number, number[]>();
-    for (const transfer of transfers.take(READS_MAX)) {
-      if (ids.size > 0 && reader.pauseBefore(transfer.entryIndex)) break;
+    let reads = 0;
+    for (const transfer of transfers) {
+      if (ids.size > 0 && (++reads >= READS_MAX || reader.pauseBefore(transfer.entryIndex))) break;
       const partition = nextPartition(reader, transfer);
       if (partition >= partitions) continue;
       if (ids.get(partition)?.push(transfer.id) === undefined) ids.set(partition, [transfer.id]);

@@ -384,7 +384,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { client } = this.host;
     const lane = this.shard.machine.outbox.lane({ queue, partition: from });
     if (term.aborted || lane === undefined) return;
-    const known = lane.transfers.values().filter(({ id }) => id <= newestId);
+    const known = lane.transfers.values().take(BATCH_COUNT_MAX).filter(({ id }) => id <= newestId);
     const moves = Array.from(this.#routing.misrouted(known, partitions), async ([to, ids]) => {
       const place = await this.#locate({ queue, partition: to });
       if (place === undefined) throw new Error(`Queue ${JSON.stringify(queue)} was deleted`);

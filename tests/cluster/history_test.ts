@@ -117,3 +117,23 @@ Deno.test("replayed messages keep key order", async () => {
   }
   assertEquals(rest, ["2", "3"]);
 });
+
+Deno.test("a replay follows moved keys that are far behind in its transfer", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { historyMs: 600_000 });
+  const queue = client.queue("jobs");
+  for (const isKeyed of [false, false, true]) {
+    const key = (at: number) => isKeyed ? { key: `key ${at}` } : {};
+    await queue.publishBatch(Array.from({ length: 600 }, (_, at) => ({ body: "a", ...key(at) })));
+  }
+  for (let count = 0; count < 1_800; count += 600) {
+    const received = await queue.receive({ max: 600 });
+    await queue.settle(received.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
+  }
+  await cluster.advanceDuring(client.editQueue("jobs", { partitions: 3 }));
+  assertEquals((await cluster.advanceDuring(queue.replay({ since: 0 }))).count, 1_800);
+  await cluster.advance(2_000);
+  assertEquals((await queue.info()).ready, 1_800);
+});
