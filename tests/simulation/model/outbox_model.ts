@@ -229,10 +229,13 @@ export class OutboxModel {
     lastId: number,
     names: readonly string[],
   ): { readonly dead: number; readonly comeBack: boolean } {
+    let count = 0;
     const lane = [...this.#dropped, ...this.#waiting].filter((
       [id, { target: { queue, partition } }],
     ) => id >= firstId && id <= lastId && queue === target.queue && partition === target.partition)
-      .sort(([a], [b]) => a - b);
+      .sort(([a], [b]) => a - b)
+      // A transfer that was read after a purge has only the members that the purge spared.
+      .filter(([id, { name }]) => (!this.#dropped.has(id) || names[count] === name) && ++count);
     const expected = lane.map(([, { name }]) => name);
     if (names.join() !== expected.join()) {
       this.#host.violated("messages in transit arrive", entry, `${names} should be ${expected}`);

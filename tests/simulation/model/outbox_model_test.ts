@@ -78,3 +78,12 @@ Deno.test("OutboxModel detects a message that arrives twice, too early or change
 Deno.test("OutboxModel detects a message that leaves before it has arrived", () => {
   assertThrows(() => setUp().done(entry, [2]), Error, "only after it arrives");
 });
+
+Deno.test("OutboxModel lets a transfer omit purged messages, and no others", () => {
+  const outbox = setUp();
+  outbox.purge("mail");
+  outbox.post(9, 2, "d", target);
+  outbox.compare(entry, [postedTransfer(4, 2)]);
+  assertThrows(() => outbox.arrive(entry, target, 2, 4, ["b", "c"]), Error, "in transit arrive");
+  outbox.arrive(entry, target, 2, 4, ["d"]);
+});
