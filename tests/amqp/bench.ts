@@ -1,6 +1,6 @@
 /**
  * Runs one amqplib program against FlowMQ and against RabbitMQ's quorum queues, three nodes each.
- * docs/PERFORMANCE.md has the method.
+ * The program has up to 1,000 unconfirmed messages.
  *
  * @module
  */
