@@ -76,7 +76,7 @@ const INTERVALS_MAX_WITH_MANY_PARTS = 4;
 
 /**
  * With a large state, a restart would replay far more than it loads. A snapshot is therefore also due
- * after this many steps of the state machine, up to two seconds, if the disk's load stays light.
+ * after this many steps of the state machine, if the disk's load stays light.
  */
 const REPLAY_STEPS_MAX = 250_000;
 

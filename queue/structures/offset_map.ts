@@ -1,6 +1,6 @@
 /**
- * A map from offsets to numbers that never blocks the shard: V8 takes 100 ms to resize a `Map` of a
- * million entries. It keeps the order of insertion.
+ * A map from offsets to numbers in pages, because V8 takes 100 ms to resize a `Map` of a million
+ * entries. It keeps the order of insertion, and compacts it in one step once an eighth is left.
  *
  * @module
  */

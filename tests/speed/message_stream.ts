@@ -1,5 +1,5 @@
 /**
- * Publishes messages of one size to a new queue and consumes them, in a process of its own. Prints
+ * Publishes messages of one size to a new queue and consumes them, in a separate process. Prints
  * the figures as JSON. `flowmq bench` cannot do this, because its messages are at most 1 MiB.
  *
  * @module
