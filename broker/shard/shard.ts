@@ -569,7 +569,7 @@ export class Shard implements RunningShard {
   }
 
   failOnCorruption(error: unknown): void {
-    if (!this.#closed && !this.reportDamage(error)) this.#fail(error);
+    if (!this.#closed && !this.reportDamage(error)) this.#fail(this.store.deletion ?? error);
   }
 
   enter(work: () => void): void {

@@ -142,6 +142,8 @@ export class Scrubber {
     const shard = this.#shard;
     const { store } = shard;
     // First, so that nothing is written to a directory that was emptied.
+    const { deletion } = store;
+    if (deletion !== undefined) throw deletion;
     this.written(this.#host.clock.monotonic());
     if (shard.isClosed) return;
     this.#restoreSmallFiles().catch((error) => shard.failOnCorruption(error));

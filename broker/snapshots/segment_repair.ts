@@ -165,8 +165,8 @@ export class SegmentRepair {
 
   /** Schedules a repair if the error is damage to a segment or the snapshot. Returns whether it is. */
   report(error: unknown): boolean {
-    if (!isDamage(error)) return false;
     const { id: shard, store } = this.#shard;
+    if (!isDamage(error) || store.deletion !== undefined) return false;
     const fields = { shard, reason: error.message };
     const { snapshotPath } = store;
     if (snapshotPath !== undefined && [snapshotPath, copyOf(snapshotPath)].includes(error.path)) {

@@ -492,11 +492,15 @@ export class ShardStore implements LogStorage {
   checkPresence(): void {
     const { activePath } = this;
     if (!this.#isWritable || activePath === undefined || this.#files.exists(activePath)) return;
-    const remains = ["configuration", ...hardStateNames]
+    throw this.deletion ?? new CorruptFileError(activePath, "it is missing");
+  }
+
+  /** The error to fail with if the directory was emptied. A repair would only hide that. */
+  get deletion(): CorruptFileError | undefined {
+    const remains = !this.#isWritable || ["configuration", ...hardStateNames]
       .some((name) => this.#files.exists(joinPath(this.#directory, name)));
-    throw remains
-      ? new CorruptFileError(activePath, "it is missing")
-      : new CorruptFileError(this.#directory, "it was deleted while the node was running");
+    if (remains) return undefined;
+    return new CorruptFileError(this.#directory, "it was deleted while the node was running");
   }
 
   /** The path of the newest segment, if its file has been created. */

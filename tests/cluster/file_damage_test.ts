@@ -330,6 +330,21 @@ Deno.test("a node whose directory was emptied confirms no more messages", async 
   await client.close({ timeoutMs: 0 });
 });
 
+Deno.test("a scrub that finds the directory emptied repairs nothing", async () => {
+  await using rig = await Rig.start(1);
+  const disk = rig.cluster.disk(1);
+  // The directory is emptied in the middle of a pass, just before a segment is read.
+  const open = disk.open.bind(disk);
+  disk.open = (path, options) => {
+    if (path === segments(disk)[0]) {
+      for (const file of filesIn(disk, SHARD)) disk.remove(file);
+    }
+    return open(path, options);
+  };
+  await rig.cluster.advanceUntil("the node has failed", () => rig.hasFailed);
+  assertEquals(filesIn(disk, SHARD), []);
+});
+
 for (const way of Object.keys(WAYS)) {
   Deno.test(`a stopped single node loses nothing: ${way} in both hard states`, async () => {
     await using rig = await Rig.start(1);
