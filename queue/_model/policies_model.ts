@@ -44,11 +44,16 @@ export class PoliciesModel {
       const key = setting as Limited;
       const first = hasDefaults ? policies.find(({ defaults }) => key in defaults) : undefined;
       const wanted = first?.defaults[key] ?? value as number;
-      const limit = Math.min(...policies.map(({ limits }) => limits[key] ?? Infinity));
+      const limitOn = (name: Limited): number =>
+        Math.min(...policies.map(({ limits }) => limits[name] ?? Infinity));
+      // The limit on all messages also lowers the one on ready messages.
+      if (setting === "maxReady") return [setting, Math.min(wanted, limitOn("maxMessages"))];
+      const limit = limitOn(key);
       return [setting, limit < (wanted || Infinity) ? limit : wanted];
     };
     const all = Object.fromEntries(Object.entries(given).map(valueOf)) as unknown as QueueSettings;
-    const rejectsAtPolicy = all.overflow === "reject" && all.maxMessages !== given.maxMessages;
+    const rejectsAtPolicy = all.overflow === "reject" &&
+      (all.maxMessages !== given.maxMessages || all.maxReady !== given.maxReady);
     return rejectsAtPolicy && !chosen.includes("deadLetterOverflow")
       ? { ...all, deadLetterOverflow: false }
       : all;
