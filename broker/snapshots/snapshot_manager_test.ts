@@ -143,6 +143,30 @@ Deno.test("snapshots with many parts are taken less often, within limits", async
   assertEquals(await isDueAfter(40_000, 1 << 20, 0), true);
 });
 
+Deno.test("a large state is written early after much work, at a limited rate", () => {
+  const isDue = (stateBytes: number, steps: number, nowMs: number) => {
+    let begun = 0;
+    const store = {
+      storedSnapshot: { index: 1, bytes: stateBytes },
+      term: () => 1,
+      firstIndex: () => 1,
+      compact: () => new Promise(() => {}),
+      beginSnapshot: () => begun++,
+    } as unknown as ShardStore;
+    const clock = { ...denoClock, monotonic: () => nowMs, setTimeout: () => 0 };
+    const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
+    const events = { taken() {}, blocked() {}, compacted() {}, rewritten() {}, failed() {} };
+    const manager = new SnapshotManager(store, raft, clock, 64e6, events, ampleSpace());
+    manager.applied(1, 1_000, steps);
+    manager.check(new ShardMachine({ shard: 0 }), false);
+    return begun === 1;
+  };
+  assertEquals(isDue(200e6, 250_000, 10_000), true);
+  assertEquals(isDue(200e6, 249_000, 10_000), false);
+  assertEquals(isDue(200e6, 250_000, 1_000), false);
+  assertEquals(isDue(1e6, 250_000, 10_000), false);
+});
+
 Deno.test("a tight disk gets a large snapshot as soon as much of the log is dead", () => {
   let [begun, deadBytes, nowMs] = [0, 0, 3_000];
   const store = {
