@@ -150,6 +150,19 @@ const constants = new Set([
   "sqsAttribute",
 ]);
 
+/** The directories that only group folders. */
+const PARENTS = ["lib/", "server/ports/", "server/"];
+
+/** The name of the folder that contains a path. */
+function folderOf(path: string): string {
+  const parent = PARENTS.find((one) => path.startsWith(one)) ?? "";
+  return path.slice(parent.length).split("/")[0]!;
+}
+
+function pathOf(folder: string): string {
+  return PARENTS.map((parent) => parent + folder).find((path) => exists(root + path)) ?? folder;
+}
+
 interface Import {
   readonly specifier: string;
   readonly names: readonly string[];
@@ -157,10 +170,14 @@ interface Import {
 }
 
 function sources(folder: string): string[] {
-  return [...Deno.readDirSync(`${root}${folder}`)].flatMap((entry) => {
-    const path = `${folder}/${entry.name}`;
+  return sourcesIn(pathOf(folder));
+}
+
+function sourcesIn(directory: string): string[] {
+  return [...Deno.readDirSync(root + directory)].flatMap((entry) => {
+    const path = `${directory}/${entry.name}`;
     // Frozen builds of released clients are not sources.
-    if (entry.isDirectory) return path === "http/module/released" ? [] : sources(path);
+    if (entry.isDirectory) return path === "http/module/released" ? [] : sourcesIn(path);
     return /\.tsx?$/.test(path) && !/_(test|bench|testing)\.ts$/.test(path) ? [path] : [];
   });
 }
@@ -188,7 +205,7 @@ const strict = ["runtime", "text", "health", "client"];
 /** The paths of the source files that a file imports. */
 function importedBy(path: string): string[] {
   return importsOf(Deno.readTextFileSync(root + path)).flatMap(({ specifier, names, isType }) => {
-    const isNeeded = !isType && names.length > 0 || strict.includes(path.split("/")[0]!);
+    const isNeeded = !isType && names.length > 0 || strict.includes(folderOf(path));
     if (!specifier.startsWith(".") || !isNeeded) return [];
     return [fromFileUrl(new URL(specifier, `file://${root}${path}`)).slice(root.length)];
   });
@@ -228,7 +245,7 @@ Deno.test("imports point one way", () => {
           continue;
         }
         const target = fromFileUrl(new URL(specifier, `file://${root}${path}`)).slice(root.length);
-        const [other] = target.split("/") as [string];
+        const other = folderOf(target);
         if (other === folder || any.includes(other)) continue;
         if (other === "mod.ts" && folder === "cli") continue;
         const onlyFormat = types.includes(other) &&
@@ -263,13 +280,12 @@ const modules = new Map(
 Deno.test("modules import only lower modules, and stay small", () => {
   const order = [...modules.keys()];
   const moduleOf = (path: string) => path.slice(0, path.lastIndexOf("/"));
-  const folderOf = (path: string) => path.split("/")[0]!;
   const offences: string[] = [];
   for (const folder of new Set(order.map(folderOf))) {
     // Skip a folder's `mod.ts`, which re-exports from all its modules, and test code such as the
     // queue machine's model.
     const paths = sources(folder).filter((path) =>
-      path !== `${folder}/mod.ts` && !path.includes("/_")
+      path !== `${pathOf(folder)}/mod.ts` && !path.includes("/_")
     );
     for (const [module, files] of Map.groupBy(paths, moduleOf)) {
       if (!modules.has(module)) {
@@ -308,7 +324,7 @@ function loadedBy(...paths: string[]): Set<string> {
 }
 
 Deno.test("an HTTP port without requests loads neither the client nor a handler", () => {
-  const unused = /^client\/client\.ts$|^http\/(api|sqs|health|dashboard)\/mod\.ts$/;
+  const unused = /^client\/client\.ts$|(^|ports\/)http\/(api|sqs|health|dashboard)\/mod\.ts$/;
   assertEquals([...loadedBy("http/mod.ts")].filter((path) => unused.test(path)), []);
 });
 

@@ -19,7 +19,7 @@ import type * as TestFiles from "../runner/test_files.ts";
 import { SAMPLE_VARIABLE } from "../search_size.ts";
 import { stopSignal } from "../stop_signal.ts";
 import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";
-import { latestRelease } from "./released_version.ts";
+import { latestRelease, pathIn } from "./released_version.ts";
 
 const { root, version } = latestRelease;
 
@@ -69,7 +69,7 @@ function needsReleasedNode(file: string): boolean {
   if (source.includes("ShardMachine.")) return true;
   return source.matchAll(/(\w+)\.prototype\.\w+ = /g).some(([, name]) => {
     const path = source.match(`\\b${name}\\b[^;]* from "(.+)";`)?.[1] ?? "";
-    return !PROGRAM_MODULES.includes(join(dirname(file), path));
+    return !PROGRAM_MODULES.some((one) => pathIn(latestRelease, one) === join(dirname(file), path));
   });
 }
 
@@ -98,13 +98,14 @@ function packagesOf(root: string): Record<string, string> {
 function importMap(): object {
   const client = moduleGraphOf("mod.ts");
   const imports = packagesOf(repositoryRoot);
-  for (const file of PROGRAM_MODULES) {
+  for (const current of PROGRAM_MODULES) {
+    const file = pathIn(latestRelease, current);
     if (!exists(root + file) || client.has(file)) {
       throw new Error(
         `In ${version}, ${file} is missing or part of the client. Edit PROGRAM_MODULES.`,
       );
     }
-    imports[pathToFileURL(root + file).href] = pathToFileURL(repositoryRoot + file).href;
+    imports[pathToFileURL(root + file).href] = pathToFileURL(repositoryRoot + current).href;
   }
   return { imports, scopes: { [pathToFileURL(root).href]: packagesOf(root) } };
 }

@@ -46,6 +46,11 @@ export function isAtLeast(release: Release, version: string): boolean {
   return compareVersions(release.version, version) >= 0;
 }
 
+/** The path that a source file has in a release. Before 0.6.0, all folders were at the top level. */
+export function pathIn({ root }: Release, path: string): string {
+  return exists(root + path) ? path : path.replace(/^(lib|server(\/ports)?)\//, "");
+}
+
 /** A release's `flowmq`, quoted for a shell. */
 export function shellCommandOf({ program }: Release): string {
   return [program.path, ...program.args].map((word) => `'${word}'`).join(" ");

@@ -23,7 +23,7 @@ import { settings } from "../../queue/_model/random_settings.ts";
 import { step } from "../../queue/_model/random_steps.ts";
 import { setUp } from "../../queue/_model/set_up.ts";
 import { commandOf, type Step } from "../../queue/_model/step_commands.ts";
-import { isAtLeast, type Release, releases } from "./released_version.ts";
+import { isAtLeast, pathIn, type Release, releases } from "./released_version.ts";
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 100);
 const LIMITS = {
@@ -50,10 +50,11 @@ interface ReleasedRules {
   readonly laterNames: ReadonlySet<string>;
 }
 
-async function rulesOf({ root }: Release): Promise<ReleasedRules> {
-  const { ShardMachine } = await import(`${root}queue/machine/machine.ts`);
-  const { FEATURE_LEVEL: level } = await import(`${root}queue/format/feature_level.ts`);
-  const { queueSettings: fill } = await import(`${root}queue/format/settings.ts`);
+async function rulesOf(release: Release): Promise<ReleasedRules> {
+  const load = (path: string) => import(release.root + pathIn(release, path));
+  const { ShardMachine } = await load("queue/machine/machine.ts");
+  const { FEATURE_LEVEL: level } = await load("queue/format/feature_level.ts");
+  const { queueSettings: fill } = await load("queue/format/settings.ts");
   const laterNames = new Set(Object.keys(queueSettings())).difference(
     new Set(Object.keys(fill({}))),
   );
