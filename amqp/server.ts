@@ -7,11 +7,11 @@
 import type { OpenPort, PortOptions } from "../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
 import { type Feature, hasFeature } from "../queue/format/feature_level.ts";
-import type { Renewable } from "../runtime/renewable.ts";
-import type { Address, Clock, ServerTls, TimerId } from "../runtime/runtime.ts";
-import { Scheduler } from "../runtime/scheduler.ts";
-import { defaultLimits } from "../wire/format/limits.ts";
-import type { NodeStatus } from "../wire/mod.ts";
+import type { Renewable } from "../lib/runtime/renewable.ts";
+import type { Address, Clock, ServerTls, TimerId } from "../lib/runtime/runtime.ts";
+import { Scheduler } from "../lib/runtime/scheduler.ts";
+import { defaultLimits } from "../lib/wire/format/limits.ts";
+import type { NodeStatus } from "../lib/wire/mod.ts";
 import { AmqpError } from "./codec/mod.ts";
 import { AmqpCounters } from "./common/counters.ts";
 import { Connection } from "./connection/connection.ts";

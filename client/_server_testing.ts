@@ -27,8 +27,8 @@ import {
   type PublishCommand,
   type ServerReply,
   type SettleCommand,
-} from "../wire/mod.ts";
-import type { Address } from "../runtime/runtime.ts";
+} from "../lib/wire/mod.ts";
+import type { Address } from "../lib/runtime/runtime.ts";
 import type { FakeNetwork } from "./_testing.ts";
 
 /** One direction of a connection. */

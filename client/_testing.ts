@@ -11,10 +11,10 @@ import {
   type QueueInfo,
   queueSettings,
   type ServerReply,
-} from "../wire/mod.ts";
-import type { Address, ByteStream, ClientRuntime, Dialer } from "../runtime/runtime.ts";
-import { formatAddress } from "../runtime/address.ts";
-import { ManualClock } from "../runtime/_testing.ts";
+} from "../lib/wire/mod.ts";
+import type { Address, ByteStream, ClientRuntime, Dialer } from "../lib/runtime/runtime.ts";
+import { formatAddress } from "../lib/runtime/address.ts";
+import { ManualClock } from "../lib/runtime/_testing.ts";
 import { FakeServer, Pipe, ServerConnection } from "./_server_testing.ts";
 import type { Client } from "./client.ts";
 import { connect } from "./connect.ts";

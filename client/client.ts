@@ -11,7 +11,7 @@ import {
   type NodeStatus,
   type QueueInfo,
   type TrendMinute,
-} from "../wire/mod.ts";
+} from "../lib/wire/mod.ts";
 import { type JobBatches, type JobBatchMethods, jobBatchMethods } from "./batch_admin.ts";
 import type {
   BatchStatus,

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { ErrorCode, type PartitionStats } from "../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../runtime/_testing.ts";
-import { TlsError } from "../runtime/tls_failure.ts";
+import { ErrorCode, type PartitionStats } from "../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../lib/runtime/_testing.ts";
+import { TlsError } from "../lib/runtime/tls_failure.ts";
 import { errorReply } from "./_server_testing.ts";
 import { FakeNetwork, startClient } from "./_testing.ts";
 import { connect } from "./connect.ts";

@@ -5,9 +5,9 @@
  */
 
 import { batchIdOfTicket } from "../queue/format/job_batch.ts";
-import { showValue } from "../runtime/realms.ts";
-import { untilAborted } from "../runtime/waiting.ts";
-import { argumentRangeError, ErrorCode } from "../wire/mod.ts";
+import { showValue } from "../lib/runtime/realms.ts";
+import { untilAborted } from "../lib/runtime/waiting.ts";
+import { argumentRangeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
 import { checkOptionNames } from "./common/option_names.ts";

@@ -73,7 +73,7 @@ export {
   type RemoveProducersOptions,
 } from "./manage/cluster_admin.ts";
 export type { ConnectionList, ListConnectionsOptions, MissingNode } from "./manage/connections.ts";
-export type { ConnectionInfo } from "../wire/messages/connection_messages.ts";
+export type { ConnectionInfo } from "../lib/wire/messages/connection_messages.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";
 export type {
@@ -146,8 +146,8 @@ export type {
   Dialer,
   TimerId,
   TlsSettings,
-} from "../runtime/runtime.ts";
-export { ErrorCode, type ErrorName, errorName } from "../wire/format/error_codes.ts";
+} from "../lib/runtime/runtime.ts";
+export { ErrorCode, type ErrorName, errorName } from "../lib/wire/format/error_codes.ts";
 export type {
   ClusterMetadata,
   CorruptData,
@@ -160,14 +160,14 @@ export type {
   ReplicaIncident,
   ShardInfo,
   ShardStatus,
-} from "../wire/messages/cluster_messages.ts";
+} from "../lib/wire/messages/cluster_messages.ts";
 export type {
   MoveProgress,
   PartitionCounts,
   PartitionStorage,
-} from "../wire/messages/queue_messages.ts";
-export type { MessageOptions } from "../wire/commands/message_options.ts";
-export type { MessageHeaders } from "../wire/commands/message_record.ts";
+} from "../lib/wire/messages/queue_messages.ts";
+export type { MessageOptions } from "../lib/wire/commands/message_options.ts";
+export type { MessageHeaders } from "../lib/wire/commands/message_record.ts";
 export type {
   ConsumerReport,
   FlowRates,
@@ -178,17 +178,17 @@ export type {
   MessageHappening,
   PartitionInspection,
   PeekedRecord,
-} from "../wire/messages/inspect_messages.ts";
-export type { TrendMinute } from "../wire/messages/trend_messages.ts";
+} from "../lib/wire/messages/inspect_messages.ts";
+export type { TrendMinute } from "../lib/wire/messages/trend_messages.ts";
 export type {
   Departure,
   TransitBacklog,
   TransitStatus,
-} from "../wire/messages/incoming_messages.ts";
+} from "../lib/wire/messages/incoming_messages.ts";
 export type { KeyCounts } from "../queue/keys/key_counts.ts";
 export type { HappeningName } from "../queue/features/history_events.ts";
 export type { KeyWait, LiveState, SeenState } from "../queue/partition/message_view.ts";
-export type { DeathNote, FormerMessage } from "../wire/commands/dead_letter.ts";
+export type { DeathNote, FormerMessage } from "../lib/wire/commands/dead_letter.ts";
 export type { PartitionStats } from "../queue/partition/partition_stats.ts";
 export type { PartitionInfo, QueueInfo } from "../queue/format/queue_info.ts";
 export type { RedriveInfo, RedriveState } from "../queue/format/redrive.ts";

@@ -1,17 +1,17 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { assert, nat, property, string } from "fast-check";
-import { ManualClock, outcomeOf } from "../runtime/_testing.ts";
-import { formatAddress } from "../runtime/address.ts";
-import { denoClock } from "../runtime/platforms/deno_client_runtime.ts";
+import { ManualClock, outcomeOf } from "../lib/runtime/_testing.ts";
+import { formatAddress } from "../lib/runtime/address.ts";
+import { denoClock } from "../lib/runtime/platforms/deno_client_runtime.ts";
 import {
   anyWithGracePeriod,
   Backoff,
   sleep,
   untilAborted,
   withTimeout,
-} from "../runtime/waiting.ts";
+} from "../lib/runtime/waiting.ts";
 import { resolveOptions } from "./common/options.ts";
-import { fnv1a, partitionOfKey } from "../wire/mod.ts";
+import { fnv1a, partitionOfKey } from "../lib/wire/mod.ts";
 import { parseServer, parseServers } from "./cluster/servers.ts";
 import { atEndOfTurn } from "./common/turn.ts";
 

@@ -11,8 +11,8 @@ import {
   statedQuotas,
 } from "../queue/format/queue_info.ts";
 import type { QueueSettings } from "../queue/format/settings.ts";
-import { setPolicyRequest } from "../wire/messages/policy_messages.ts";
-import { argumentTypeError, ErrorCode } from "../wire/mod.ts";
+import { setPolicyRequest } from "../lib/wire/messages/policy_messages.ts";
+import { argumentTypeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";

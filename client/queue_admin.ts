@@ -5,7 +5,7 @@
  */
 
 import type { GivenSettings } from "../queue/format/settings.ts";
-import { argumentTypeError, ErrorCode, type QueueInfo } from "../wire/mod.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import {
   checkDeleteQueueOptions,

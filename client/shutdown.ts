@@ -4,7 +4,7 @@
  * @module
  */
 
-import { untilAborted } from "../runtime/waiting.ts";
+import { untilAborted } from "../lib/runtime/waiting.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { deleteTemporaryQueues } from "./cluster/temporary_queues.ts";
 import { Deadline } from "./common/deadline.ts";

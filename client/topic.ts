@@ -10,7 +10,7 @@ import {
   type TopicInfo,
   topicTarget,
 } from "../queue/format/topic.ts";
-import { argumentTypeError } from "../wire/mod.ts";
+import { argumentTypeError } from "../lib/wire/mod.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import type { Receipt } from "./publish/completions.ts";

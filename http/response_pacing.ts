@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { Clock, Dialer } from "../runtime/runtime.ts";
-import { sleep } from "../runtime/waiting.ts";
+import type { Clock, Dialer } from "../lib/runtime/runtime.ts";
+import { sleep } from "../lib/runtime/waiting.ts";
 import type { MemoryAccount } from "./transport/memory.ts";
 
 /** Reading pauses while the unsent responses take this fraction of the port's buffers. */

@@ -6,11 +6,11 @@
  */
 
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
-import type { Renewable } from "../runtime/renewable.ts";
-import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../runtime/runtime.ts";
-import { Scheduler } from "../runtime/scheduler.ts";
-import { withTimeout } from "../runtime/waiting.ts";
-import { defaultLimits } from "../wire/format/limits.ts";
+import type { Renewable } from "../lib/runtime/renewable.ts";
+import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../lib/runtime/runtime.ts";
+import { Scheduler } from "../lib/runtime/scheduler.ts";
+import { withTimeout } from "../lib/runtime/waiting.ts";
+import { defaultLimits } from "../lib/wire/format/limits.ts";
 import { Clients, tokenOf } from "./clients.ts";
 import { OriginGuard } from "./guard.ts";
 import { createHandler } from "./handler.ts";

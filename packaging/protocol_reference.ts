@@ -9,7 +9,7 @@ import { REQUESTS } from "../broker/dispatch/request_table.ts";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import { VERBS } from "../queue/tables/access.ts";
 import { repositoryRoot } from "../tests/paths.ts";
-import { endsConnection, ErrorCode, isRetryable } from "../wire/format/error_codes.ts";
+import { endsConnection, ErrorCode, isRetryable } from "../lib/wire/format/error_codes.ts";
 import {
   bytes,
   type Fields,
@@ -17,7 +17,7 @@ import {
   type JsonSchema,
   type Reader,
   type Shape,
-} from "../wire/format/readers.ts";
+} from "../lib/wire/format/readers.ts";
 import {
   messageDeclarations,
   publishDebounced,
@@ -28,8 +28,8 @@ import {
   RequestType,
   settleAndPublishExtended,
   settleByReturn,
-} from "../wire/messages/client_messages.ts";
-import type { Declarations } from "../wire/messages/message_table.ts";
+} from "../lib/wire/messages/client_messages.ts";
+import type { Declarations } from "../lib/wire/messages/message_table.ts";
 
 type Row = readonly string[];
 
@@ -138,7 +138,7 @@ function frameRows(types: Readonly<Record<string, number>>, declarations: Declar
  * on an object's fields.
  */
 function errorRows(): Row[] {
-  const source = Deno.readTextFileSync(`${repositoryRoot}wire/format/error_codes.ts`);
+  const source = Deno.readTextFileSync(`${repositoryRoot}lib/wire/format/error_codes.ts`);
   const comments = new Map(
     source.matchAll(/^ {2}\/\*\*([^]*?)\*\/\n {2}(\w+): \d+,$/gm)
       .map(([, comment, name]) => [name!, comment!.replace(/\s*\n *\*?/g, "").trim()]),

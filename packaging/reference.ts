@@ -54,7 +54,7 @@ import {
   keyBytesMax,
   reasonBytesMax,
   requestLimits,
-} from "../wire/format/limits.ts";
+} from "../lib/wire/format/limits.ts";
 import { protocolTables } from "./protocol_reference.ts";
 
 type Row = readonly string[];

@@ -13,16 +13,13 @@ const folders = [
   "cli",
   "client",
   "dashboard",
-  "health",
   "http",
+  "lib",
   "packaging",
   "queue",
   "raft",
-  "runtime",
   "storage",
   "testing",
-  "text",
-  "wire",
   "tests/simulation",
 ];
 const files = ["main.ts", "mod.ts", "deno.json", "deno.lock", "package.json", "LICENSE"];

@@ -6,7 +6,7 @@
 
 import { setImmediate } from "node:timers";
 import type { Configuration, Entry } from "../raft/state/types.ts";
-import { SimulatedDisk, type SimulatedDiskOptions } from "../runtime/memory/disk.ts";
+import { SimulatedDisk, type SimulatedDiskOptions } from "../lib/runtime/memory/disk.ts";
 import { type BorrowedEntry, PagedEntry } from "./segments/page_checksums.ts";
 import type { SegmentedLogOptions } from "./segments/log_options.ts";
 import { decodeRecords, encodeRecords, type RecordEntry } from "./files/record.ts";

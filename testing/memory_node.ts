@@ -7,9 +7,9 @@
 import type { RunningShard } from "../broker/common/running_shard.ts";
 import { startNodeOn } from "../broker/node/node.ts";
 import type { RunningNode } from "../broker/node/running_node.ts";
-import { localStreams } from "../runtime/local_streams.ts";
-import { SimulatedDisk } from "../runtime/memory/disk.ts";
-import type { Address, Dialer, Listener, NodeRuntime } from "../runtime/runtime.ts";
+import { localStreams } from "../lib/runtime/local_streams.ts";
+import { SimulatedDisk } from "../lib/runtime/memory/disk.ts";
+import type { Address, Dialer, Listener, NodeRuntime } from "../lib/runtime/runtime.ts";
 import type { TestClock } from "./test_clock.ts";
 
 /** The address that the node advertises. It is never resolved. */

@@ -11,8 +11,8 @@ import type { LeaseWatchingRuntime } from "../client/consume/lease_holder.ts";
 import type { RelayWatchingRuntime } from "../client/outbox/watched_relay.ts";
 // The npm package replaces this import with its client module, so that both share one copy.
 import { type Client, connect, type ConnectOptions } from "../mod.ts";
-import { formatAddress } from "../runtime/address.ts";
-import { isDate, showValue } from "../runtime/realms.ts";
+import { formatAddress } from "../lib/runtime/address.ts";
+import { isDate, showValue } from "../lib/runtime/realms.ts";
 import { FastForward, JOB_WAIT_MS } from "./fast_forward.ts";
 import { ADDRESS, type MemoryNode, startMemoryNode } from "./memory_node.ts";
 import { checkRealTimers } from "./real_time.ts";

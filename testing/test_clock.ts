@@ -9,7 +9,7 @@
  */
 
 import { clientLimits } from "../client/common/options.ts";
-import type { Clock, TimerId } from "../runtime/runtime.ts";
+import type { Clock, TimerId } from "../lib/runtime/runtime.ts";
 import {
   clearRealTimeout,
   nextMacrotask,

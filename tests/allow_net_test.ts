@@ -6,7 +6,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { formatAddress } from "../runtime/address.ts";
+import { formatAddress } from "../lib/runtime/address.ts";
 import { repositoryRoot } from "./paths.ts";
 import { TestCluster } from "./cluster/test_cluster.ts";
 

@@ -359,7 +359,7 @@ Deno.test("the program starts without loading the broker", () => {
 Deno.test("the client loads neither the test broker nor its internal entry point", () => {
   const loaded = loadedBy("mod.ts");
   assert(loaded.has("client/client.ts"));
-  const serverOnly = /^(testing|broker|storage|runtime\/memory)\/|^client\/internal\.ts$/;
+  const serverOnly = /^(testing|broker|storage|lib\/runtime\/memory)\/|^client\/internal\.ts$/;
   assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);
 });
 
@@ -377,7 +377,7 @@ Deno.test("raft/, queue/ and health/ have no I/O, clock, randomness or async", (
 Deno.test("only the runtimes and the command line use Deno, clocks and randomness", () => {
   const forbidden =
     /\bDeno\.(?!errors)|\bDate\.now\b|\bMath\.random\b|\bsetTimeout\(|\bperformance\b/;
-  const runtimes = /^runtime\/platforms\/deno_\w+\.ts$|_build\.ts$/;
+  const runtimes = /^lib\/runtime\/platforms\/deno_\w+\.ts$|_build\.ts$/;
   const offences: string[] = [];
   for (const folder of ["runtime", "text", "storage", "wire", "client", "broker", "amqp"]) {
     for (const path of sources(folder)) {
@@ -399,17 +399,17 @@ Deno.test("timers are canceled only through a Clock, because Deno 2.6 can run a 
   const paths = Object.keys(allowed).filter((folder) => folder !== "dashboard").flatMap(sources)
     .filter((path) => globalClear.test(withoutComments(Deno.readTextFileSync(root + path))));
   // The clocks in `tests/runtime_contract/` are built on these.
-  assertEquals(paths, ["runtime/platforms/deno_client_runtime.ts", "testing/real_time.ts"]);
+  assertEquals(paths, ["lib/runtime/platforms/deno_client_runtime.ts", "testing/real_time.ts"]);
 });
 
-Deno.test("the client reports invalid arguments with wire/format/argument_errors.ts", () => {
+Deno.test("the client reports invalid arguments with lib/wire/format/argument_errors.ts", () => {
   const paths = ["client", "wire"].flatMap(sources)
     .filter((path) => /new (Type|Range)Error\(/.test(Deno.readTextFileSync(root + path)));
   // Any other `TypeError` or `RangeError` counts as a bug, for which the HTTP API returns 500.
   assertEquals(paths.sort(), [
     "client/consume/received_message.ts",
     "client/consume/reply.ts",
-    "wire/format/argument_errors.ts",
+    "lib/wire/format/argument_errors.ts",
   ]);
 });
 

@@ -38,7 +38,7 @@ import {
   requestLimits,
   SettleOperation,
   uniqueBytesMax,
-} from "../wire/mod.ts";
+} from "../lib/wire/mod.ts";
 
 const { u32Max } = COMMAND_BOUNDS;
 const big = Number.MAX_SAFE_INTEGER;

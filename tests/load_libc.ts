@@ -5,6 +5,6 @@
  * @module
  */
 
-import { canCallLibc, giveBackMemory } from "../runtime/platforms/deno_libc.ts";
+import { canCallLibc, giveBackMemory } from "../lib/runtime/platforms/deno_libc.ts";
 
 if (canCallLibc()) giveBackMemory();

@@ -11,7 +11,7 @@ import { commands } from "../cli/commands/mod.ts";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import { LEVEL_VERSIONS } from "../queue/format/feature_level.ts";
 import { VERBS } from "../queue/tables/access.ts";
-import { type ClientRequest, RequestType, versionFor } from "../wire/mod.ts";
+import { type ClientRequest, RequestType, versionFor } from "../lib/wire/mod.ts";
 import { repositoryRoot } from "./paths.ts";
 
 /** The rows of the Markdown table whose first two columns have these headings. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isReplyQueue, REPLY_QUEUE_HEADER } from "../../wire/commands/request_headers.ts";
+import { isReplyQueue, REPLY_QUEUE_HEADER } from "../../lib/wire/commands/request_headers.ts";
 import { AmqpError } from "./errors.ts";
 
 /** The pseudo-queue for replies, and the `reply-to` property that stands for a channel's address. */

@@ -5,10 +5,10 @@
  */
 
 import { ErrorCode, FlowMQError } from "../../client/mod.ts";
-import { withoutSizes } from "../../text/memory_use.ts";
-import { inPortTerms, type PortTerms } from "../../text/policy_terms.ts";
-import { isArgumentError } from "../../wire/format/argument_errors.ts";
-import { isRetryable } from "../../wire/mod.ts";
+import { withoutSizes } from "../../lib/text/memory_use.ts";
+import { inPortTerms, type PortTerms } from "../../lib/text/policy_terms.ts";
+import { isArgumentError } from "../../lib/wire/format/argument_errors.ts";
+import { isRetryable } from "../../lib/wire/mod.ts";
 import { AmqpError } from "../codec/amqp_error.ts";
 
 export { AmqpError };

@@ -11,9 +11,9 @@
 import type { PortConnection } from "../../broker/mod.ts";
 import { type ClientCore, coreOf, hostOf } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
-import { withoutSizes } from "../../text/memory_use.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
+import { withoutSizes } from "../../lib/text/memory_use.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
 import {
   AmqpError,
   EMPTY_TABLE,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { newBytes } from "../../wire/format/new_bytes.ts";
+import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import {
   AmqpError,
   BASIC_CLASS,

@@ -5,8 +5,8 @@
  */
 
 import type { RunningNode } from "../../broker/mod.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
-import type { Scheduler } from "../../runtime/scheduler.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { Scheduler } from "../../lib/runtime/scheduler.ts";
 import type { AmqpError } from "../codec/mod.ts";
 import type { PortContext } from "../common/context.ts";
 import type { AmqpTimeouts } from "./limits.ts";

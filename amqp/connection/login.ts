@@ -8,8 +8,8 @@
 import { coreOf } from "../../client/internal.ts";
 import { type Client, connect, type ConnectOptions } from "../../client/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
-import { localDialer } from "../../runtime/local_streams.ts";
-import type { ByteStream } from "../../runtime/runtime.ts";
+import { localDialer } from "../../lib/runtime/local_streams.ts";
+import type { ByteStream } from "../../lib/runtime/runtime.ts";
 import { AmqpError, ByteWriter, decodeTable, lossyUtf8Of, type MethodOf } from "../codec/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 import type { ConnectionHost } from "./host.ts";

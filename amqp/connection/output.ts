@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { ByteStream, Clock } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
+import type { ByteStream, Clock } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import { FrameWriter, NO_BYTES } from "../codec/mod.ts";
 
 /** A larger buffer is not kept for reuse. */

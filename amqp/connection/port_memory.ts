@@ -8,8 +8,8 @@
  */
 
 import type { BufferPool } from "../../broker/mod.ts";
-import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { FairShare, type Holder, isStalled } from "../../lib/runtime/fair_share.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { AmqpError } from "../codec/mod.ts";
 
 /** Beyond the limit times this factor, unsent bytes count too, and clients need not have stalled. */

@@ -6,7 +6,7 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
-import { soon } from "../../runtime/soon.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import { AmqpError, FrameParser, FrameType, PROTOCOL_HEADER } from "../codec/mod.ts";
 import { ConnectionMemory } from "./connection_memory.ts";
 import type { ConnectionHost } from "./host.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import type { PortConnection } from "../../broker/mod.ts";
 import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
-import { localStreams } from "../../runtime/local_streams.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { localStreams } from "../../lib/runtime/local_streams.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { PROTOCOL_HEADER } from "../codec/mod.ts";
 import type { ConnectionHost } from "./host.ts";
 import { amqpLimits, defaultTimeouts } from "./limits.ts";

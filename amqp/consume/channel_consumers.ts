@@ -11,8 +11,8 @@ import {
   QueueNotFoundError,
 } from "../../client/mod.ts";
 import { hasCode } from "../../client/internal.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
-import type { QueueInfo } from "../../wire/mod.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
+import type { QueueInfo } from "../../lib/wire/mod.ts";
 import type { Method, MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";

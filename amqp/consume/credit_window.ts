@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { QueueSettings } from "../../wire/mod.ts";
+import type { QueueSettings } from "../../lib/wire/mod.ts";
 import type { DeliveryMemory } from "../common/context.ts";
 
 export interface WindowPolicy {

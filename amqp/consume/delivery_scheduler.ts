@@ -16,10 +16,10 @@
  */
 
 import type { Delivery } from "../../client/mod.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
-import { prefetchMax } from "../../wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
+import { prefetchMax } from "../../lib/wire/mod.ts";
 import type { ChannelContext, DeliveryMemory } from "../common/context.ts";
 import { CreditWindow, type WindowPolicy } from "./credit_window.ts";
 import type { PartitionReader } from "./partition_reader.ts";

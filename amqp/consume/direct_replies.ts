@@ -5,7 +5,7 @@
  */
 
 import { randomHex, REPLY_QUEUE_SETTINGS, SECRET_BYTES } from "../../client/internal.ts";
-import { type QueueInfo, replyQueueOf } from "../../wire/mod.ts";
+import { type QueueInfo, replyQueueOf } from "../../lib/wire/mod.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { ReplyAddress } from "../common/direct_reply.ts";

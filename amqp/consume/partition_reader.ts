@@ -28,7 +28,7 @@ import {
   type FlowMQError,
   RequestTimeoutError,
 } from "../../client/mod.ts";
-import type { ReplyTo, SettleOperation } from "../../wire/mod.ts";
+import type { ReplyTo, SettleOperation } from "../../lib/wire/mod.ts";
 import type { ConsumerQuota, DeliveryMemory } from "../common/context.ts";
 import type { PendingSettles } from "./pending_settles.ts";
 

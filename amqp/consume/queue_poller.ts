@@ -8,7 +8,7 @@
  */
 
 import { QueueNotFoundError } from "../../client/mod.ts";
-import { prefetchMax } from "../../wire/mod.ts";
+import { prefetchMax } from "../../lib/wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 import { findQueue } from "../topology/queue_lookup.ts";

@@ -11,7 +11,7 @@ import {
   type SettleOptions,
 } from "../../client/internal.ts";
 import type { Delivery, FlowMQError } from "../../client/mod.ts";
-import { type QueueInfo, SettleOperation } from "../../wire/mod.ts";
+import { type QueueInfo, SettleOperation } from "../../lib/wire/mod.ts";
 import { declaredArgument, isDeclaredByAmqp } from "../topology/queue_declaration.ts";
 import { PartitionReader, type ReaderHost } from "./partition_reader.ts";
 

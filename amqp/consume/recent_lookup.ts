@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import type { QueueInfo } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import type { QueueInfo } from "../../lib/wire/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";
 import { findQueue, queueNameOf } from "../topology/queue_lookup.ts";
 

@@ -6,7 +6,7 @@
 
 import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
 import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
-import type { QueueSettings } from "../../wire/mod.ts";
+import type { QueueSettings } from "../../lib/wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 

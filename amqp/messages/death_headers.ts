@@ -12,7 +12,7 @@ import {
   deathHistoryOf,
 } from "../../queue/format/transfer.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
-import { parseDeadLetterHeaders } from "../../wire/mod.ts";
+import { parseDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { type FieldTable, type FieldValue, propertyOf, Timestamp } from "../codec/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import type { MessageHeaders } from "../../client/mod.ts";
-import { checkHeaders } from "../../wire/mod.ts";
+import { checkHeaders } from "../../lib/wire/mod.ts";
 import {
   AmqpError,
   type BasicProperties,

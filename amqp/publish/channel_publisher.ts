@@ -16,8 +16,8 @@
 
 import { hostOf } from "../../client/internal.ts";
 import { ErrorCode, FlowMQError } from "../../client/mod.ts";
-import { soon } from "../../runtime/soon.ts";
-import { isRetryable } from "../../wire/mod.ts";
+import { soon } from "../../lib/runtime/soon.ts";
+import { isRetryable } from "../../lib/wire/mod.ts";
 import { type MethodOf, propertyOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, ReplyAddress, replyTargetOf } from "../common/direct_reply.ts";

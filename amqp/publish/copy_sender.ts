@@ -21,7 +21,7 @@ import {
   type MessageOptions,
   messageTimeMsMax,
   utf8Length,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority, X_DELAY } from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";

@@ -9,8 +9,8 @@
  */
 
 import { requestEachShard } from "../../client/internal.ts";
-import { Backoff } from "../../runtime/waiting.ts";
-import type { QueueInfo } from "../../wire/mod.ts";
+import { Backoff } from "../../lib/runtime/waiting.ts";
+import type { QueueInfo } from "../../lib/wire/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";
 
 /** Short at first, because a live session is attached again soon after a failover. */

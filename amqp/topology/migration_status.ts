@@ -5,7 +5,7 @@
  */
 
 import type { PartitionReport, QueueReport } from "../../client/mod.ts";
-import { consumersOf } from "../../health/queue_health.ts";
+import { consumersOf } from "../../lib/health/queue_health.ts";
 import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { countsOnlyBodies } from "../../queue/format/settings.ts";
 import { covers, parsePermission } from "../../queue/tables/access.ts";

@@ -5,7 +5,7 @@
  */
 
 import { hasCode, ownsQueue } from "../../client/internal.ts";
-import { ErrorCode, type QueueInfo, type ReplyTo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo, type ReplyTo } from "../../lib/wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 import { AbandonedQueues, pollWhile } from "./lost_sessions.ts";

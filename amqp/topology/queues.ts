@@ -15,7 +15,7 @@ import {
 } from "../../client/internal.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
-import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, replyTargetOf } from "../common/direct_reply.ts";

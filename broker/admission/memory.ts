@@ -5,8 +5,8 @@
  */
 
 import { batchBytes, ROW_BYTES } from "../../queue/mod.ts";
-import { shellWord } from "../../text/shell.ts";
-import { formatBytes } from "../../text/sizes.ts";
+import { shellWord } from "../../lib/text/shell.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 import type { Demand } from "../common/demand.ts";
 import { headroom, limitOf } from "../common/shares.ts";
 import {

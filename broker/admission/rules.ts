@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ErrorName } from "../../wire/mod.ts";
+import type { ErrorName } from "../../lib/wire/mod.ts";
 import type { Source } from "../common/demand.ts";
 import type { Check } from "./context.ts";
 import { disk, lowDisk } from "./disk.ts";

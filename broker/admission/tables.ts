@@ -6,7 +6,7 @@
 
 import type { PendingPublish } from "../../queue/machine/admission.ts";
 import { describeFullLane } from "../../queue/machine/outbox_commands.ts";
-import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
+import { BatchMemberLabels } from "../../lib/wire/commands/message_labels.ts";
 import {
   COMMAND_BOUNDS,
   commandPartitionId,
@@ -18,7 +18,7 @@ import {
   publishDetails,
   publishPartitionCount,
   publishSessionId,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { Demand } from "../common/demand.ts";
 import { headroom, limitOf } from "../common/shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";

@@ -23,7 +23,7 @@ import {
   PublishArena,
   PublishBatch,
   stampCommand,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
 import type { BackupHeader } from "./backup_format.ts";
 import { BackupWriter } from "./backup_writer.ts";

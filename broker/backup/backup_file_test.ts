@@ -10,7 +10,7 @@ import {
   PublishArena,
   PublishBatch,
   publishCount,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { backupOf, createQueue, sampleBackup, sampleShards, ShardOfOne } from "./_testing.ts";
 import { type BackupHeader, encodeBackupHeader } from "./backup_format.ts";
 import { BackupFileError, BackupReader } from "./backup_reader.ts";

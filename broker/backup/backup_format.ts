@@ -26,7 +26,7 @@
  */
 
 import { crc32c } from "../../storage/mod.ts";
-import { encodeUtf8, readU32, writeU32 } from "../../wire/mod.ts";
+import { encodeUtf8, readU32, writeU32 } from "../../lib/wire/mod.ts";
 
 /** The version of the layout above. */
 export const backupVersion = 1;
@@ -49,7 +49,7 @@ export interface BackupHeader {
 }
 
 export const BlockKind = {
-  /** Parts of the state of a shard: `wire/commands/part_codec.ts`. */
+  /** Parts of the state of a shard: `lib/wire/commands/part_codec.ts`. */
   state: 1,
   /** Records of its log: `storage/files/record.ts`. */
   entries: 2,

@@ -28,7 +28,7 @@ import {
   decodeUtf8,
   MalformedFrameError,
   partBytesAt,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   type BackupHeader,
   backupVersion,

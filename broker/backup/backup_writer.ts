@@ -6,7 +6,7 @@
 
 import { zstdCompressSync } from "node:zlib";
 import { crc32c } from "../../storage/mod.ts";
-import { concatBytes, emptyBytes } from "../../wire/mod.ts";
+import { concatBytes, emptyBytes } from "../../lib/wire/mod.ts";
 import {
   type BackupHeader,
   BlockKind,

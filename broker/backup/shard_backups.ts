@@ -13,10 +13,10 @@
  * @module
  */
 
-import type { TimerId } from "../../runtime/runtime.ts";
-import { asError } from "../../runtime/thrown.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { asError } from "../../lib/runtime/thrown.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { NO_COPY } from "../../text/corruption_advice.ts";
+import { NO_COPY } from "../../lib/text/corruption_advice.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import {

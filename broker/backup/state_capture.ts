@@ -9,9 +9,9 @@
  */
 
 import { hasFeature, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { type RecordEntry, recordSpans, type ShardStore } from "../../storage/mod.ts";
-import { concatBytes, emptyBytes, encodePart } from "../../wire/mod.ts";
+import { concatBytes, emptyBytes, encodePart } from "../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { LiveSetBuilder } from "../snapshots/live_set.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { type Entry, EntryKind } from "../../raft/mod.ts";
-import { type EncodableCommand, encodeCommand } from "../../wire/mod.ts";
+import { type EncodableCommand, encodeCommand } from "../../lib/wire/mod.ts";
 import { runningShard } from "../cluster/_testing.ts";
 import { AccessGate } from "./access_gate.ts";
 

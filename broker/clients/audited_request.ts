@@ -6,7 +6,7 @@
  */
 
 import { statedQuotas } from "../../queue/format/queue_info.ts";
-import type { ClientRequest, ServerReply } from "../../wire/mod.ts";
+import type { ClientRequest, ServerReply } from "../../lib/wire/mod.ts";
 import type { AuditOutcome } from "../common/audit_entry.ts";
 import type { LogFields } from "../common/logger.ts";
 

@@ -9,7 +9,7 @@
  */
 
 import type { ShardMachine, Verb } from "../../queue/mod.ts";
-import { type ClientRequest, commandPartitionId, publishSessionId } from "../../wire/mod.ts";
+import { type ClientRequest, commandPartitionId, publishSessionId } from "../../lib/wire/mod.ts";
 import type { WallClock } from "../cluster/cluster_clock.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { PeerLogin } from "../common/peer_login.ts";

@@ -14,7 +14,7 @@
 
 import { type Deliveries, SettleOperation } from "../../queue/mod.ts";
 import type { ConsumerRef } from "../../queue/messages/effects.ts";
-import { DeliverBuilder, encodeCommand, encodePush, settleCountMax } from "../../wire/mod.ts";
+import { DeliverBuilder, encodeCommand, encodePush, settleCountMax } from "../../lib/wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
@@ -24,7 +24,7 @@ import { OutdatedConsumers } from "./outdated_consumers.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** A frame that has reached this size is sent and another one begun. */

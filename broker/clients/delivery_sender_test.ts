@@ -1,6 +1,11 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { decodeFrame, encodePublishCommand, PushType, visitDeliveries } from "../../wire/mod.ts";
+import {
+  decodeFrame,
+  encodePublishCommand,
+  PushType,
+  visitDeliveries,
+} from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "../shard/shard.ts";

@@ -11,7 +11,7 @@ import {
   type JobSettings,
   jobSettingsOf,
 } from "../../queue/mod.ts";
-import { encodePush } from "../../wire/mod.ts";
+import { encodePush } from "../../lib/wire/mod.ts";
 import type { SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { ANY_JOB } from "../../queue/mod.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import type { PartitionStats } from "../../queue/mod.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

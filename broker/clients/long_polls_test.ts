@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { LongPolls } from "./long_polls.ts";

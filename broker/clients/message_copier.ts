@@ -10,7 +10,7 @@ import {
   type DeliverBuilder,
   movedPublishTime,
   withCheckpoint,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { TimeShare } from "../common/slices.ts";

@@ -7,7 +7,7 @@ import {
   PublishArena,
   PublishBatch,
   stampCommand,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { MessageCopier } from "./message_copier.ts";
 

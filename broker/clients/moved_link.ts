@@ -29,8 +29,8 @@ import {
   type ServerReply,
   setDeliverTerm,
   setSessionId,
-} from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+} from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { closeOnError, rejectRequest } from "./responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";

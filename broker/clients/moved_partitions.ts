@@ -14,7 +14,7 @@ import {
   type Frame,
   publishSessionId,
   type ServerReply,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { rejectConflict, rejectRequest, respond } from "./responses.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { MovedLink, sessionFieldsOf } from "./moved_link.ts";

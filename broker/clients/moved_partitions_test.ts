@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { translateId } from "../../queue/mod.ts";
 import {
   type ClientRequest,
@@ -24,7 +24,7 @@ import {
   ReplyType,
   type ServerReply,
   visitDeliveries,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { type ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import type { ClusterClient } from "../cluster/internal_client.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { ConsumerRef } from "../../queue/messages/effects.ts";
-import { encodeCommand, encodePush } from "../../wire/mod.ts";
+import { encodeCommand, encodePush } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

@@ -36,8 +36,8 @@ import {
   type ShardMachine,
   sourceQueueOf,
 } from "../../queue/mod.ts";
-import { CommandLabels } from "../../wire/commands/message_labels.ts";
-import { REPLY_QUEUE_HEADER } from "../../wire/commands/request_headers.ts";
+import { CommandLabels } from "../../lib/wire/commands/message_labels.ts";
+import { REPLY_QUEUE_HEADER } from "../../lib/wire/commands/request_headers.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import {
   checkPublishCommand,
@@ -48,7 +48,7 @@ import {
   type ErrorName,
   publishSessionId,
   type RequestOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { forwardPrefixOf, isLocalForward } from "../../queue/routing/dead_letter_route.ts";
 import { denialText, type MissingPermission } from "./denial_text.ts";
 

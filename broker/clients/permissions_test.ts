@@ -9,7 +9,7 @@ import {
   encodePublishCommand,
   replyQueueOf,
   RequestType,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
 import { orders, requestsOf, settleAndPublish } from "../requests/_testing.ts";
 import { denialText } from "./denial_text.ts";

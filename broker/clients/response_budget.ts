@@ -10,9 +10,9 @@
  */
 
 import { Counts } from "../../queue/structures/counts.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
-import type { Frame, ServerReply } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
+import type { Frame, ServerReply } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import { TimeShare } from "../common/slices.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
-import type { Frame } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import type { Frame } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { ResponseBudget } from "./response_budget.ts";
 

@@ -17,7 +17,7 @@ import {
   MalformedFrameError,
   type ServerReply,
   type WireLimits,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Outcome } from "../common/running_shard.ts";

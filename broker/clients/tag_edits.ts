@@ -13,7 +13,7 @@ import {
 import type { GivenSettings } from "../../queue/format/settings.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { hasFeature, type ShardMachine } from "../../queue/mod.ts";
-import type { ClientRequest } from "../../wire/mod.ts";
+import type { ClientRequest } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ClusterClient } from "./internal_client.ts";

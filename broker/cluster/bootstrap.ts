@@ -31,10 +31,10 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { DataDirectory, InitialMembers } from "../../storage/mod.ts";
-import type { PeerState } from "../../wire/mod.ts";
+import type { PeerState } from "../../lib/wire/mod.ts";
 
 /** How often a waiting node reports which nodes are missing. */
 const REPORT_MS = 5_000;

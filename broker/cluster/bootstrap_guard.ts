@@ -8,8 +8,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
 import type { NodeConfig } from "../common/config.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Frame } from "../../wire/mod.ts";
+import type { Frame } from "../../lib/wire/mod.ts";
 
 /** Limits a client's deliveries to its share of the buffers of the node that it is connected to. */
 export interface DeliveryCredit {

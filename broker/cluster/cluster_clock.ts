@@ -23,9 +23,9 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { PeerClock } from "../../wire/mod.ts";
+import type { PeerClock } from "../../lib/wire/mod.ts";
 import type { Logger } from "../common/logger.ts";
 
 /** Clocks that are further apart than this disagree. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { ClusterClock } from "./cluster_clock.ts";
 import type { Logger } from "../common/logger.ts";
 

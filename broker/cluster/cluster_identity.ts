@@ -22,8 +22,8 @@ import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
 import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
 import type { NodeId } from "../../raft/mod.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
-import type { PeerHello } from "../../wire/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import type { PeerHello } from "../../lib/wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import {
   clusterIdOf,
   clusterIdsOf,

@@ -6,8 +6,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import type { PeerState } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import type { PeerState } from "../../lib/wire/mod.ts";
 import { ClusterClock } from "./cluster_clock.ts";
 import { FeatureLevels, supportedLevelOf } from "./feature_levels.ts";
 import type { Logger } from "../common/logger.ts";

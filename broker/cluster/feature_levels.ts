@@ -14,7 +14,7 @@
 
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { PeerState } from "../../wire/mod.ts";
+import type { PeerState } from "../../lib/wire/mod.ts";
 import type { KnownMembers } from "./members.ts";
 
 /** The level that a node announces. */

@@ -25,9 +25,9 @@ import {
   type Frame,
   type PartitionCounts,
   type RequestOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
 import type { MemberVerdict } from "../../queue/format/job_batch.ts";
 import { type PartitionTask, taskCommand } from "../../queue/catalog/partition_task.ts";

@@ -12,7 +12,7 @@ import {
   ownerBytes,
   sumOfUses,
   withLargestQueues,
-} from "../../text/memory_use.ts";
+} from "../../lib/text/memory_use.ts";
 
 const OWNERS_MAX = 5;
 

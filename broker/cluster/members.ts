@@ -12,7 +12,7 @@
 
 import type { MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { parseAddress } from "../../runtime/address.ts";
+import { parseAddress } from "../../lib/runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
 
 /** A read-only view of the membership. */

@@ -8,7 +8,7 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { ClusterClock } from "./cluster_clock.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
 import type { UpgradeGate } from "./upgrade_gate.ts";

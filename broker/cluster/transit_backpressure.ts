@@ -9,8 +9,8 @@
 import type { Verdict } from "../../queue/format/resources.ts";
 import type { PartitionIdentity } from "../../queue/mod.ts";
 import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { decodeSettleAndPublish } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { decodeSettleAndPublish } from "../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** The part of a queue's limit that publishers leave to a cycle of acks. */

@@ -7,9 +7,9 @@
 import type { MachineLimits } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { SegmentedLogOptions } from "../../storage/mod.ts";
-import type { Renewable } from "../../runtime/renewable.ts";
-import type { Address, NodeRuntime, ServerTls } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import type { Renewable } from "../../lib/runtime/renewable.ts";
+import type { Address, NodeRuntime, ServerTls } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { NODE_ID_MAX } from "./replica_id.ts";
 import type { Logger } from "./logger.ts";
 import type { ShardObserver } from "./observer.ts";
@@ -293,7 +293,7 @@ export const CLIENTS_MAX = 10_000;
 
 /**
  * Limits on unauthenticated connections. Until its hello and login succeed, a client may send only
- * `helloBytesMax` (`wire/format/limits.ts`).
+ * `helloBytesMax` (`lib/wire/format/limits.ts`).
  */
 export const ANONYMOUS_LIMITS = {
   /** The maximum count. Beyond it, the oldest is closed. */

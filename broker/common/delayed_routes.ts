@@ -15,7 +15,7 @@ import {
   type TopicGraph,
   type TopicNode,
 } from "../../queue/routing/topic_graph.ts";
-import type { MessageHeaders } from "../../wire/mod.ts";
+import type { MessageHeaders } from "../../lib/wire/mod.ts";
 
 type Topology = Pick<Catalog, "find" | "topics">;
 

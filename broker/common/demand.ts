@@ -6,7 +6,7 @@
 
 import type { Verdict } from "../../queue/format/resources.ts";
 import type { TableUse, TransferTarget } from "../../queue/mod.ts";
-import type { ErrorName } from "../../wire/mod.ts";
+import type { ErrorName } from "../../lib/wire/mod.ts";
 
 /** The kinds of work that use resources. `broker/admission/rules.ts` describes each. */
 export type Source =

@@ -20,8 +20,8 @@
  */
 
 import type { DiskFullError } from "../../storage/mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { isDiskFilling, isDiskTight } from "./disk_shares.ts";
 import type { Logger } from "./logger.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { newDisk, runMicrotasks } from "../../storage/_testing.ts";
 import { DiskFullError } from "../../storage/mod.ts";
 import { DISK_CHECK_MS, DiskSpace } from "./disk_space.ts";

@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { Renewable } from "../../runtime/renewable.ts";
+import type { Renewable } from "../../lib/runtime/renewable.ts";
 import type {
   Address,
   Listener,
   ListenOptions,
   NodeRuntime,
   ServerTls,
-} from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+} from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 
 /** A node cannot bind an address. The cause is the OS error. */
 export class ListenError extends Error {

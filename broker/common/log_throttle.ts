@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 
 /** The minimum interval between two identical messages. */
 const REPEAT_MS = 60_000;

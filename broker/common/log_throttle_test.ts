@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { LogThrottle } from "./log_throttle.ts";
 
 Deno.test("a message is logged once per minute, and the oldest is evicted at the limit", async () => {

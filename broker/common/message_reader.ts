@@ -10,7 +10,7 @@
 
 import { COMMANDS } from "../../queue/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { PagedEntry } from "../../storage/mod.ts";
 import {
   checkpointIn,
@@ -18,7 +18,7 @@ import {
   type MessageBounds,
   messageBoundsIn,
   publishTableOffset,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { RunningShard } from "./running_shard.ts";
 import { TimeShare } from "./slices.ts";
 

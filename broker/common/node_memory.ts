@@ -11,8 +11,8 @@
 import { Tenants } from "../../queue/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { Logger } from "./logger.ts";
 import { type MemoryBudgets, memoryBudgets, RUNTIME_BYTES } from "./memory_budgets.ts";
 import { type OwnerUsage, Quotas, type Stated, type Usage } from "./shares.ts";

@@ -10,7 +10,7 @@
 import { hmac } from "npm:@noble/hashes@2.4.0/hmac.js";
 import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
 import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
-import { hashToken } from "../../wire/mod.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 
 /** How a node recognizes the peer login, and what it allows. */

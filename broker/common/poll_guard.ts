@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 
 const UNPOLLED_MS_MAX = 6;
 const PAUSE_MS = 1;

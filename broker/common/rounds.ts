@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { LatencyHistogram } from "./latency_histogram.ts";
 
 interface PeriodicTask {

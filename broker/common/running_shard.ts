@@ -16,7 +16,7 @@ import type {
   RaftStatus,
 } from "../../raft/mod.ts";
 import type { ShardStore, StagedShard } from "../../storage/mod.ts";
-import type { FailedEntry } from "../../wire/mod.ts";
+import type { FailedEntry } from "../../lib/wire/mod.ts";
 import type { Demand, Refusal } from "./demand.ts";
 import type { ReplicaId } from "./replica_id.ts";
 import type { ReplicaName } from "./replica_id.ts";

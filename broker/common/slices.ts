@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { PollGuard } from "./poll_guard.ts";
 
 /** A slice ends at whichever limit it reaches first. */

@@ -11,10 +11,10 @@
  * @module
  */
 
-import { isWildcard } from "../../runtime/address.ts";
+import { isWildcard } from "../../lib/runtime/address.ts";
 import type { NodeConfig } from "../common/config.ts";
-import { isIpAddress } from "../../runtime/platforms/happy_eyeballs.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { isIpAddress } from "../../lib/runtime/platforms/happy_eyeballs.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 
 /** The settings that determine the advertised address. */
 interface AdvertiseConfig extends Pick<NodeConfig, "cluster" | "listen" | "nodeId"> {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { advertisedAddress, advertisesDialedAddress } from "./advertise.ts";
 import type { NodeConfig } from "../common/config.ts";
-import { formatAddress, parseAddress } from "../../runtime/address.ts";
+import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 
 Deno.test("a node that listens on a wildcard address advertises its peer host", () => {
   const cases: [bound: string, advertise: string | undefined, peer: string, advertised: string][] =

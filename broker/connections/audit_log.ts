@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import {
   type ClientRequest,
   decodeFrame,
@@ -22,7 +22,7 @@ import {
   MalformedFrameError,
   RequestType,
   type ServerReply,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   isNoAction,
   outcomeOf,

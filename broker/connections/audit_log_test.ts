@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import {
   type ClientRequest,
   decodeFrame,
   decodeReply,
   encodeRequest,
   type Frame,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { rejectNotLeader, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";

@@ -17,8 +17,8 @@ import {
   MalformedFrameError,
   readFrames,
   type Welcome,
-} from "../../wire/mod.ts";
-import type { AcceptedStream, Clock, TimerId } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { AcceptedStream, Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { TimeShare } from "../common/slices.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { ANONYMOUS_LIMITS } from "../common/config.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
+import type { AcceptedStream, Clock } from "../../lib/runtime/runtime.ts";
 import {
   concatBytes,
   decodeReply,
@@ -10,7 +10,7 @@ import {
   type Frame,
   FrameParser,
   ReplyType,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { ClientConnection, type ConnectionEvents } from "./client_connection.ts";
 import { FrameBudget } from "./frame_budget.ts";
 import { BufferPool } from "../listeners/buffer_pool.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { ErrorCode, type Welcome } from "../../wire/mod.ts";
-import type { AcceptedStream, Clock, Listener } from "../../runtime/runtime.ts";
+import { ErrorCode, type Welcome } from "../../lib/wire/mod.ts";
+import type { AcceptedStream, Clock, Listener } from "../../lib/runtime/runtime.ts";
 import { ClientConnection, type ConnectionEvents } from "./client_connection.ts";
 import { FrameBudget } from "./frame_budget.ts";
 import { LogThrottle } from "../common/log_throttle.ts";

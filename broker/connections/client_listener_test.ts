@@ -7,12 +7,12 @@ import {
   encodeFrame,
   encodeRequest,
   ErrorCode,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { ClientListener } from "./client_listener.ts";
 import { ANONYMOUS_LIMITS } from "../common/config.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { RefusedStreamError } from "../../runtime/refused_stream.ts";
-import type { AcceptedStream, Listener } from "../../runtime/runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { RefusedStreamError } from "../../lib/runtime/refused_stream.ts";
+import type { AcceptedStream, Listener } from "../../lib/runtime/runtime.ts";
 import { testLedger } from "../listeners/_testing.ts";
 import { Ports } from "../listeners/ports.ts";
 import { silentLogger } from "../common/logger.ts";

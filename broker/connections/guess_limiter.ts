@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 
 export const GUESS_LIMITS = {
   windowMs: 60_000,

@@ -12,7 +12,7 @@ import {
   encodeRelayCredit,
   encodeRelayHead,
   type RelayAddress,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { closeOnError } from "../clients/responses.ts";
 import type { ClientLink, DeliveryCredit } from "../cluster/client_link.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";

@@ -1,9 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { ManualClock, outcomeOf } from "../../runtime/_testing.ts";
+import { ManualClock, outcomeOf } from "../../lib/runtime/_testing.ts";
 import { FEATURE_LEVEL, ShardMachine } from "../../queue/mod.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
-import { hashPassword } from "../../wire/format/password_hash.ts";
-import { hashToken } from "../../wire/mod.ts";
+import { hashPassword } from "../../lib/wire/format/password_hash.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { accessKeyIdOf } from "../../queue/format/users.ts";
 import { Logins, type LoginsHost, NO_KEY, WRONG_KEY } from "./logins.ts";

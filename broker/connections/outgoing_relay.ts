@@ -13,7 +13,7 @@ import {
   encodeRelayLogin,
   type Frame,
   legacyLimits,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { rejectTooLarge } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";

@@ -11,9 +11,9 @@
 
 import { passwordOf } from "../../queue/format/users.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { matchesPassword } from "../../wire/format/password_hash.ts";
-import { hashToken } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { matchesPassword } from "../../lib/wire/format/password_hash.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import { GuessLimiter } from "./guess_limiter.ts";
 
 type Users = Pick<ShardMachine["access"], "find" | "revision">;

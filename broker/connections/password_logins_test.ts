@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertNotEquals } from "@std/assert";
 import { AccessTable } from "../../queue/tables/access.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
-import { hashPassword } from "../../wire/format/password_hash.ts";
-import { hashToken } from "../../wire/mod.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
+import { hashPassword } from "../../lib/wire/format/password_hash.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import { GUESS_LIMITS } from "./guess_limiter.ts";
 import { PasswordLogins } from "./password_logins.ts";
 

@@ -26,7 +26,7 @@ import {
   relayedFrame,
   relayedHasCapacity,
   relayedLogin,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { RelayHost } from "./relay_host.ts";
 import { IncomingRelay } from "./incoming_relay.ts";
 import { OutgoingRelay } from "./outgoing_relay.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { ByteStream } from "../../runtime/runtime.ts";
+import type { ByteStream } from "../../lib/runtime/runtime.ts";
 import {
   concatBytes,
   decodeRelayAddress,
@@ -15,10 +15,10 @@ import {
   relayedFrame,
   relayedLogin,
   RequestType,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { silentLogger } from "../common/logger.ts";
 import { PeerNetwork } from "../peers/peer_network.ts";
 import { BufferPool } from "../listeners/buffer_pool.ts";

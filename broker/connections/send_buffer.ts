@@ -6,8 +6,8 @@
  * @module
  */
 
-import { FrameWriter, PushType } from "../../wire/mod.ts";
-import type { ByteStream } from "../../runtime/runtime.ts";
+import { FrameWriter, PushType } from "../../lib/wire/mod.ts";
+import type { ByteStream } from "../../lib/runtime/runtime.ts";
 import type { DeliveryCredit } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type BufferAccount, EXEMPT_BYTES } from "../listeners/buffer_pool.ts";

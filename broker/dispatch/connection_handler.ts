@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import {
   type ConnectionInfo,
   connectionPageMax,
   formatConnectionId,
   parseConnectionId,
-} from "../../wire/messages/connection_messages.ts";
-import type { Frame, ReplyOf, RequestOf } from "../../wire/mod.ts";
+} from "../../lib/wire/messages/connection_messages.ts";
+import type { Frame, ReplyOf, RequestOf } from "../../lib/wire/mod.ts";
 import { ResponseBudget } from "../clients/response_budget.ts";
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";

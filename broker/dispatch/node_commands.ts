@@ -11,8 +11,8 @@ import {
   decodeCommand,
   encodeCommand,
   type Frame,
-} from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+} from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { demandOfNode } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";

@@ -7,7 +7,7 @@
 
 import { topicTarget } from "../../queue/format/topic.ts";
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
-import { type ClientRequest, featureOf, type Frame } from "../../wire/mod.ts";
+import { type ClientRequest, featureOf, type Frame } from "../../lib/wire/mod.ts";
 import { partitionOf } from "../clients/moved_partitions.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { ResponseBudget } from "../clients/response_budget.ts";

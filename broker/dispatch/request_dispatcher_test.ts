@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
 import { FEATURES, queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import {
   type ClientRequest,
   decodeFrame,
   decodeReply,
   encodeRequest,
   featureOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { Authorizer } from "../clients/authorizer.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

@@ -11,7 +11,7 @@ import {
   type Frame,
   MalformedFrameError,
   RequestType,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";

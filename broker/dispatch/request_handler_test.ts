@@ -9,7 +9,7 @@ import {
   encodeRequest,
   ErrorCode,
   RequestType,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { AccessTable } from "../../queue/tables/access.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { Authorizer } from "../clients/authorizer.ts";

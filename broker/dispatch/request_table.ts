@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientRequest } from "../../wire/mod.ts";
+import type { ClientRequest } from "../../lib/wire/mod.ts";
 import type { Declarations, Members } from "../requests/declaration.ts";
 import { accessDeclarations } from "../requests/access_requests.ts";
 import { backupDeclarations } from "../requests/backup_requests.ts";

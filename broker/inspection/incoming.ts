@@ -13,8 +13,8 @@ import {
   messageBoundsIn,
   PublishArena,
   PublishBatch,
-} from "../../wire/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { Shard } from "../shard/shard.ts";
 import { addTransferred } from "../reconcilers/transferred_message.ts";
 import { Slices } from "../common/slices.ts";

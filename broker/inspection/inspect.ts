@@ -12,8 +12,8 @@ import {
   type ShardMachine,
   visibleJobMemory,
 } from "../../queue/mod.ts";
-import type { ConsumerReport, FoundHistory, PartitionInspection } from "../../wire/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { ConsumerReport, FoundHistory, PartitionInspection } from "../../lib/wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";

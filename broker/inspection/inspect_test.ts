@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { encodeReply, frameBytesMax } from "../../wire/mod.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { encodeReply, frameBytesMax } from "../../lib/wire/mod.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { inspectPartitions } from "./inspect.ts";
 import type { Shard } from "../shard/shard.ts";
 

@@ -6,8 +6,8 @@
 
 import { type ArchivedSegment, estimateLiveBytes } from "../../storage/mod.ts";
 import type { SnapshotPart } from "../../queue/mod.ts";
-import type { PartitionStorage } from "../../wire/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { PartitionStorage } from "../../lib/wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { gatherLiveSet } from "../snapshots/live_set.ts";
 import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";

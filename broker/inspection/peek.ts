@@ -25,8 +25,8 @@ import {
   type PeekQuery,
   readMessageDetails,
   RecordFlag,
-} from "../../wire/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { departureOf, PAGE_BYTES_SOFT, PAGE_COUNT_MAX, READ_BYTES_MAX } from "./incoming.ts";
 import { consumerReport } from "./inspect.ts";
 import { publishedAtMs } from "../time/published_at.ts";

@@ -13,7 +13,7 @@ import {
   type QueueSettings,
 } from "../../queue/mod.ts";
 import { withTagView } from "../../queue/ports/reserved_tags.ts";
-import { legacyLimits, utf8Length } from "../../wire/mod.ts";
+import { legacyLimits, utf8Length } from "../../lib/wire/mod.ts";
 
 /** One page of queues, sorted by name. */
 export interface QueuePage {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { type QueueInfo, queueSettings } from "../../queue/mod.ts";
-import { encodeReply, legacyLimits, replyQueueOf } from "../../wire/mod.ts";
+import { encodeReply, legacyLimits, replyQueueOf } from "../../lib/wire/mod.ts";
 import { queuePage } from "./queue_page.ts";
 
 const number = Number.MAX_SAFE_INTEGER;

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { RefusedStreamError } from "../../runtime/refused_stream.ts";
-import type { AcceptedStream, Clock, Listener } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { RefusedStreamError } from "../../lib/runtime/refused_stream.ts";
+import type { AcceptedStream, Clock, Listener } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 

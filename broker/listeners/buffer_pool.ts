@@ -8,8 +8,8 @@
  * @module
  */
 
-import { FairShare, type Holder, RESERVES } from "../../runtime/fair_share.ts";
-import { soon } from "../../runtime/soon.ts";
+import { FairShare, type Holder, RESERVES } from "../../lib/runtime/fair_share.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import { limitOf } from "../common/shares.ts";
 

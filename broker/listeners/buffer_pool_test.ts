@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { RESERVES } from "../../runtime/fair_share.ts";
+import { RESERVES } from "../../lib/runtime/fair_share.ts";
 import { type BufferAccount, BufferPool, EXEMPT_BYTES } from "./buffer_pool.ts";
 
 const MIB = 1 << 20;

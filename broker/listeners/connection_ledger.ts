@@ -8,9 +8,9 @@
 import { USER_LIMITS, type UserRecord } from "../../queue/format/users.ts";
 import type { Verdict } from "../../queue/format/resources.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import { RESERVES } from "../../runtime/fair_share.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { formatBytes } from "../../text/sizes.ts";
+import { RESERVES } from "../../lib/runtime/fair_share.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 import { refusalMessage } from "../common/demand.ts";
 import { type BufferAccount, BufferPool } from "./buffer_pool.ts";
 import type { ClientDescription } from "./connection_registry.ts";

@@ -6,8 +6,8 @@
  */
 
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
-import type { AcceptedStream } from "../../runtime/runtime.ts";
-import type { CONNECTION_PROTOCOLS } from "../../wire/messages/connection_messages.ts";
+import type { AcceptedStream } from "../../lib/runtime/runtime.ts";
+import type { CONNECTION_PROTOCOLS } from "../../lib/wire/messages/connection_messages.ts";
 
 /** How a client introduces itself. */
 export interface ClientDescription {

@@ -5,15 +5,15 @@
  * A connection is **anonymous** until its protocol reports a login. A new connection is always
  * accepted. At the limit it evicts the oldest anonymous connection of the host that has the most:
  * legitimate clients log in at once, so a flood only evicts itself. Logged-in connections are
- * shared fairly among users (`runtime/fair_share.ts`).
+ * shared fairly among users (`lib/runtime/fair_share.ts`).
  *
  * @module
  */
 
-import { FairShare, type Holder } from "../../runtime/fair_share.ts";
-import type { AcceptedStream, Clock, Listener } from "../../runtime/runtime.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { FairShare, type Holder } from "../../lib/runtime/fair_share.ts";
+import type { AcceptedStream, Clock, Listener } from "../../lib/runtime/runtime.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { ANONYMOUS_LIMITS, CLIENTS_MAX } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";

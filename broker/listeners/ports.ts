@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { Renewable } from "../../runtime/renewable.ts";
-import type { Address, Listener, ListenOptions, ServerTls } from "../../runtime/runtime.ts";
+import type { Renewable } from "../../lib/runtime/renewable.ts";
+import type { Address, Listener, ListenOptions, ServerTls } from "../../lib/runtime/runtime.ts";
 import { ConnectionRegistry } from "./connection_registry.ts";
 import { Port, type PortHost, type PortMeasures, type Protocol } from "./port.ts";
 

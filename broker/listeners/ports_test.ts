@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
+import type { AcceptedStream, Clock } from "../../lib/runtime/runtime.ts";
 import { silentLogger } from "../common/logger.ts";
 import { testLedger } from "./_testing.ts";
 import type { PortConnection } from "./port.ts";

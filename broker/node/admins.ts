@@ -10,9 +10,9 @@
 
 import { lastAdminExpiryMs, type ShardMachine, type UserRecord } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { COMMAND_BOUNDS } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 import type { WallClock } from "../cluster/cluster_clock.ts";
 import type { NodeConfig } from "../common/config.ts";
 import type { InternalClient } from "../cluster/internal_client.ts";

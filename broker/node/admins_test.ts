@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { ShardMachine } from "../../queue/mod.ts";
-import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
+import type { ClientRequest, RequestOf } from "../../lib/wire/mod.ts";
 import type { AdminRequest } from "../common/config.ts";
 import { Admins } from "./admins.ts";
 import { silentLogger } from "../common/logger.ts";

@@ -20,11 +20,11 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { asError, messageOf } from "../../runtime/thrown.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { asError, messageOf } from "../../lib/runtime/thrown.ts";
 import { type DataDirectory, LeftOutNodeError } from "../../storage/mod.ts";
-import type { NodeStatus, PeerHello, PeerState, RemovalNotice } from "../../wire/mod.ts";
+import type { NodeStatus, PeerHello, PeerState, RemovalNotice } from "../../lib/wire/mod.ts";
 import { helloUidOf, isRecoveredFrom, rootOf } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
 import type { ClusterMember } from "../common/config.ts";

@@ -8,9 +8,9 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { DataDirectory, DataDirectoryMeta } from "../../storage/mod.ts";
 import {
   decodeConnectionError,
@@ -21,7 +21,7 @@ import {
   PeerFrameType,
   peerProtocolVersion,
   readFrames,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { helloUidOf } from "../cluster/cluster_identity.ts";
 import { Members } from "../cluster/members.ts";
 import { clusterIdOf, type ClusterMember, type NodeConfig } from "../common/config.ts";

@@ -22,11 +22,11 @@ import {
   readFrames,
   type ReplyOf,
   type ServerReply,
-} from "../../wire/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { sleep, untilAborted } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";

@@ -5,8 +5,8 @@
  */
 
 import type { MemberList } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { silentLogger } from "../common/logger.ts";
 import { JoinCheck } from "./join_check.ts";
 

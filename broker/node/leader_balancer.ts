@@ -10,8 +10,8 @@
 
 import type { MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import type { FollowerStatus } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import type { FollowerStatus } from "../../lib/wire/mod.ts";
 import type { Logger } from "../common/logger.ts";
 import { mayLead } from "../replication/successor.ts";
 

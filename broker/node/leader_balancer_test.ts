@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
-import type { FollowerStatus } from "../../wire/mod.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
+import type { FollowerStatus } from "../../lib/wire/mod.ts";
 import { silentLogger } from "../common/logger.ts";
 import { BALANCE_CHECK_MS, LeaderBalancer, planTransfers, STABLE_MS } from "./leader_balancer.ts";
 

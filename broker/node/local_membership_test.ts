@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
 import { membersOf } from "../cluster/_testing.ts";

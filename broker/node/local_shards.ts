@@ -8,10 +8,10 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
-import type { ReplicaTerm } from "../../wire/mod.ts";
+import type { ReplicaTerm } from "../../lib/wire/mod.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { Shard } from "../shard/shard.ts";

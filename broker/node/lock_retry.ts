@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 
 /** A process that holds the lock for this long is assumed to be alive. */
 const TIMEOUT_MS = 5_000;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { lockRetry } from "./lock_retry.ts";
 
 Deno.test("a node waits for the lock of a killed process, and times out on a live one", async () => {

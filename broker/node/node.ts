@@ -11,8 +11,8 @@
 
 import type { NodeId } from "../../raft/mod.ts";
 import { DataDirectory, DataDirectoryMismatchError, readMeta } from "../../storage/mod.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
-import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
+import type { NodeStatus } from "../../lib/wire/mod.ts";
+import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
 import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";

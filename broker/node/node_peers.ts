@@ -6,9 +6,9 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
-import { decodePeerState, type Frame, PeerFrameType } from "../../wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { decodePeerState, type Frame, PeerFrameType } from "../../lib/wire/mod.ts";
 import type { Bootstrap } from "../cluster/bootstrap.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";

@@ -6,9 +6,9 @@
 
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
-import type { ClusterMetadata, NodeStatus, PeerStatus, ShardStatus } from "../../wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { ClusterMetadata, NodeStatus, PeerStatus, ShardStatus } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";

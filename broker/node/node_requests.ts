@@ -9,8 +9,8 @@ import { visibleTransit } from "../reconcilers/transit_reports.ts";
 import type { ResourceOwner } from "../../queue/format/resources.ts";
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { parseConnectionId } from "../../wire/messages/connection_messages.ts";
-import type { Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
+import { parseConnectionId } from "../../lib/wire/messages/connection_messages.ts";
+import type { Frame, NodeStatus, RequestOf } from "../../lib/wire/mod.ts";
 import {
   rejectHalted,
   rejectNoShard,

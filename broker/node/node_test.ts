@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { FileSystem, OpenOptions } from "../../runtime/file_system.ts";
+import type { FileSystem, OpenOptions } from "../../lib/runtime/file_system.ts";
 import { allocateAddresses } from "../../tests/loopback.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { Address } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { type NodeConfig, startNode } from "../mod.ts";
 import {
   encodeCbor,
@@ -12,7 +12,7 @@ import {
   PushType,
   RequestType,
   visitDeliveries,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
 import { queueSettings } from "../../queue/mod.ts";

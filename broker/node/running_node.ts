@@ -5,8 +5,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { AcceptedStream, Address } from "../../runtime/runtime.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
+import type { AcceptedStream, Address } from "../../lib/runtime/runtime.ts";
+import type { NodeStatus } from "../../lib/wire/mod.ts";
 import type { ClientLogins, Logins } from "../connections/logins.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
 import type { BufferPool } from "../listeners/buffer_pool.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { startNodeOn } from "./node.ts";
 import type { RunningNode } from "./running_node.ts";

@@ -9,10 +9,10 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, Clock } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, Clock } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 

@@ -10,8 +10,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import type { PeerHello } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import type { PeerHello } from "../../lib/wire/mod.ts";
 import type { PeerContact } from "./outgoing_stream.ts";
 
 /** A caller that has not redialed for this many milliseconds is evaluated again from the start. */

@@ -5,7 +5,7 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { encodePeerState, type PeerState } from "../../wire/mod.ts";
+import { encodePeerState, type PeerState } from "../../lib/wire/mod.ts";
 import type { ClusterClock } from "../cluster/cluster_clock.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { DiskSpace } from "../common/disk_space.ts";

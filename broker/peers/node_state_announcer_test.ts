@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { ByteStream } from "../../runtime/runtime.ts";
-import { decodePeerState, encodeFrame, FrameParser, PeerFrameType } from "../../wire/mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import type { ByteStream } from "../../lib/runtime/runtime.ts";
+import { decodePeerState, encodeFrame, FrameParser, PeerFrameType } from "../../lib/wire/mod.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import { NodeStateAnnouncer } from "./node_state_announcer.ts";

@@ -21,10 +21,10 @@ import {
   PeerFrameType,
   type PeerHello,
   readFrames,
-} from "../../wire/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, ByteStream, ClientRuntime } from "../../runtime/runtime.ts";
-import { Backoff } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, ByteStream, ClientRuntime } from "../../lib/runtime/runtime.ts";
+import { Backoff } from "../../lib/runtime/waiting.ts";
 
 /** The redial backoff. */
 const DIAL_BACKOFF = { msMin: 20, msMax: 500, factor: 2 };

@@ -10,8 +10,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { formatAddress, parseAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { ClusterMember } from "../common/config.ts";
 

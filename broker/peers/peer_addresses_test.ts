@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import { PeerAddresses } from "./peer_addresses.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Dialer, NodeRuntime } from "../../runtime/runtime.ts";
+import type { Dialer, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { PeerProofs } from "./peer_proof.ts";
 

@@ -10,8 +10,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { AcceptedStream, Clock, Listener, TimerId } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import type { AcceptedStream, Clock, Listener, TimerId } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import {
   decodePeerHello,
   encodeConnectionError,
@@ -29,7 +29,7 @@ import {
   readFrames,
   type RemovalNotice,
   wideChunkBytes,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { acceptAll } from "../listeners/accept.ts";
 import { claimsAddress } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";

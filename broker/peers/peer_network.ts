@@ -28,13 +28,13 @@ import {
   peerProtocolVersion,
   type RemovalNotice,
   UnexpectedTlsError,
-} from "../../wire/mod.ts";
-import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { Logger } from "../common/logger.ts";
 import type { PeerAdmission } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
-import { formatAddress, isReachableFrom, parseAddress } from "../../runtime/address.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { formatAddress, isReachableFrom, parseAddress } from "../../lib/runtime/address.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";

@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
-import type { ByteStream } from "../../runtime/runtime.ts";
+import type { ByteStream } from "../../lib/runtime/runtime.ts";
 import {
   encodeFrame,
   encodePeerHello,
   PeerFrameType,
   peerProtocolVersion,
-} from "../../wire/mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+} from "../../lib/wire/mod.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import { type PeerEvents, PeerNetwork } from "./peer_network.ts";

@@ -20,7 +20,7 @@
 import { hmac } from "npm:@noble/hashes@2.4.0/hmac.js";
 import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
 import type { NodeId } from "../../raft/mod.ts";
-import { concatBytes } from "../../wire/format/bytes.ts";
+import { concatBytes } from "../../lib/wire/format/bytes.ts";
 
 const CHALLENGE_BYTES = 32;
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock, runMicrotasks } from "../../runtime/_testing.ts";
+import { ManualClock, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { type Command, type Reply, ShardMachine, type UserChanges } from "../../queue/mod.ts";
 import { connect } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";

@@ -15,7 +15,7 @@ import type { Verdict } from "../../queue/format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { lowestByteLimit } from "../../queue/policies/policies.ts";
 import { estimateLiveBytes } from "../../storage/mod.ts";
-import { formatBytes } from "../../text/sizes.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";

@@ -12,8 +12,8 @@
 
 import type { QueueMemory, Tenants } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import { isMajorOwner, unchargedCause } from "../../text/memory_use.ts";
-import { blockedSnapshotCause } from "../../text/snapshots.ts";
+import { isMajorOwner, unchargedCause } from "../../lib/text/memory_use.ts";
+import { blockedSnapshotCause } from "../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {

@@ -20,7 +20,7 @@ import {
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
-import { partitionOfHash } from "../../wire/mod.ts";
+import { partitionOfHash } from "../../lib/wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Slices } from "../common/slices.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock, runMicrotasks } from "../../runtime/_testing.ts";
+import { ManualClock, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import {
   type Command,
   type CommandOf,
@@ -7,7 +7,7 @@ import {
   queueSettings,
   ShardMachine,
 } from "../../queue/mod.ts";
-import { type EncodableCommand, fnv1a, partitionOfKey } from "../../wire/mod.ts";
+import { type EncodableCommand, fnv1a, partitionOfKey } from "../../lib/wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { GrowthReconciler } from "./growth_reconciler.ts";
 

@@ -13,7 +13,7 @@ import type { JobBatchTask } from "../../queue/machine/job_batch_index.ts";
 import type { PartitionIdentity, PartitionInfo } from "../../queue/mod.ts";
 import type { MemberSource } from "../../queue/batches/batch_members.ts";
 import type { JobBatch } from "../../queue/batches/job_batch.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Reconciler } from "./reconciler.ts";
 

@@ -10,8 +10,8 @@
 import { customIdOf } from "../../queue/format/job_record.ts";
 import type { TransitLine } from "../../queue/machine/outbox_commands.ts";
 import { hashKey } from "../../queue/structures/key_hash.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
-import { decodeMessage } from "../../wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { decodeMessage } from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { StepReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";

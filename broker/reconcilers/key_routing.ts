@@ -10,8 +10,8 @@
  */
 
 import type { Transfer, TransferLane, TransferTarget } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { nextPartitionOfKey, readMessageDetails } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { nextPartitionOfKey, readMessageDetails } from "../../lib/wire/mod.ts";
 import { StepReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

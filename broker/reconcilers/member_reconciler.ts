@@ -17,8 +17,8 @@
 
 import type { MemberList } from "../../queue/mod.ts";
 import { type Configuration, members, type NodeId } from "../../raft/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { JOIN_TIMEOUT_MS, pickVoters } from "../common/member_rules.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";

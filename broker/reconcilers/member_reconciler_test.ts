@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock, runMicrotasks } from "../../runtime/_testing.ts";
+import { ManualClock, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { type Command, type Reply, ShardMachine } from "../../queue/mod.ts";
 import {
   bootstrapConfiguration,
@@ -9,7 +9,7 @@ import {
   type ProgressStatus,
 } from "../../raft/mod.ts";
 import { changedConfiguration, members } from "../../raft/state/membership.ts";
-import type { EncodableCommand } from "../../wire/mod.ts";
+import type { EncodableCommand } from "../../lib/wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { Members } from "../cluster/members.ts";
 import { ClusterCapacity } from "../cluster/cluster_capacity.ts";

@@ -25,9 +25,9 @@ import {
   type PartitionView,
   type TransferLane,
 } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
-import { encodeArriveState, encodeCommand, type MoveProgress } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
+import { encodeArriveState, encodeCommand, type MoveProgress } from "../../lib/wire/mod.ts";
 import type { ArrivalProgress, ClusterClient } from "../cluster/internal_client.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { movePartition } from "../../queue/_model/partition_mover.ts";
 import {
   type Command,
@@ -19,7 +19,7 @@ import {
   encodePublishCommand,
   messageEnd,
   messageStart,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ArrivalProgress, ClusterClient } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { MoveReconciler } from "./move_reconciler.ts";

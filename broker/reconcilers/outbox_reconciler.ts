@@ -34,9 +34,9 @@ import {
   parseRequestHeaders,
   PublishArena,
   PublishBatch,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { needsAnyOf } from "../../queue/format/transfer.ts";
-import { describeCorruptTransit } from "../../text/corruption_advice.ts";
+import { describeCorruptTransit } from "../../lib/text/corruption_advice.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader, READ_SLICE_MS } from "../common/message_reader.ts";
@@ -44,7 +44,7 @@ import { LaneScheduler } from "./lane_scheduler.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { TimeShare, TimeShares } from "../common/slices.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { type Diversion, diversionOf, mayBeDiverted } from "./routed_dead_letters.ts";
 import { addTransferred, isReturn } from "./transferred_message.ts";
 

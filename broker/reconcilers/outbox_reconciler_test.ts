@@ -18,8 +18,8 @@ import {
   parseDeadLetterHeaders,
   PublishArena,
   PublishBatch,
-} from "../../wire/mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+} from "../../lib/wire/mod.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { until } from "../../tests/waiting.ts";
 import type { ClusterClient, TransferResponse } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";

@@ -22,7 +22,7 @@ import {
   messageBoundsIn,
   PublishArena,
   PublishBatch,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 
 /** The size limits of one round of copying. */

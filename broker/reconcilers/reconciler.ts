@@ -14,9 +14,9 @@
  * @module
  */
 
-import type { TimerId } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { Backoff, type BackoffOptions, sleep } from "../../runtime/waiting.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { Backoff, type BackoffOptions, sleep } from "../../lib/runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";

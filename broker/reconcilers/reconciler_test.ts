@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock, runMicrotasks } from "../../runtime/_testing.ts";
+import { ManualClock, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import { Reconciler } from "./reconciler.ts";

@@ -31,7 +31,7 @@ import {
   parseDeadLetterHeaders,
   partitionOfKey,
   withoutDeadLetterHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { StepReader } from "../common/message_reader.ts";
 import { Reconciler } from "./reconciler.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { RESTORE_LEASE_MS } from "../../wire/messages/restore_messages.ts";
+import { RESTORE_LEASE_MS } from "../../lib/wire/messages/restore_messages.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Reconciler } from "./reconciler.ts";
 

@@ -19,7 +19,7 @@ import {
   topicNameOf,
 } from "../../queue/format/topic.ts";
 import { isReplyQueue, queueNameProblem, type Transfer } from "../../queue/mod.ts";
-import type { MessageHeaders } from "../../wire/mod.ts";
+import type { MessageHeaders } from "../../lib/wire/mod.ts";
 
 type Death = NonNullable<Transfer["death"]>;
 

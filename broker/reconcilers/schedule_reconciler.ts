@@ -12,7 +12,7 @@
  */
 
 import type { Schedule, ScheduleTiming } from "../../queue/mod.ts";
-import { encodeCommand, encodeFireSchedule } from "../../wire/mod.ts";
+import { encodeCommand, encodeFireSchedule } from "../../lib/wire/mod.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import { Reconciler } from "./reconciler.ts";
 

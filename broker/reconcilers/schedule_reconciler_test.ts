@@ -2,12 +2,12 @@ import { assertEquals } from "@std/assert";
 import { setImmediate } from "node:timers";
 import { FEATURE_LEVEL, type Reply, type ScheduleTiming, ShardMachine } from "../../queue/mod.ts";
 import { queueSettings } from "../../queue/format/settings.ts";
-import { decodeCommand, decodeMessage, messageEnd, messageStart } from "../../wire/mod.ts";
+import { decodeCommand, decodeMessage, messageEnd, messageStart } from "../../lib/wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ScheduleReconciler } from "./schedule_reconciler.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 
-/** Runs pending microtasks. The version in `runtime/` is too slow to call this often. */
+/** Runs pending microtasks. The version in `lib/runtime/` is too slow to call this often. */
 function runMicrotasks(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }

@@ -1,7 +1,7 @@
 import { bootstrapConfiguration } from "../../raft/mod.ts";
 import { assertEquals } from "@std/assert";
 import { type Command, type Reply, ShardMachine } from "../../queue/mod.ts";
-import { ManualClock, runMicrotasks } from "../../runtime/_testing.ts";
+import { ManualClock, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import type { ClusterClient } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ShardCountReconciler } from "./shard_count_reconciler.ts";

@@ -30,7 +30,7 @@ import {
   withoutJobId,
   withoutRequestHeaders,
   withReplayHeader,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogDates } from "../common/running_shard.ts";
 import { withRouteHeaders } from "./routed_dead_letters.ts";

@@ -7,8 +7,8 @@
 import { topicTarget } from "../../queue/format/topic.ts";
 import { needsAnyOf } from "../../queue/format/transfer.ts";
 import type { Transfer, TransferLane } from "../../queue/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { commandPartitionId, type TransitBacklog, type TransitStatus } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { commandPartitionId, type TransitBacklog, type TransitStatus } from "../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { OutboxReconciler } from "./outbox_reconciler.ts";
 

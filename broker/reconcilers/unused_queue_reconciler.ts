@@ -12,7 +12,7 @@
 
 import type { QueueInfo } from "../../queue/mod.ts";
 import type { LastUse } from "../cluster/internal_client.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { Reconciler } from "./reconciler.ts";
 
 interface Watched {

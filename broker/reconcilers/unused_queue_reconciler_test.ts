@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import type { LastUse } from "../cluster/internal_client.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Client } from "../../mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { ReadOnlyView } from "../../storage/mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";

@@ -3,12 +3,12 @@
 import { assertEquals } from "@std/assert";
 import { type Command, COMMANDS } from "../../queue/mod.ts";
 import { plantCommandBug, plantMiscount } from "../../tests/cluster/planted_bug.ts";
-import { commandPartitionId, decodeCommand, writeU32 } from "../../wire/mod.ts";
+import { commandPartitionId, decodeCommand, writeU32 } from "../../lib/wire/mod.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";
 import type { Outcome, RunningShard } from "../common/running_shard.ts";
 
 const SAMPLES = Deno.readTextFileSync(
-  new URL("../../wire/commands/testdata/commands.txt", import.meta.url),
+  new URL("../../lib/wire/commands/testdata/commands.txt", import.meta.url),
 ).trim().split("\n").map((line) => Uint8Array.fromHex(line.split(" ").at(-1)!));
 
 /** Where a command has its partition id. */

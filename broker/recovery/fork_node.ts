@@ -5,7 +5,7 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { DataDirectory, readMeta } from "../../storage/mod.ts";
 import { forkIdOf } from "../cluster/cluster_identity.ts";
 import { RecoveryError } from "./survivor.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
-import { publishCount } from "../../wire/mod.ts";
+import { publishCount } from "../../lib/wire/mod.ts";
 import type { LogReplay } from "../snapshots/log_replay.ts";
 
 /** Consecutive messages of one entry, for one queue. */

@@ -19,7 +19,7 @@ import {
   purges,
 } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
-import { ErrorCode, isReadOnly } from "../../wire/mod.ts";
+import { ErrorCode, isReadOnly } from "../../lib/wire/mod.ts";
 import { partitionOf } from "../clients/moved_partitions.ts";
 import { requestsOf } from "../requests/_testing.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";

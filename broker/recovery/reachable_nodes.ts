@@ -5,8 +5,8 @@
  */
 
 import type { ListedNode } from "../../queue/mod.ts";
-import { parseAddress } from "../../runtime/address.ts";
-import type { Dialer } from "../../runtime/runtime.ts";
+import { parseAddress } from "../../lib/runtime/address.ts";
+import type { Dialer } from "../../lib/runtime/runtime.ts";
 
 /** The connection timeout, long enough for a distant node. */
 const CONNECT_TIMEOUT_MS = 3_000;

@@ -27,8 +27,8 @@ import {
 } from "../../storage/mod.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../raft/mod.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import type { Clock, NodeRuntime } from "../../runtime/runtime.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
+import type { Clock, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { newReplica } from "../common/replica_id.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { encodeMachine } from "../snapshots/machine_codec.ts";

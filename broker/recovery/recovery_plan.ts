@@ -18,7 +18,7 @@ import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
 import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
 import type { NodeId } from "../../raft/mod.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { isRecoveredFrom } from "../cluster/cluster_identity.ts";
 import { clusterIdsOf, type ClusterMember } from "../common/config.ts";
 import type { SurvivingShard } from "./surviving_shard.ts";

@@ -7,7 +7,7 @@
  */
 
 import { type Command, type CommandMeta, hasFeature, type ShardMachine } from "../../queue/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
 import { TRANSFERS_AHEAD } from "./after_loss.ts";
 import { RecoveryError } from "./survivor.ts";

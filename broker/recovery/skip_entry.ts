@@ -6,8 +6,8 @@
  */
 
 import { EMPTY_CONFIGURATION, type NodeId } from "../../raft/mod.ts";
-import { type FileSystem, joinPath, writeAll } from "../../runtime/file_system.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import { type FileSystem, joinPath, writeAll } from "../../lib/runtime/file_system.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import {
   DataDirectory,
   inspectShard,
@@ -23,7 +23,7 @@ import {
   MalformedFrameError,
   type Message,
   messageBoundsIn,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ApplyError } from "../snapshots/apply_failure.ts";
 import type { MessageRun } from "./later_entries.ts";
 import {

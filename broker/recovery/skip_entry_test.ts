@@ -9,9 +9,9 @@ import {
 } from "@std/assert";
 import { allChecksPass, readiness } from "../../http/health/readiness.ts";
 import { FlowMQError } from "../../mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
-import { encodeCommand, ErrorCode } from "../../wire/mod.ts";
+import { encodeCommand, ErrorCode } from "../../lib/wire/mod.ts";
 import type { Shard } from "../shard/shard.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";
 import { previewSkip, type SkipResult } from "./skip_entry.ts";

@@ -12,11 +12,11 @@ import {
   EntryKind,
 } from "../../raft/mod.ts";
 import type { Command, MessageLocation, ShardMachine } from "../../queue/mod.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { crc32c, inspectShard, type ShardSnapshotMetadata } from "../../storage/mod.ts";
-import { commandTimestampMs, decodeCommand } from "../../wire/mod.ts";
-import { formatMany } from "../../text/counts.ts";
+import { commandTimestampMs, decodeCommand } from "../../lib/wire/mod.ts";
+import { formatMany } from "../../lib/text/counts.ts";
 import { repairedReplica, type ReplicaId } from "../common/replica_id.ts";
 import { type ApplyError, UNDECODABLE } from "../snapshots/apply_failure.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";

@@ -5,9 +5,9 @@
  */
 
 import { ShardMachine } from "../../queue/mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { findFatalDamage, findLogEnd, IndexSet } from "../../storage/mod.ts";
-import type { FailedEntry } from "../../wire/mod.ts";
+import type { FailedEntry } from "../../lib/wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { messageRuns } from "./later_entries.ts";
 

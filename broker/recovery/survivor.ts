@@ -15,7 +15,7 @@ import {
   saltOf,
   shardsIn,
 } from "../../storage/mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { countOrphans, type MisplacedPartition, Placements } from "./orphans.ts";
 import { type LostMessages, replayShard, type SurvivingShard } from "./surviving_shard.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { DataDirectory, readMeta } from "../../storage/mod.ts";
 import type { RecoveryRuntime } from "./recover_node.ts";
 import { RecoveryError, replayShards } from "./survivor.ts";

@@ -8,7 +8,7 @@
 import { EntryKind } from "../../raft/mod.ts";
 import type { Command, ShardMachine } from "../../queue/mod.ts";
 import type { ShardStore } from "../../storage/mod.ts";
-import { commandTimestampMs, decodeCommand, type FailedEntry } from "../../wire/mod.ts";
+import { commandTimestampMs, decodeCommand, type FailedEntry } from "../../lib/wire/mod.ts";
 import { openMachine } from "../snapshots/machine_codec.ts";
 
 /** The only commands that change those tables. */

@@ -9,9 +9,9 @@
  */
 
 import { members } from "../../raft/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { CorruptFileError } from "../../storage/mod.ts";
-import type { ReplicaIncident } from "../../wire/mod.ts";
+import type { ReplicaIncident } from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";

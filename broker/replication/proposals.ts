@@ -6,7 +6,7 @@
 
 import type { Reply } from "../../queue/mod.ts";
 import type { NodeId, Raft } from "../../raft/mod.ts";
-import { stampCommand } from "../../wire/mod.ts";
+import { stampCommand } from "../../lib/wire/mod.ts";
 import { DEFAULT_LIMITS } from "../common/config.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import type { Raft } from "../../raft/mod.ts";
 import { shardHost } from "../cluster/_testing.ts";
 import { RaftClock } from "./raft_clock.ts";

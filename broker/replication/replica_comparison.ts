@@ -10,7 +10,7 @@
 
 import { hasFeature } from "../../queue/mod.ts";
 import { members, type NodeId } from "../../raft/mod.ts";
-import type { ReplicaNotice } from "../../wire/mod.ts";
+import type { ReplicaNotice } from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";

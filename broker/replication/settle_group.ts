@@ -8,7 +8,7 @@
  */
 
 import { COMMANDS } from "../../queue/mod.ts";
-import { encodeSettleGroup } from "../../wire/mod.ts";
+import { encodeSettleGroup } from "../../lib/wire/mod.ts";
 import type { Outcome, OutcomeCallback } from "../common/running_shard.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Reply } from "../../queue/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
-import { decodeCommand, encodeCommand } from "../../wire/mod.ts";
+import { decodeCommand, encodeCommand } from "../../lib/wire/mod.ts";
 import type { Outcome } from "../common/running_shard.ts";
 import { Proposals } from "./proposals.ts";
 

@@ -10,7 +10,7 @@
  */
 
 import type { Message } from "../../raft/mod.ts";
-import type { ReplicaTerm } from "../../wire/mod.ts";
+import type { ReplicaTerm } from "../../lib/wire/mod.ts";
 import type { ReplicaId } from "../common/replica_id.ts";
 
 /**

@@ -12,7 +12,7 @@ import {
   encodeSettleAndPublish,
   PublishArena,
   PublishBatch,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 /** The partition of the queue orders. */
 export const orders = 1;

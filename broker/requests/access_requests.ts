@@ -5,8 +5,8 @@
  */
 
 import { newerFieldsProblem } from "../../queue/tables/access.ts";
-import { hashToken, type RequestOf } from "../../wire/mod.ts";
-import type { accessRequests } from "../../wire/messages/access_messages.ts";
+import { hashToken, type RequestOf } from "../../lib/wire/mod.ts";
+import type { accessRequests } from "../../lib/wire/messages/access_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";

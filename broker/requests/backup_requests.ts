@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Frame, RequestOf } from "../../wire/mod.ts";
-import type { backupRequests } from "../../wire/messages/backup_messages.ts";
+import type { Frame, RequestOf } from "../../lib/wire/mod.ts";
+import type { backupRequests } from "../../lib/wire/messages/backup_messages.ts";
 import { findQueueInCutover, queueSelector } from "../backup/queue_selection.ts";
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";

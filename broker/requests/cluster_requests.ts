@@ -5,8 +5,8 @@
  */
 
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
-import type { Frame, RequestOf } from "../../wire/mod.ts";
-import type { clusterRequests } from "../../wire/messages/cluster_messages.ts";
+import type { Frame, RequestOf } from "../../lib/wire/mod.ts";
+import type { clusterRequests } from "../../lib/wire/messages/cluster_messages.ts";
 import { rejectCatalogMoved, rejectOutcome, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { SHARDS_MAX } from "../common/config.ts";

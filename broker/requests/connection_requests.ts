@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { connectionRequests } from "../../wire/messages/connection_messages.ts";
+import type { connectionRequests } from "../../lib/wire/messages/connection_messages.ts";
 import type { Declarations } from "./declaration.ts";
 
 export const connectionDeclarations: Declarations<keyof typeof connectionRequests> = {

@@ -1,12 +1,12 @@
 /**
  * The declaration of a request in the broker: who may make it, and how it is served. Its number,
- * fields and required feature (`needs`) are in its row in `wire/messages/`, which the client shares.
+ * fields and required feature (`needs`) are in its row in `lib/wire/messages/`, which the client shares.
  * That row decides which members the compiler requires here.
  *
  * @module
  */
 
-import type { ClientRequest, Frame, messageDeclarations, RequestOf } from "../../wire/mod.ts";
+import type { ClientRequest, Frame, messageDeclarations, RequestOf } from "../../lib/wire/mod.ts";
 import type { Permission } from "../clients/permissions.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";

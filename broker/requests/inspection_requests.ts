@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { InspectReply, InspectRequest, PeekQuery, RequestOf } from "../../wire/mod.ts";
-import type { incomingRequests } from "../../wire/messages/incoming_messages.ts";
-import type { inspectRequests } from "../../wire/messages/inspect_messages.ts";
-import type { trendRequests } from "../../wire/messages/trend_messages.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { InspectReply, InspectRequest, PeekQuery, RequestOf } from "../../lib/wire/mod.ts";
+import type { incomingRequests } from "../../lib/wire/messages/incoming_messages.ts";
+import type { inspectRequests } from "../../lib/wire/messages/inspect_messages.ts";
+import type { trendRequests } from "../../lib/wire/messages/trend_messages.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { rejectOutcome, rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { listIncoming } from "../inspection/incoming.ts";

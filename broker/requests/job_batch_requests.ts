@@ -17,8 +17,8 @@ import {
   measureMessage,
   type RequestOf,
   utf8Length,
-} from "../../wire/mod.ts";
-import type { jobBatchRequests } from "../../wire/messages/job_batch_messages.ts";
+} from "../../lib/wire/mod.ts";
+import type { jobBatchRequests } from "../../lib/wire/messages/job_batch_messages.ts";
 import { type Applied, rejectOutcome } from "../clients/responses.ts";
 import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
 import { JobReader } from "./job_requests.ts";

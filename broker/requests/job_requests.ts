@@ -17,11 +17,11 @@ import {
   keyBytesMax,
   type RequestOf,
   utf8Length,
-} from "../../wire/mod.ts";
-import type { jobRequests } from "../../wire/messages/job_messages.ts";
+} from "../../lib/wire/mod.ts";
+import type { jobRequests } from "../../lib/wire/messages/job_messages.ts";
 import type { Entry } from "../../raft/mod.ts";
 import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { Applied } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";

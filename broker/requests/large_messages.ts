@@ -5,7 +5,7 @@
  */
 
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
-import { type Frame, legacyLimits, type WireLimits } from "../../wire/mod.ts";
+import { type Frame, legacyLimits, type WireLimits } from "../../lib/wire/mod.ts";
 import { rejectTooLarge } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";

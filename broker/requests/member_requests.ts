@@ -9,9 +9,9 @@
 
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { isReachableFrom, isWildcard, parseAddress } from "../../runtime/address.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { memberRequests } from "../../wire/messages/member_messages.ts";
+import { isReachableFrom, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { memberRequests } from "../../lib/wire/messages/member_messages.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import { pickVoters } from "../common/member_rules.ts";
 import type { Declarations } from "./declaration.ts";

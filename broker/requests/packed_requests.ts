@@ -32,7 +32,7 @@ import {
   type SettleCommand,
   SettleOperation,
   type WireLimits,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   rejectOutcome,
   rejectOverloaded,

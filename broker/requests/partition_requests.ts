@@ -11,8 +11,8 @@ import {
   type RequestOf,
   shortenedKeysMax,
   uniqueBytesMax,
-} from "../../wire/mod.ts";
-import type { queueRequests } from "../../wire/messages/queue_messages.ts";
+} from "../../lib/wire/mod.ts";
+import type { queueRequests } from "../../lib/wire/messages/queue_messages.ts";
 import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { partitionStorage } from "../inspection/partition_storage.ts";

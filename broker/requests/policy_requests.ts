@@ -7,8 +7,8 @@
 import { hasQuotas } from "../../queue/format/queue_info.ts";
 import type { PolicyInfo } from "../../queue/mod.ts";
 import { policyProblem } from "../../queue/policies/policy_rules.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { policyRequests } from "../../wire/messages/policy_messages.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { policyRequests } from "../../lib/wire/messages/policy_messages.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectOutsideCatalog } from "./topic_requests.ts";

@@ -15,8 +15,8 @@ import {
 } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { VERBS } from "../../queue/tables/access.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { queueRequests } from "../../wire/messages/queue_messages.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { queueRequests } from "../../lib/wire/messages/queue_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";
 import { queuePage, reportedQueue } from "../inspection/queue_page.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { MessageLocation, PartitionIdentity } from "../../queue/mod.ts";
-import type { PartitionCounts, RequestOf } from "../../wire/mod.ts";
+import type { PartitionCounts, RequestOf } from "../../lib/wire/mod.ts";
 import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { Slices } from "../common/slices.ts";
 import type { Shard } from "../shard/shard.ts";

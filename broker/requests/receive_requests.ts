@@ -15,8 +15,8 @@ import {
   ROW_BYTES,
   SettleOperation,
 } from "../../queue/mod.ts";
-import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
-import type { receiveRequests } from "../../wire/messages/receive_messages.ts";
+import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../lib/wire/mod.ts";
+import type { receiveRequests } from "../../lib/wire/messages/receive_messages.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
 import { describeUnreadable, frameBytesMaxOf } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";

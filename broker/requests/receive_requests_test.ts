@@ -9,8 +9,8 @@ import {
   encodeRequest,
   encodeSettle,
   type ServerReply,
-} from "../../wire/mod.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
+} from "../../lib/wire/mod.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { Authorizer } from "../clients/authorizer.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

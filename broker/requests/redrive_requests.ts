@@ -6,8 +6,8 @@
 
 import type { CommandOf, Redrive, RedriveDetails, RedriveInfo } from "../../queue/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { redriveRequests } from "../../wire/messages/redrive_messages.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { redriveRequests } from "../../lib/wire/messages/redrive_messages.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";

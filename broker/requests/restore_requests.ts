@@ -18,12 +18,12 @@ import {
   commandPartitionId,
   decodeCommand,
   type RequestOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   RESTORE_NAMES_MAX,
   type restoreRequests,
   type UsedIds,
-} from "../../wire/messages/restore_messages.ts";
+} from "../../lib/wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { firstIds } from "../restore/first_ids.ts";

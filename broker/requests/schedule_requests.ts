@@ -20,8 +20,8 @@ import {
 import { VERBS } from "../../queue/tables/access.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
 import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
-import { encodeHeaders, measureMessage, type RequestOf } from "../../wire/mod.ts";
-import type { scheduleRequests } from "../../wire/messages/schedule_messages.ts";
+import { encodeHeaders, measureMessage, type RequestOf } from "../../lib/wire/mod.ts";
+import type { scheduleRequests } from "../../lib/wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import type { Shard } from "../shard/shard.ts";

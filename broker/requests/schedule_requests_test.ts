@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { CommandOf, ScheduledMessage, ScheduleTiming } from "../../queue/mod.ts";
-import { decodeFrame, decodeReply, type Frame, type RequestOf } from "../../wire/mod.ts";
+import { decodeFrame, decodeReply, type Frame, type RequestOf } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { RequestDispatcher } from "../dispatch/request_dispatcher.ts";
 import { addSchedule } from "./schedule_requests.ts";

@@ -5,9 +5,9 @@
  */
 
 import { type CommandOf, hasFeature } from "../../queue/mod.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { sessionRequests } from "../../wire/messages/session_messages.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { sessionRequests } from "../../lib/wire/messages/session_messages.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import {
   type Applied,
   rejectConflict,

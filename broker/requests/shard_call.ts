@@ -16,7 +16,7 @@ import {
 } from "../../queue/mod.ts";
 import type { Verdict } from "../../queue/format/resources.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import {
   type ClientRequest,
   encodeError,
@@ -28,7 +28,7 @@ import {
   type RequestKind,
   type ServerReply,
   type WireLimits,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { demandOf } from "../admission/commands.ts";
 import type { Denial, Permission } from "../clients/permissions.ts";
 import type { ResponseBudget } from "../clients/response_budget.ts";

@@ -21,8 +21,8 @@ import {
   topicDifferences,
   topicNotFound,
 } from "../../queue/topics/topics.ts";
-import type { RequestOf } from "../../wire/mod.ts";
-import type { topicRequests } from "../../wire/messages/topic_messages.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { topicRequests } from "../../lib/wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";

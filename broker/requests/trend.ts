@@ -5,7 +5,7 @@
  */
 
 import { isReplyQueue } from "../../queue/mod.ts";
-import type { RequestOf } from "../../wire/mod.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
 import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { Slices } from "../common/slices.ts";
 import type { ShardCall } from "./shard_call.ts";

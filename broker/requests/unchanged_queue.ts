@@ -15,7 +15,7 @@ import {
   queueSettingsProblem,
   settingsConflict,
 } from "../../queue/mod.ts";
-import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
+import type { ClientRequest, RequestOf } from "../../lib/wire/mod.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { reportedQueue } from "../inspection/queue_page.ts";

@@ -6,8 +6,8 @@
 
 import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 import { type CommandOf, hasFeature } from "../../queue/mod.ts";
-import type { UsedIds } from "../../wire/messages/restore_messages.ts";
-import { COMMAND_BOUNDS } from "../../wire/mod.ts";
+import type { UsedIds } from "../../lib/wire/messages/restore_messages.ts";
+import { COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 
 /** More partitions than a cluster creates between a backup and its restore. */
 const PARTITION_IDS_AHEAD = 100_000;

@@ -20,8 +20,8 @@ import type {
 import type { Checkpoint } from "../../queue/features/checkpoints.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
-import { forEachConcurrently } from "../../runtime/waiting.ts";
-import { partitionIdsOf } from "../../wire/mod.ts";
+import { forEachConcurrently } from "../../lib/runtime/waiting.ts";
+import { partitionIdsOf } from "../../lib/wire/mod.ts";
 import {
   packCheckpoints,
   packMessages,
@@ -40,7 +40,7 @@ import {
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
 import { ScratchCluster, unrestorableError } from "./scratch_cluster.ts";
-import type { UsedIds } from "../../wire/messages/restore_messages.ts";
+import type { UsedIds } from "../../lib/wire/messages/restore_messages.ts";
 
 /** The contents of a backup. */
 export interface SavedCluster {

@@ -32,7 +32,7 @@ import {
   type PublishBatch,
   renamedBatchHeaders,
   restoredJobHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   forwardPrefixOf,
   missingDeadLetterTopicMessage,

@@ -6,7 +6,7 @@
 
 import type { QueueInfo, Subscription } from "../../queue/mod.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
-import type { UsedIds } from "../../wire/messages/restore_messages.ts";
+import type { UsedIds } from "../../lib/wire/messages/restore_messages.ts";
 
 /** The target cluster. Every request is idempotent. */
 export interface RestoringCluster {

@@ -15,7 +15,7 @@ import {
 } from "../../queue/mod.ts";
 import { hasByteLimit, hasSizeLimit, QUEUE_SETTINGS } from "../../queue/format/settings.ts";
 import type { Entry } from "../../raft/mod.ts";
-import { decodeCommand, stampCommand } from "../../wire/mod.ts";
+import { decodeCommand, stampCommand } from "../../lib/wire/mod.ts";
 import type { MessageSource } from "../reconcilers/packed_partition.ts";
 
 export type SavedEntry = Pick<Entry, "index" | "term" | "data">;

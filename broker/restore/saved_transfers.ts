@@ -29,7 +29,7 @@ import {
   PublishArena,
   PublishBatch,
   readMessageDetails,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import { addTransferred, isReturn } from "../reconcilers/transferred_message.ts";
 import { PendingCopies, UNSENT_ID } from "../backup/pending_copies.ts";

@@ -14,7 +14,7 @@ import {
   RestoreDryRun,
   ShardMachine,
 } from "../../queue/mod.ts";
-import { checkArriveMessages, decodeCommand, encodeCommand } from "../../wire/mod.ts";
+import { checkArriveMessages, decodeCommand, encodeCommand } from "../../lib/wire/mod.ts";
 import { BackupFileError } from "../backup/backup_reader.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { completeTasks } from "./catalog_tasks.ts";

@@ -12,7 +12,7 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 
 /** The streak of pairs that enables the delay. */
 const STREAK_MIN = 8;

@@ -9,8 +9,8 @@
  */
 
 import { type PartitionFlow, type ShardMachine, Tally } from "../../queue/mod.ts";
-import type { FlowRates } from "../../wire/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { FlowRates } from "../../lib/wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { WallClock } from "../cluster/cluster_clock.ts";
 import { PartitionCounters } from "./partition_counters.ts";
 import { Trend } from "./trend.ts";

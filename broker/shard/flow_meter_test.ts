@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { queueSettings, SettleOperation, ShardMachine } from "../../queue/mod.ts";
 import { FlowMeter } from "./flow_meter.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { encodeReplicaFrame } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { encodeReplicaFrame } from "../../lib/wire/mod.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { Logger } from "../common/logger.ts";
 import { isSettled } from "../replication/replacement.ts";

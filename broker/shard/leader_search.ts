@@ -6,7 +6,7 @@
  */
 
 import type { NodeId, Raft } from "../../raft/mod.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Raft } from "../../raft/mod.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { LeaderSearch } from "./leader_search.ts";
 

@@ -6,8 +6,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 
 const CHECK_MS = 10;
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { type StartedNode, whenServing } from "./readiness.ts";
 
 /** A shard controlled by the test, with a clock that skips every wait. */

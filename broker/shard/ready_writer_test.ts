@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Message, Raft, Ready } from "../../raft/mod.ts";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import type { ShardLimits } from "../common/config.ts";
 import { shardHost } from "../cluster/_testing.ts";
 import { ReadyWriter } from "./ready_writer.ts";

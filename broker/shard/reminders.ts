@@ -13,7 +13,7 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { encodeTermRegression, type PeerState } from "../../wire/mod.ts";
+import { encodeTermRegression, type PeerState } from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { TermMemory } from "../replication/term_memory.ts";
 

@@ -4,7 +4,7 @@ import {
   decodeTermRegression,
   type PeerState,
   type ReplicaTerm,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { Reminders } from "./reminders.ts";
 import { TermMemory } from "../replication/term_memory.ts";
 

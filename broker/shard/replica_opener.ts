@@ -26,7 +26,7 @@ import {
 } from "../common/config.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { newReplica, type ReplicaId } from "../common/replica_id.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

@@ -58,9 +58,9 @@ import {
   type EncodableCommand,
   encodeCommand,
   type FailedEntry,
-} from "../../wire/mod.ts";
-import { afterSends, soon } from "../../runtime/soon.ts";
-import { asError } from "../../runtime/thrown.ts";
+} from "../../lib/wire/mod.ts";
+import { afterSends, soon } from "../../lib/runtime/soon.ts";
+import { asError } from "../../lib/runtime/thrown.ts";
 import { AccessGate } from "../clients/access_gate.ts";
 import { ClusterFacts } from "./cluster_facts.ts";
 import { CommitDelay } from "./commit_delay.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Effects, RevokedLogins } from "../../queue/mod.ts";
-import { encodePush } from "../../wire/mod.ts";
+import { encodePush } from "../../lib/wire/mod.ts";
 import { type Attachment, type ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";

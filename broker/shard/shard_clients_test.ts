@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { EncodableCommand } from "../../wire/mod.ts";
+import type { EncodableCommand } from "../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

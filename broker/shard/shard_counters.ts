@@ -5,7 +5,7 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { ErrorName } from "../../wire/mod.ts";
+import type { ErrorName } from "../../lib/wire/mod.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
 
 /**

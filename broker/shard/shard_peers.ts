@@ -41,8 +41,8 @@ import {
   PeerFrameType,
   previousChecksumOf,
   type ReplicaNotice,
-} from "../../wire/mod.ts";
-import { sleep } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { Abstention } from "../replication/abstention.ts";
 import type { ShardLimits } from "../common/config.ts";
 import { DivergedLogError } from "../replication/divergence.ts";

@@ -7,8 +7,8 @@
 
 import type { NodeId } from "../../raft/mod.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
-import type { Frame, PeerState, ReplicaTerm } from "../../wire/mod.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { Frame, PeerState, ReplicaTerm } from "../../lib/wire/mod.ts";
 import { DEFAULT_TIMINGS, type NodeConfig } from "../common/config.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
 import { isSettled } from "../replication/replacement.ts";

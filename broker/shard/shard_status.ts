@@ -6,7 +6,7 @@
 
 import type { JobMemory } from "../../queue/mod.ts";
 import type { ProgressStatus, RaftStatus } from "../../raft/mod.ts";
-import type { FollowerStatus, ShardStatus } from "../../wire/mod.ts";
+import type { FollowerStatus, ShardStatus } from "../../lib/wire/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import { keepsUp } from "../replication/member_plan.ts";
 import { isSole } from "../replication/replacement.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { PartitionFlow } from "../../queue/mod.ts";
-import type { TrendMinute } from "../../wire/mod.ts";
+import type { TrendMinute } from "../../lib/wire/mod.ts";
 import type { Slices } from "../common/slices.ts";
 import {
   addCounts,

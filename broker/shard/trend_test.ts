@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { assert, integer, property, tuple, uniqueArray } from "fast-check";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { Slices } from "../common/slices.ts";
 import { FlowMeter } from "./flow_meter.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
 
 export interface WriteCounts extends LatencyCounts {

@@ -6,9 +6,9 @@
  */
 
 import type { Command, CommandMeta, Reply, ShardMachine } from "../../queue/mod.ts";
-import { asError } from "../../runtime/thrown.ts";
-import { LaterVersionError } from "../../wire/format/errors.ts";
-import { decodeCommand, type FailedEntry } from "../../wire/mod.ts";
+import { asError } from "../../lib/runtime/thrown.ts";
+import { LaterVersionError } from "../../lib/wire/format/errors.ts";
+import { decodeCommand, type FailedEntry } from "../../lib/wire/mod.ts";
 
 /** Stands for the kind of a command that cannot be decoded. */
 export const UNDECODABLE = "undecodable";

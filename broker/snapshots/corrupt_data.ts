@@ -5,7 +5,7 @@
  */
 
 import type { PartitionView, ShardMachine } from "../../queue/mod.ts";
-import type { CorruptData } from "../../wire/mod.ts";
+import type { CorruptData } from "../../lib/wire/mod.ts";
 import type { Slices } from "../common/slices.ts";
 import { gatherLiveSet } from "./live_set.ts";
 

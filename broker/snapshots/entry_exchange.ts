@@ -19,7 +19,7 @@ import {
   encodeEntriesResponse,
   type EntriesResponse,
   requestedEntriesMax,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

@@ -12,7 +12,7 @@ import {
   IndexSet,
   type ShardStore,
 } from "../../storage/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { Slices } from "../common/slices.ts";
 
 /** The live set of a larger snapshot would delay startup noticeably. */

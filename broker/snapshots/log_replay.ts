@@ -19,8 +19,8 @@ import {
   readShardSnapshot,
   type StoredSnapshot,
 } from "../../storage/mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
-import { commandTimestampMs } from "../../wire/mod.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
+import { commandTimestampMs } from "../../lib/wire/mod.ts";
 import { applyCommand, ApplyError, decodeEntry } from "./apply_failure.ts";
 import { openMachine } from "./machine_codec.ts";
 

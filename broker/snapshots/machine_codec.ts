@@ -6,7 +6,7 @@
  *  4 parts, concatenated (`queue/format/machine_snapshot.ts`)
  * ```
  *
- * A part is a small, self-contained section of the state. `wire/commands/part_codec.ts` defines its
+ * A part is a small, self-contained section of the state. `lib/wire/commands/part_codec.ts` defines its
  * layout.
  *
  * Parts are small, so neither side holds a large encoded state in memory, and other work can run in
@@ -31,7 +31,7 @@ import {
   partHeadBytes,
   readU32,
   writeU32,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 const formatVersion = 2;
 const formatBytes = 4;

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { ForeignStateError } from "../../storage/mod.ts";
-import { concatBytes } from "../../wire/mod.ts";
+import { concatBytes } from "../../lib/wire/mod.ts";
 import {
   decodeMachine,
   encodeMachine,

@@ -11,8 +11,8 @@
  * @module
  */
 
-import { messageOf } from "../../runtime/thrown.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import type { DamagedLog, RecordEntry, RepairState, SurveyedSegment } from "../../storage/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { CorruptFileError } from "../../storage/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";

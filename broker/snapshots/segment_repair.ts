@@ -24,7 +24,7 @@ import {
   type RepairWork,
   type StoredSnapshot,
 } from "../../storage/mod.ts";
-import type { CorruptData } from "../../wire/mod.ts";
+import type { CorruptData } from "../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";

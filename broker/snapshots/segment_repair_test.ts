@@ -4,12 +4,12 @@ import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { type Client, FlowMQError, type NodeStatus } from "../../client/mod.ts";
 import { Overviews } from "../../http/common/overview.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { decodeRecords, encodeRecords, readShardRecords } from "../../storage/mod.ts";
 import { plantCommandBug } from "../../tests/cluster/planted_bug.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { skipEntry } from "../recovery/skip_entry.ts";
 import type { Shard } from "../shard/shard.ts";
 

@@ -33,8 +33,8 @@ import {
   type SnapshotInProgress,
   type StoredSnapshot,
 } from "../../storage/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { concatBytes } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { concatBytes } from "../../lib/wire/mod.ts";
 import { LiveSetBuilder } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";
 import type { SegmentRepair } from "./segment_repair.ts";

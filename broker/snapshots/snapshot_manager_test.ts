@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { ShardMachine } from "../../queue/mod.ts";
 import type { ProgressStatus, Raft } from "../../raft/mod.ts";
 import type { ShardStore } from "../../storage/mod.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { SnapshotManager } from "./snapshot_manager.ts";
 import { SnapshotSpace } from "./snapshot_space.ts";
 import { until } from "../../tests/waiting.ts";

@@ -25,9 +25,9 @@ import {
   encodeSnapshotAck,
   type SnapshotBegin,
   type SnapshotChunk,
-} from "../../wire/mod.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
-import { asError } from "../../runtime/thrown.ts";
+} from "../../lib/wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { asError } from "../../lib/runtime/thrown.ts";
 import { gatherLiveSet } from "./live_set.ts";
 import { MachineDecoder, MalformedStateError } from "./machine_codec.ts";
 import type { RunningShard } from "../common/running_shard.ts";

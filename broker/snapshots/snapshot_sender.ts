@@ -21,8 +21,12 @@ import {
   type RecordEntry,
   recordSpans,
 } from "../../storage/mod.ts";
-import { encodeSnapshotBegin, encodeSnapshotChunkHead, type SnapshotAck } from "../../wire/mod.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
+import {
+  encodeSnapshotBegin,
+  encodeSnapshotChunkHead,
+  type SnapshotAck,
+} from "../../lib/wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";

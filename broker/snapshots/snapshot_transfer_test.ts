@@ -6,7 +6,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { InstallSnapshot } from "../../raft/mod.ts";
 import { queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { IndexSet, ShardStore, type StagedShard } from "../../storage/mod.ts";
 import {
   concatBytes,
@@ -16,8 +16,8 @@ import {
   decodeSnapshotBegin,
   decodeSnapshotChunk,
   PeerFrameType,
-} from "../../wire/mod.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { shardHost } from "../cluster/_testing.ts";
 import { liveSetOf } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";

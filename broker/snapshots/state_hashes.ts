@@ -10,7 +10,7 @@
 
 import type { ShardMachine } from "../../queue/mod.ts";
 import { crc32c } from "../../storage/mod.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { Slices } from "../common/slices.ts";
 import { encodeMachine } from "./machine_codec.ts";
 

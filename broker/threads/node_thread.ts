@@ -10,8 +10,8 @@
 
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
-import { clientProtocolVersion, defaultLimits, type PeerState } from "../../wire/mod.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { clientProtocolVersion, defaultLimits, type PeerState } from "../../lib/wire/mod.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { type KnownCluster, rootOf } from "../cluster/cluster_identity.ts";
 import { ClusterView } from "../cluster/cluster_view.ts";

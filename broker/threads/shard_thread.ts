@@ -12,17 +12,17 @@
 
 import type { NodeId } from "../../raft/mod.ts";
 import { DataDirectory } from "../../storage/mod.ts";
-import { Renewable } from "../../runtime/renewable.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
 import type {
   Address,
   Listener,
   NodeRuntime,
   ServerTls,
   ThreadPort,
-} from "../../runtime/runtime.ts";
+} from "../../lib/runtime/runtime.ts";
 import type { JobMemory } from "../../queue/mod.ts";
-import { asError, messageOf } from "../../runtime/thrown.ts";
-import { decodePeerState, type Frame, PeerFrameType } from "../../wire/mod.ts";
+import { asError, messageOf } from "../../lib/runtime/thrown.ts";
+import { decodePeerState, type Frame, PeerFrameType } from "../../lib/wire/mod.ts";
 import { rejectNotLeader, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { Members } from "../cluster/members.ts";

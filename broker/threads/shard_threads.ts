@@ -8,8 +8,8 @@
 import type { Verdict } from "../../queue/format/resources.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { NodeRuntime, ThreadPort } from "../../runtime/runtime.ts";
-import type { Frame, PeerState, ReplicaTerm, ShardStatus } from "../../wire/mod.ts";
+import type { NodeRuntime, ThreadPort } from "../../lib/runtime/runtime.ts";
+import type { Frame, PeerState, ReplicaTerm, ShardStatus } from "../../lib/wire/mod.ts";
 import type { ClockDifference } from "../cluster/cluster_clock.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { NodeConfig } from "../common/config.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
-import type { PeerState } from "../../wire/mod.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { PeerState } from "../../lib/wire/mod.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";

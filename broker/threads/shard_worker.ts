@@ -4,8 +4,8 @@
  * @module
  */
 
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { portToParent } from "../../runtime/platforms/deno_threads.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { portToParent } from "../../lib/runtime/platforms/deno_threads.ts";
 import { runShardThread } from "./shard_thread.ts";
 
 runShardThread(portToParent(), denoNodeRuntime());

@@ -9,8 +9,8 @@
  */
 
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
-import type { ThreadPort } from "../../runtime/runtime.ts";
-import { Frame, readU32 } from "../../wire/mod.ts";
+import type { ThreadPort } from "../../lib/runtime/runtime.ts";
+import { Frame, readU32 } from "../../lib/wire/mod.ts";
 import type { RelayEnds } from "../connections/relay_host.ts";
 
 export interface FramesMessage {

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
+import { decodeFrame, encodeFrame } from "../../lib/wire/mod.ts";
 import { unwrapPeerFrame, wrapPeerFrame } from "./thread_frames.ts";
 import { type FramesMessage, ThreadConnection } from "./thread_connection.ts";
 

@@ -11,7 +11,7 @@ import {
   frameHeaderBytes,
   newBytes,
   writeFrameHeader,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 /** The frame type of the wrapper. No frame between nodes uses it. */
 export const PEER_FRAME = 255;

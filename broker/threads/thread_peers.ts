@@ -7,8 +7,8 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
-import type { PeerState } from "../../wire/mod.ts";
+import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { PeerState } from "../../lib/wire/mod.ts";
 import type { ClusterHello } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
 import { memoryLimitOf, type NodeConfig, peerBytesMax } from "../common/config.ts";

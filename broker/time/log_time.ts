@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { CLOCK_TOLERANCE_MS, type WallClock } from "../cluster/cluster_clock.ts";
 
 /** The maximum slew rate: one second of difference takes 16 seconds to correct. */

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { LogTime } from "./log_time.ts";
 
 const START_MS = 1_900_000_000_000;

@@ -6,7 +6,7 @@
  */
 
 import type { ShardMachine } from "../../queue/mod.ts";
-import { commandTimestampMs, movedPublishTime } from "../../wire/mod.ts";
+import { commandTimestampMs, movedPublishTime } from "../../lib/wire/mod.ts";
 
 /** The publish time of a message in an entry, in log time. */
 export function publishedAtMs(

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { parseDuration } from "../../text/times.ts";
+import { parseDuration } from "../../lib/text/times.ts";
 import type { ScheduleTiming } from "../../queue/mod.ts";
 import { CronFieldError, readCronFields } from "./cron_fields.ts";
 import { CRON_ALIASES } from "./cron_times.ts";

@@ -5,7 +5,7 @@
  */
 
 import { BackupReader } from "../../broker/backup/backup_reader.ts";
-import { decodeMessage, decodeUtf8, messageBoundsIn } from "../../wire/mod.ts";
+import { decodeMessage, decodeUtf8, messageBoundsIn } from "../../lib/wire/mod.ts";
 
 /**
  * Returns the bodies of a backup's ready, delayed and leased messages, and of those in an outbox.

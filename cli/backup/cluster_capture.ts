@@ -9,9 +9,9 @@
 
 import { type ClientCore, type Connection, Deadline } from "../../client/internal.ts";
 import { ConnectionLostError, FlowMQError } from "../../mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep, untilAborted } from "../../runtime/waiting.ts";
-import { ErrorCode, type ReplyTo } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep, untilAborted } from "../../lib/runtime/waiting.ts";
+import { ErrorCode, type ReplyTo } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 

@@ -4,7 +4,7 @@ import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
-import { ErrorCode, hashToken } from "../../wire/mod.ts";
+import { ErrorCode, hashToken } from "../../lib/wire/mod.ts";
 import { type Call, fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
 import { exportedLine } from "../messages/exported_message.ts";

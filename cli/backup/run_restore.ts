@@ -9,9 +9,9 @@
 import type { Restorer } from "../../broker/restore/restoration.ts";
 import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { sleep } from "../../runtime/waiting.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";

@@ -7,7 +7,7 @@
 import { BackupWriter } from "../../broker/backup/backup_writer.ts";
 import { version } from "../../broker/common/version.ts";
 import { ShardMachine } from "../../queue/mod.ts";
-import { concatBytes, encodePart } from "../../wire/mod.ts";
+import { concatBytes, encodePart } from "../../lib/wire/mod.ts";
 import type { CapturedPiece, ClusterCapture } from "./cluster_capture.ts";
 
 /**

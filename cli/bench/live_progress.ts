@@ -4,8 +4,8 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { repeat } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
 import { formatCount } from "../terminal/format.ts";
 import { ProgressLine } from "../terminal/progress.ts";
 import type { Output } from "../terminal/terminal.ts";

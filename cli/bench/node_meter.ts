@@ -8,8 +8,8 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { repeat } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
 import { type ProcessUsage, processUsage } from "../local_cluster/local_processes.ts";
 
 /** Combined resource usage of the nodes. */

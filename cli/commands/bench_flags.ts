@@ -5,7 +5,7 @@
  */
 
 import { DEFAULT_SHARDS, SHARDS_MAX, THREADS_MAX } from "../../broker/common/config.ts";
-import { prefetchMax } from "../../wire/format/limits.ts";
+import { prefetchMax } from "../../lib/wire/format/limits.ts";
 import { clusterFlags } from "../flags/common_arguments.ts";
 import { UsageError } from "../terminal/failures.ts";
 import {

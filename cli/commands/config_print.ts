@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import type { ExplicitValue } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
 import { configFlag, jsonFlag } from "../flags/common_arguments.ts";

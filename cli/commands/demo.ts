@@ -4,7 +4,7 @@
  * @module
  */
 
-import { frameBytesMax } from "../../wire/format/limits.ts";
+import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { DemoNarrator } from "../demo/demo_narrator.ts";

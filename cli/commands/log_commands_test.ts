@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Queue } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
-import { replyQueueOf } from "../../wire/mod.ts";
+import { replyQueueOf } from "../../lib/wire/mod.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 

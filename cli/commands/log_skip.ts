@@ -7,8 +7,8 @@
 import { resolve } from "node:path";
 import type { RemovedMessage, SkipResult } from "../../broker/recovery/skip_entry.ts";
 import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
-import { undoSkipAdvice } from "../../health/halted_shards.ts";
-import { shellWord } from "../../text/shell.ts";
+import { undoSkipAdvice } from "../../lib/health/halted_shards.ts";
+import { shellWord } from "../../lib/text/shell.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { integerFlag, switchFlag } from "../flags/flags.ts";

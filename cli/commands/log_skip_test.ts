@@ -5,7 +5,7 @@ import { Overviews } from "../../http/common/overview.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
-import { encodeCommand } from "../../wire/mod.ts";
+import { encodeCommand } from "../../lib/wire/mod.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";

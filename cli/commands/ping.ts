@@ -5,14 +5,14 @@
  */
 
 import { parseServer } from "../../client/internal.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Dialer } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
-import { isAmqp } from "../../wire/format/frame.ts";
-import { encodeRequest } from "../../wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Dialer } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
+import { isAmqp } from "../../lib/wire/format/frame.ts";
+import { encodeRequest } from "../../lib/wire/mod.ts";
 import { tlsOf } from "../messages/cluster_client.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

@@ -5,7 +5,7 @@
  */
 
 import { makeToken } from "../../client/internal.ts";
-import { hashToken } from "../../wire/format/token_hash.ts";
+import { hashToken } from "../../lib/wire/format/token_hash.ts";
 import { adminRequestPath, writeAdminRequest } from "../node/admin_file.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";

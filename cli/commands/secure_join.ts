@@ -5,7 +5,7 @@
  */
 
 import type { UserRecord, Users } from "../../mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { formatTimestamp } from "../messages/schedule_text.ts";
 import { parseNodeHosts } from "../flags/flag_values.ts";

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertNotEquals, assertStringIncludes } from
 import { X509Certificate } from "node:crypto";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { createAuthority } from "../node/certificates.ts";
-import { hashToken } from "../../wire/format/token_hash.ts";
+import { hashToken } from "../../lib/wire/format/token_hash.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { tokenHashIn } from "../node/secure_folder.ts";
 

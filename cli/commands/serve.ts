@@ -12,7 +12,7 @@ import {
   THREADS_MAX,
 } from "../../broker/common/config.ts";
 import { NODE_ID_MAX } from "../../broker/common/replica_id.ts";
-import { parseAddress } from "../../runtime/address.ts";
+import { parseAddress } from "../../lib/runtime/address.ts";
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
@@ -37,7 +37,7 @@ import {
 } from "../flags/flags.ts";
 import { adoptCorrectedToken, joinCredential } from "../node/join_token.ts";
 import { bootstrapDelayMs, resolveAddressing } from "../node/node_addressing.ts";
-import { keepFreedMemory } from "../../runtime/platforms/deno_libc.ts";
+import { keepFreedMemory } from "../../lib/runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";

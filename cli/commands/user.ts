@@ -173,7 +173,7 @@ const userEdit = clusterCommand({
 
 async function passwordHashIn(path: string): Promise<string> {
   const password = readSecret(path);
-  const { hashPassword } = await import("../../wire/format/password_hash.ts");
+  const { hashPassword } = await import("../../lib/wire/format/password_hash.ts");
   return hashPassword(password, crypto.getRandomValues(new Uint8Array(PASSWORD_SALT_BYTES)));
 }
 

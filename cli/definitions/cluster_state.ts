@@ -13,7 +13,7 @@ import type { Subscription } from "../../queue/format/topic.ts";
 import type { UserRecord } from "../../queue/format/users.ts";
 import { normalPolicy } from "../../queue/policies/policy_rules.ts";
 import { AccessTable, VERBS } from "../../queue/tables/access.ts";
-import { hashToken, type ReplyTo } from "../../wire/mod.ts";
+import { hashToken, type ReplyTo } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { LOCK_QUEUE } from "./lock.ts";

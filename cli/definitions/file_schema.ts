@@ -5,7 +5,7 @@
  * @module
  */
 
-import { userLimits } from "../../wire/messages/access_messages.ts";
+import { userLimits } from "../../lib/wire/messages/access_messages.ts";
 import {
   annotate,
   boolean,
@@ -24,9 +24,9 @@ import { settingShape } from "../../http/common/shapes.ts";
 import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../queue/policies/policy_rules.ts";
-import { policy } from "../../wire/messages/policy_messages.ts";
-import { scheduledMessage } from "../../wire/messages/schedule_messages.ts";
-import { subscription, topicOptions } from "../../wire/messages/topic_messages.ts";
+import { policy } from "../../lib/wire/messages/policy_messages.ts";
+import { scheduledMessage } from "../../lib/wire/messages/schedule_messages.ts";
+import { subscription, topicOptions } from "../../lib/wire/messages/topic_messages.ts";
 import { type Schema, unitOf } from "./file_values.ts";
 
 type SettingName = keyof QueueSettings;

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { closestWord } from "../../text/edit_distance.ts";
-import { parseRate, writeRate } from "../../text/rates.ts";
-import { parseDuration, writeDuration } from "../../text/times.ts";
-import { parseSize, writeSize } from "../../text/sizes.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
+import { parseRate, writeRate } from "../../lib/text/rates.ts";
+import { parseDuration, writeDuration } from "../../lib/text/times.ts";
+import { parseSize, writeSize } from "../../lib/text/sizes.ts";
 import type { Finding, Path } from "./model.ts";
 
 /** The keywords that the schema of a definitions file uses. */

@@ -7,7 +7,7 @@
 
 import { coreOf, createTemporaryQueue, hasCode } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { formatMs } from "../terminal/format.ts";

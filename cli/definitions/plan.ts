@@ -11,7 +11,7 @@
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.ts";
-import { setPolicyRequest } from "../../wire/messages/policy_messages.ts";
+import { setPolicyRequest } from "../../lib/wire/messages/policy_messages.ts";
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";

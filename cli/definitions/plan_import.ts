@@ -18,7 +18,7 @@ import {
 } from "../../queue/routing/dead_letter_route.ts";
 import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
-import { shellWord } from "../../text/shell.ts";
+import { shellWord } from "../../lib/text/shell.ts";
 import {
   type Definitions,
   IMPORTED_POLICY_PREFIX,

@@ -10,7 +10,7 @@ import { ScheduleError, ScheduleTimes } from "../../broker/time/schedule_times.t
 import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
 import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../queue/format/topic.ts";
 import { scheduleTimingProblem } from "../../queue/mod.ts";
-import { checkHeaders, isArgumentError } from "../../wire/mod.ts";
+import { checkHeaders, isArgumentError } from "../../lib/wire/mod.ts";
 import { type StoredSchedule, unreadableScheduleMessage } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { ScheduleDefinition } from "./model.ts";

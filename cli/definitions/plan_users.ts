@@ -14,7 +14,7 @@ import {
   type TokenRecord,
   type UserLimits,
 } from "../../queue/format/users.ts";
-import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
+import { hashPassword, matchesPassword } from "../../lib/wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";

@@ -5,7 +5,7 @@
  */
 
 import { isSameSetting } from "../../queue/format/settings.ts";
-import type { RequestOf } from "../../wire/mod.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
 import { type Mapping, withUnit } from "./file_values.ts";
 import type { Path } from "./model.ts";
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { repeat } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
 import { type Client, connect, type Delivery } from "../../mod.ts";
 import { statusOf, waitForApplied, waitForLeader } from "../messages/cluster_view.ts";
 import { DeliveryLedger, type Verdict } from "../bench/delivery_ledger.ts";

@@ -10,7 +10,7 @@
  */
 
 import { parseArgs } from "../terminal/std.ts";
-import { closestWord } from "../../text/edit_distance.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { foreignFlagHint } from "./foreign_flags.ts";
 import type { Flag, Flags, FlagValues } from "./flags.ts";

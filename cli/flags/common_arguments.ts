@@ -6,7 +6,7 @@
  */
 
 import { parseJobId, parseMessageId } from "../../client/basics.ts";
-import { priorityMax } from "../../wire/format/limits.ts";
+import { priorityMax } from "../../lib/wire/format/limits.ts";
 import type { ExplicitValue } from "./arguments.ts";
 import { UsageError } from "../terminal/failures.ts";
 import {

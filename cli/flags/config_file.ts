@@ -9,7 +9,7 @@
  */
 
 import { parseToml } from "../terminal/std.ts";
-import { closestWord } from "../../text/edit_distance.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
 import { type ExplicitValue, flagName, parseFlagValue } from "./arguments.ts";
 import { fileFailure } from "../terminal/describe_error.ts";
 import { UsageError } from "../terminal/failures.ts";

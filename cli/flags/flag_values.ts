@@ -8,17 +8,17 @@
 
 import type { ClusterMember } from "../../broker/common/config.ts";
 import { permissionProblem } from "../../queue/tables/access.ts";
-import { DEFAULT_PORT, formatAddress, parseAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
-import { parseSize, writeSize } from "../../text/sizes.ts";
+import { DEFAULT_PORT, formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
+import { parseSize, writeSize } from "../../lib/text/sizes.ts";
 import {
   isLocalTime,
   parseDuration,
   parsePastTime,
   parseTime,
   writeDuration,
-} from "../../text/times.ts";
-export { parseRate } from "../../text/rates.ts";
+} from "../../lib/text/times.ts";
+export { parseRate } from "../../lib/text/rates.ts";
 import { localTimeZoneProblem } from "./local_time_zone.ts";
 import { exists } from "../terminal/paths.ts";
 

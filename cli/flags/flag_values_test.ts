@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { parseSize, writeSize } from "../../text/sizes.ts";
+import { parseSize, writeSize } from "../../lib/text/sizes.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import {
   findUnexpandedVariable,

@@ -25,7 +25,7 @@ import {
   parseSizeWithin,
   parseUsableAddress,
 } from "./flag_values.ts";
-import { parseTag } from "../../text/tags.ts";
+import { parseTag } from "../../lib/text/tags.ts";
 
 /** The user-facing properties of a flag. */
 interface FlagInfo {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { editDistance } from "../../text/edit_distance.ts";
+import { editDistance } from "../../lib/text/edit_distance.ts";
 
 const prefix = "FLOWMQ_";
 

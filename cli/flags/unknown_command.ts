@@ -7,7 +7,7 @@
  * @module
  */
 
-import { closestWord } from "../../text/edit_distance.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
 import type { Command } from "./command.ts";
 
 /** The nouns of our commands, with their synonyms in other tools. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { TextLineStream } from "../terminal/std.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { parseAddress } from "../../runtime/address.ts";
+import { parseAddress } from "../../lib/runtime/address.ts";
 
 /** The LISTEN state in `/proc/net/tcp`. */
 const listening = "0A";

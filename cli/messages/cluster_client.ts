@@ -12,9 +12,9 @@ import {
   RequestTimeoutError,
   type TlsSettings,
 } from "../../mod.ts";
-import { denoClientRuntime, denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
-import { ErrorCode, MalformedFrameError } from "../../wire/mod.ts";
+import { denoClientRuntime, denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
+import { ErrorCode, MalformedFrameError } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatMs } from "../terminal/format.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { startNode } from "../../broker/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { allocateAddresses } from "../../tests/loopback.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { connect } from "../../mod.ts";

@@ -9,8 +9,8 @@
 
 import type { NodeStatus } from "../../mod.ts";
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
-import type { NodeView } from "../../health/cluster_health.ts";
-import { formatNodeIds } from "../../text/node_names.ts";
+import type { NodeView } from "../../lib/health/cluster_health.ts";
+import { formatNodeIds } from "../../lib/text/node_names.ts";
 import { hasFeature } from "../../queue/format/feature_level.ts";
 
 /** A node that blocks or defers the next feature level. */

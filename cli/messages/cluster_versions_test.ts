@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../../mod.ts";
-import { healthOf, type NodeView } from "../../health/cluster_health.ts";
+import { healthOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import { describeUpgradeBlockers, describeVersions, versionsOf } from "./cluster_versions.ts";
 import { memoryWarnings, upgradeProblems } from "./upgrade_check.ts";
 

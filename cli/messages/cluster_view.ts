@@ -5,8 +5,8 @@
  */
 
 import { type Client, ErrorCode, FlowMQError, type NodeInfo, type NodeStatus } from "../../mod.ts";
-import { type Leader, leaderOf, type NodeView } from "../../health/cluster_health.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
+import { type Leader, leaderOf, type NodeView } from "../../lib/health/cluster_health.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
 import { CommandError } from "../terminal/failures.ts";
 import type { LocalNode } from "../local_cluster/local_node.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";

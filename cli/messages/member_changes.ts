@@ -16,14 +16,14 @@ import { sleep } from "../terminal/waiting.ts";
 import { formatMs } from "../terminal/format.ts";
 import { JOIN_TIMEOUT_MS } from "../../broker/common/member_rules.ts";
 import { clusterNode, coreOf, memberList } from "../../client/internal.ts";
-import { healthOf, leaderOf, type NodeView } from "../../health/cluster_health.ts";
+import { healthOf, leaderOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { describeUpgradeBlockers, lostNodeAdvice, versionsOf } from "./cluster_versions.ts";
 import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
-import { formatNodeIds } from "../../text/node_names.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { formatNodeIds } from "../../lib/text/node_names.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 
 /** The polling interval. */
 const POLL_MS = 250;

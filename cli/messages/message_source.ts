@@ -6,7 +6,7 @@
  */
 
 import { concat } from "../terminal/std.ts";
-import { frameBytesMax } from "../../wire/format/limits.ts";
+import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatCount } from "../terminal/format.ts";

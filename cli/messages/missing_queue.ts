@@ -6,7 +6,7 @@
 
 import { type Client, parseMessageId, type QueueInfo, QueueNotFoundError } from "../../mod.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
-import { closestWord } from "../../text/edit_distance.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { describeRoute } from "../../queue/routing/dead_letter_route.ts";

@@ -6,8 +6,8 @@
  */
 
 import type { ClusterAdmin } from "../../mod.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { formatMs } from "../terminal/format.ts";
 import type { Output } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";

@@ -8,7 +8,7 @@ import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { SteppedClock } from "../terminal/stepped_clock.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 
 Deno.test("flowmq sub --timeout exits when an outage lasts that long", async () => {
   await using cluster = await TestCluster.start(1);

@@ -5,7 +5,7 @@
  */
 
 import { type Client, MessageTooLargeError, type Receipt } from "../../mod.ts";
-import { frameBytesMax } from "../../wire/format/limits.ts";
+import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { jsonLine } from "../terminal/command_output.ts";
 import { DeliveryPrinter } from "./delivery_printer.ts";
 import { describeError } from "../terminal/describe_error.ts";

@@ -22,7 +22,7 @@ import {
   oneLine,
   right,
 } from "../terminal/format.ts";
-import { consumersOf } from "../../health/queue_health.ts";
+import { consumersOf } from "../../lib/health/queue_health.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
 export function queueJson(report: QueueReport): Record<string, unknown> {

@@ -17,10 +17,10 @@ import {
 } from "../../queue/format/settings.ts";
 import { withoutReservedTags } from "../../queue/ports/reserved_tags.ts";
 import type { QueueSettings } from "../../mod.ts";
-import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
-import { writeRate } from "../../text/rates.ts";
-import { writeTags } from "../../text/tags.ts";
-import { writeDuration } from "../../text/times.ts";
+import { parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
+import { writeRate } from "../../lib/text/rates.ts";
+import { writeTags } from "../../lib/text/tags.ts";
+import { writeDuration } from "../../lib/text/times.ts";
 import { flagName } from "../flags/arguments.ts";
 import {
   choiceFlag,

@@ -6,8 +6,8 @@
 
 import type { Subscription, TopicInfo } from "../../mod.ts";
 import { withoutReservedTags } from "../../queue/ports/reserved_tags.ts";
-import { describeFilter } from "../../text/subscriptions.ts";
-import { writeTags } from "../../text/tags.ts";
+import { describeFilter } from "../../lib/text/subscriptions.ts";
+import { writeTags } from "../../lib/text/tags.ts";
 import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 

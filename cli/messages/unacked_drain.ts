@@ -9,7 +9,7 @@
 
 import { coreOf } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
 
 const POLL_MS = 100;

@@ -6,10 +6,10 @@
 
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { formatMany } from "../terminal/format.ts";
-import type { ClusterHealth, NodeHealth } from "../../health/cluster_health.ts";
+import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.ts";
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
-import { formatNodeIds } from "../../text/node_names.ts";
-import { formatBytes } from "../../text/sizes.ts";
+import { formatNodeIds } from "../../lib/text/node_names.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 
 /** The oldest version that can be upgraded directly to this one. */
 const OLDEST_VERSION = LEVEL_VERSIONS[0]!;

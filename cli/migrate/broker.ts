@@ -5,8 +5,8 @@
  */
 
 import { type FieldTable, ReplyCode } from "../../amqp/codec/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Clock, Dialer } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Clock, Dialer } from "../../lib/runtime/runtime.ts";
 import type { BrokerUrl } from "./broker_url.ts";
 import type { Dialect } from "./dialect.ts";
 import { flowMq } from "./flowmq_dialect.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { formatAddress, parseAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import { UsageError } from "../terminal/failures.ts";
 
 export interface BrokerUrl {

@@ -7,7 +7,7 @@
 
 import { LIST_QUEUE, type QueueStatus, STATUS_QUEUE } from "../../amqp/common/shovel.ts";
 import { MessageEncoder } from "../../amqp/messages/mod.ts";
-import { encodeHeaders } from "../../wire/mod.ts";
+import { encodeHeaders } from "../../lib/wire/mod.ts";
 import { declare, type Dialect, type MovedQueue } from "./dialect.ts";
 import type { Delivery, Link } from "./link.ts";
 

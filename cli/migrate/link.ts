@@ -21,9 +21,9 @@ import {
   readMethod,
   ReplyCode,
 } from "../../amqp/codec/mod.ts";
-import type { ByteStream, Clock } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
-import { repeat, withTimeout } from "../../runtime/waiting.ts";
+import type { ByteStream, Clock } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
+import { repeat, withTimeout } from "../../lib/runtime/waiting.ts";
 import { formatMs } from "../terminal/format.ts";
 
 /** A broker has closed a channel or a connection, or the connection is lost. */

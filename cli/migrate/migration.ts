@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import { forEachConcurrently } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { forEachConcurrently } from "../../lib/runtime/waiting.ts";
 import { sleep } from "../terminal/waiting.ts";
 import type { QueueMove } from "./queue_move.ts";
 

@@ -8,7 +8,7 @@
  */
 
 import { propertyOf, ReplyCode } from "../../amqp/codec/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { formatMany } from "../terminal/format.ts";
 import type { Broker } from "./broker.ts";
 import {

@@ -16,7 +16,7 @@ import {
   splitTable,
 } from "../../amqp/codec/mod.ts";
 import type { QueueLimit } from "../../amqp/common/shovel.ts";
-import { hashToken, utf8Length } from "../../wire/mod.ts";
+import { hashToken, utf8Length } from "../../lib/wire/mod.ts";
 import { declare, type Dialect, type MovedQueue } from "./dialect.ts";
 import { BrokerError, type Delivery, type Link } from "./link.ts";
 

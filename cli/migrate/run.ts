@@ -6,8 +6,8 @@
 
 import { EMPTY_TABLE, ReplyCode } from "../../amqp/codec/mod.ts";
 import { MIGRATION_LOGIN } from "../../amqp/common/shovel.ts";
-import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { forEachConcurrently, repeat } from "../../runtime/waiting.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { forEachConcurrently, repeat } from "../../lib/runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";
 import { rabbitMqAccessOf } from "../definitions/rabbitmq/access.ts";
 import {

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { isJsonObject } from "../../runtime/realms.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { isJsonObject } from "../../lib/runtime/realms.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { ManagementApi } from "../definitions/rabbitmq/management_api.ts";
 import { CommandError } from "../terminal/failures.ts";
 import type { MovedQueue } from "./dialect.ts";

@@ -8,7 +8,7 @@
 
 import type { AdminRequest } from "../../broker/common/config.ts";
 import type { Logger } from "../../broker/common/logger.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { exists } from "../terminal/paths.ts";
 
 export function adminRequestPath(directory: string): string {

@@ -11,11 +11,11 @@ import type { Logger } from "../../broker/common/logger.ts";
 import {
   certificateForKey,
   certificateRejectionReason,
-} from "../../runtime/platforms/deno_certificate_check.ts";
-import { certificatesIn } from "../../runtime/pem.ts";
-import { Renewable } from "../../runtime/renewable.ts";
-import type { ServerTls } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+} from "../../lib/runtime/platforms/deno_certificate_check.ts";
+import { certificatesIn } from "../../lib/runtime/pem.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
+import type { ServerTls } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { hostMismatch, hostsOf } from "./certificates.ts";
 import { readCertificates, readKey } from "./pem_files.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { wrongHostReason } from "../../runtime/tls_failure.ts";
+import { wrongHostReason } from "../../lib/runtime/tls_failure.ts";
 import type { Extension } from "npm:@peculiar/x509@3.1.0";
-import { certificateForKey } from "../../runtime/platforms/deno_certificate_check.ts";
-import { isIpAddress } from "../../runtime/platforms/happy_eyeballs.ts";
-import { certificatesIn } from "../../runtime/pem.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { certificateForKey } from "../../lib/runtime/platforms/deno_certificate_check.ts";
+import { isIpAddress } from "../../lib/runtime/platforms/happy_eyeballs.ts";
+import { certificatesIn } from "../../lib/runtime/pem.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 
 /** A certificate and its private key, both in PEM. */
 export interface Certificate {

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
-import { certificateRejectionReason } from "../../runtime/platforms/deno_certificate_check.ts";
+import { certificateRejectionReason } from "../../lib/runtime/platforms/deno_certificate_check.ts";
 import { createAuthority, createCertificate, hostMismatch } from "./certificates.ts";
 
 Deno.test("a certificate names its hosts and is signed by its CA", async () => {

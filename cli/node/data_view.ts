@@ -5,7 +5,7 @@
  */
 
 import { type DataDirectoryMeta, ReadOnlyView } from "../../storage/mod.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { hasMeta, readMeta, shardsIn } from "../../storage/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

@@ -14,7 +14,7 @@ export { inspectSurvivor } from "../../broker/recovery/survivor.ts";
 export { encodeSurvivor, parseSurvivor } from "../../broker/recovery/survivor_text.ts";
 export { liveSetOf } from "../../broker/snapshots/live_set.ts";
 export { decodeMachine } from "../../broker/snapshots/machine_codec.ts";
-export { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+export { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 export {
   missingShards,
   readMeta,

@@ -5,8 +5,8 @@
  */
 
 import type { ListenError } from "../../broker/mod.ts";
-import type { Address } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 

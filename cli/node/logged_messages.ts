@@ -17,7 +17,7 @@ import {
   type SettleAndPublishCommand,
   type ShardMachine,
 } from "../../queue/mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { findFatalDamage } from "../../storage/mod.ts";
 import {
   commandTimestampMs,
@@ -26,7 +26,7 @@ import {
   type MessageBounds,
   messageBoundsIn,
   publishCount,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 /**
  * The final state of a message in the log:

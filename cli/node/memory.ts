@@ -9,7 +9,7 @@
  * @module
  */
 
-import { HEAP_MIB_MAX } from "../../runtime/platforms/deno_heap.ts";
+import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 
 /**
  * By default, V8 aborts at half of the machine's memory or at 4 GiB. The flag is read before the

@@ -14,8 +14,8 @@ import {
   isReachableFrom,
   isWildcard,
   parseAddress,
-} from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
+} from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import type { DataDirectoryMeta } from "../../storage/mod.ts";
 import { UsageError } from "../terminal/failures.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { formatAddress, parseAddress } from "../../runtime/address.ts";
+import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 import type { DataDirectoryMeta } from "../../storage/mod.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { resolveAddressing } from "./node_addressing.ts";

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { repeat } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
 import { advertisedAddress } from "../../broker/connections/advertise.ts";
 import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
 import type { Logger } from "../../broker/common/logger.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import { CertificateFiles } from "./certificate_files.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { type FlagValues, omitUndefined, pathFlag } from "../flags/flags.ts";

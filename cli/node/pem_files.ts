@@ -5,7 +5,7 @@
  * @module
  */
 
-import { certificatesIn, formatPem, pemBlocks } from "../../runtime/pem.ts";
+import { certificatesIn, formatPem, pemBlocks } from "../../lib/runtime/pem.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { readFile, readSecret } from "./secret_file.ts";
 

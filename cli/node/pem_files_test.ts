@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
-import { certificateForKey } from "../../runtime/platforms/deno_certificate_check.ts";
+import { certificateForKey } from "../../lib/runtime/platforms/deno_certificate_check.ts";
 import { withDirectory } from "../_testing.ts";
 import { createAuthority } from "./certificates.ts";
 import { UsageError } from "../terminal/failures.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
-import { skipCommand } from "../../health/halted_shards.ts";
+import { skipCommand } from "../../lib/health/halted_shards.ts";
 
 export function replayFailureText({ message, shard, entry, level }: ApplyError): string {
   return `${message}. The replay stopped before that entry. Preview a repair with: ` +

@@ -6,7 +6,7 @@
  */
 
 import { makeToken } from "../../client/basics.ts";
-import { hashToken } from "../../wire/format/token_hash.ts";
+import { hashToken } from "../../lib/wire/format/token_hash.ts";
 import {
   type Certificate,
   createAuthority,

@@ -17,10 +17,10 @@ import {
 } from "../../broker/mod.ts";
 import { listenOn } from "../../broker/common/listen_error.ts";
 import { version } from "../../broker/common/version.ts";
-import { formatAddress, isWildcard, parseAddress } from "../../runtime/address.ts";
-import { HEAP_MIB_MAX } from "../../runtime/platforms/deno_heap.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
+import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
+import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";

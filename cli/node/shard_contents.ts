@@ -7,7 +7,7 @@
 import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
 import { LogReplay } from "../../broker/snapshots/log_replay.ts";
 import { liveSetOf } from "../../broker/snapshots/live_set.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import {
   type IndexSet,
   inspectShard,

@@ -11,7 +11,7 @@
 
 import { AUDIT_MESSAGE } from "../../broker/common/audit_entry.ts";
 import type { LogFields, Logger } from "../../broker/common/logger.ts";
-import { soon } from "../../runtime/soon.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 
 /** In ascending order of severity. */
 export const logLevels = ["debug", "info", "warn", "error"] as const;

@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from "../../broker/common/logger.ts";
-import { sendDatagram } from "../../runtime/platforms/deno_libc.ts";
+import { sendDatagram } from "../../lib/runtime/platforms/deno_libc.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 
 /** Sends a state notification, with an optional line for `systemctl status`. */

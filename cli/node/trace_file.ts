@@ -5,8 +5,8 @@
  * @module
  */
 
-import { denoUnrefClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { repeat } from "../../runtime/waiting.ts";
+import { denoUnrefClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
 
 /** The buffer is flushed when it reaches this size. */
 const bufferBytesMax = 64 * 1024;

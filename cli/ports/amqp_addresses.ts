@@ -4,8 +4,8 @@
  * @module
  */
 
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 
 interface AmqpFlags {
   readonly amqp?: Address | undefined;

@@ -7,8 +7,8 @@
 import type { AmqpMeasures, AmqpServer } from "../../amqp/mod.ts";
 import type { NodeConfig } from "../../broker/common/config.ts";
 import type { Logger, RunningNode } from "../../broker/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 
 export interface AmqpSettings {
   /** Uses TLS if the client port does. */

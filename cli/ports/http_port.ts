@@ -7,8 +7,8 @@
 import type { NodeConfig } from "../../broker/common/config.ts";
 import type { Logger, RunningNode } from "../../broker/mod.ts";
 import type { HttpOptions, HttpServer } from "../../http/mod.ts";
-import { formatAddress, parseAddress } from "../../runtime/address.ts";
-import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
+import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
 
 /** Without `--http`, a node serves HTTP only if this is its client port, and then on port 7401. */

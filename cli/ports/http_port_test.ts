@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { ListenError, silentLogger, startNode } from "../../broker/mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { HttpPort } from "./http_port.ts";
 
 Deno.test("HttpPort binds the configured address, and fails if the port is in use", async () => {

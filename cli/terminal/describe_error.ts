@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, isArgumentError } from "../../wire/mod.ts";
+import { ErrorCode, isArgumentError } from "../../lib/wire/mod.ts";
 import {
   asTopicError,
   FlowMQError,

@@ -5,11 +5,11 @@
  */
 
 import { eastAsianWidth } from "npm:get-east-asian-width@1.7.0";
-import { threeDigits } from "../../text/sizes.ts";
+import { threeDigits } from "../../lib/text/sizes.ts";
 import { safeLine, withoutColors } from "./safe_text.ts";
-import { formatCount, formatMany } from "../../text/counts.ts";
+import { formatCount, formatMany } from "../../lib/text/counts.ts";
 
-export { formatBytes } from "../../text/sizes.ts";
+export { formatBytes } from "../../lib/text/sizes.ts";
 
 export { formatCount, formatMany };
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { closestWord, editDistance } from "../../text/edit_distance.ts";
+import { closestWord, editDistance } from "../../lib/text/edit_distance.ts";
 import {
   formatBytes,
   formatCount,

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import { concatBytes } from "../../wire/mod.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { concatBytes } from "../../lib/wire/mod.ts";
 import { type Sink, StreamOutput, type Terminal } from "./terminal.ts";
 
 export class MemoryOutput extends StreamOutput {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { CommandError } from "./failures.ts";
 import { dirname, exists } from "./paths.ts";
 import { type Output, StreamOutput, type Terminal } from "./terminal.ts";

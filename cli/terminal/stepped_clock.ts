@@ -7,8 +7,8 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 
 const Pace = {
   /** Only `jump()` moves the clock. */

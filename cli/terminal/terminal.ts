@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { colorMark, renderColors, safeLine, safeText } from "./safe_text.ts";
 import { openScreen, type Screen, type ScreenEvents } from "./screen.ts";
 import { sleep } from "./waiting.ts";

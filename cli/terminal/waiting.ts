@@ -4,9 +4,9 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import { sleep as sleepOn } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
+import { sleep as sleepOn } from "../../lib/runtime/waiting.ts";
 
 /** Waits until a signal is aborted. */
 export function aborted(signal: AbortSignal): Promise<void> {

@@ -9,9 +9,9 @@
  * @module
  */
 
-import { forwardAborts } from "../../runtime/abort_signals.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { Backoff, NO_LONGER_NEEDED, sleep } from "../../runtime/waiting.ts";
+import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { Backoff, NO_LONGER_NEEDED, sleep } from "../../lib/runtime/waiting.ts";
 
 /** The interval between probes. The maximum bounds how late a recovery is noticed. */
 const probeBackoff = { msMin: 100, msMax: 10_000, factor: 2 };

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { CircuitBreaker } from "./circuit_breaker.ts";
 
 Deno.test("an open breaker admits single probes with backoff, and everything once it closes", async () => {

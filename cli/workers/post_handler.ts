@@ -7,10 +7,10 @@
 
 import { type Client, UnrecoverableError } from "../../mod.ts";
 import { coreOf, reasonOf } from "../../client/internal.ts";
-import { forwardAborts } from "../../runtime/abort_signals.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { writeDuration } from "../../text/times.ts";
+import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { writeDuration } from "../../lib/text/times.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { CircuitBreaker } from "./circuit_breaker.ts";

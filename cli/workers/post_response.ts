@@ -5,7 +5,7 @@
  */
 
 import { JSON_TYPE } from "../../client/internal.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { concat } from "../terminal/std.ts";
 import type { JobOutput } from "./job_output.ts";
 

@@ -6,7 +6,7 @@
 
 import { type Client, type Delivery, RequestTimeoutError, type WorkOptions } from "../../mod.ts";
 import { coreOf } from "../../client/internal.ts";
-import { writeDuration } from "../../text/times.ts";
+import { writeDuration } from "../../lib/text/times.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

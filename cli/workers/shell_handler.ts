@@ -4,8 +4,8 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { writeDuration } from "../../text/times.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { writeDuration } from "../../lib/text/times.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import type { JobHandler } from "./job_handler.ts";
 import { outputTimeoutMs, runShellJob } from "./shell_job.ts";

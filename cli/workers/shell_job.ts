@@ -7,9 +7,9 @@
 
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import type { Delivery } from "../../mod.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
-import { reasonBytesMax } from "../../wire/format/limits.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
+import { reasonBytesMax } from "../../lib/wire/format/limits.ts";
 import { traceVariables } from "../messages/trace_variables.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";

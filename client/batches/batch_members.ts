@@ -6,8 +6,8 @@
 
 import type { MemberPlace } from "../../queue/format/job_batch.ts";
 import type { JobState } from "../../queue/format/job_status.ts";
-import { showValue } from "../../runtime/realms.ts";
-import { argumentRangeError, argumentTypeError, ErrorCode } from "../../wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
+import { argumentRangeError, argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { findMemberPlaces } from "./batch_requests.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";

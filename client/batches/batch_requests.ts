@@ -15,7 +15,7 @@ import {
   type MemberPlace,
   parseTicket,
 } from "../../queue/format/job_batch.ts";
-import { showValue } from "../../runtime/realms.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentRangeError,
   argumentTypeError,
@@ -27,7 +27,7 @@ import {
   type PartitionInfo,
   withoutDeathHistory,
   withoutRequestHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf, requestPartition, withFreshQueue } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";

@@ -22,18 +22,18 @@ import {
   type Frame,
   MalformedFrameError,
   type NodeInfo,
-} from "../../wire/mod.ts";
-import type { Address, ClientRuntime, Clock } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { TlsError } from "../../runtime/tls_failure.ts";
+} from "../../lib/wire/mod.ts";
+import type { Address, ClientRuntime, Clock } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { TlsError } from "../../lib/runtime/tls_failure.ts";
 import {
   anyWithGracePeriod,
   Backoff,
   sleep,
   untilAborted,
   withTimeout,
-} from "../../runtime/waiting.ts";
-import { NoWebSocketError } from "../../runtime/web_socket.ts";
+} from "../../lib/runtime/waiting.ts";
+import { NoWebSocketError } from "../../lib/runtime/web_socket.ts";
 import { Connection, type ConnectionEvents } from "./connection.ts";
 import {
   ClientClosedError,

@@ -26,12 +26,12 @@ import {
   type TypedRequest,
   type Welcome,
   wideChunkBytes,
-} from "../../wire/mod.ts";
-import type { Address, ByteStream, ClientRuntime, Clock } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { isError } from "../../runtime/realms.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import type { Address, ByteStream, ClientRuntime, Clock } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { isError } from "../../lib/runtime/realms.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";

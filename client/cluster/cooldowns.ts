@@ -5,8 +5,8 @@
  */
 
 import type { Cooldown } from "../../queue/format/machine_snapshot.ts";
-import { showValue } from "../../runtime/realms.ts";
-import { argumentTypeError, COMMAND_BOUNDS } from "../../wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
+import { argumentTypeError, COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "./core.ts";
 import { withFreshQueue } from "./partitions.ts";
 import { FlowMQError } from "../common/errors.ts";

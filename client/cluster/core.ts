@@ -12,9 +12,9 @@ import {
   type Frame,
   type PushOf,
   PushType,
-} from "../../wire/mod.ts";
-import type { Address, ClientRuntime } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import type { Address, ClientRuntime } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { Cluster } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
 import { FlowMQError } from "../common/errors.ts";

@@ -16,8 +16,8 @@
  * @module
  */
 
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import { soon } from "../../runtime/soon.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
 

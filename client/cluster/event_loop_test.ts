@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { assert, assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { EventLoop } from "./event_loop.ts";
 
 /** An event loop whose timers can be replaced, and whose time can jump as in a suspend. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientRuntime } from "../../runtime/runtime.ts";
+import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 
 export class KeepAlive {
   readonly #runtime: ClientRuntime;

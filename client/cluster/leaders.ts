@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClusterMetadata } from "../../wire/mod.ts";
+import type { ClusterMetadata } from "../../lib/wire/mod.ts";
 
 interface LeaderEntry {
   /** The node id, or 0 if unknown. */

@@ -1,7 +1,7 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import { ErrorCode } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { connect } from "../connect.ts";

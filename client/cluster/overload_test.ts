@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { outcomeOf } from "../../runtime/_testing.ts";
-import type { ClientRuntime, Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { outcomeOf } from "../../lib/runtime/_testing.ts";
+import type { ClientRuntime, Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 
 function lookupCount({ servers }: FakeNetwork): number {

@@ -16,7 +16,7 @@ import {
   type ReplyTo,
   type RequestKind,
   type TypedRequest,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
 import type { WaitOptions } from "../common/options.ts";

@@ -13,9 +13,9 @@ import {
   type QueueInfo,
   type ReplyTo,
   type TypedRequest,
-} from "../../wire/mod.ts";
-import { closestWord } from "../../text/edit_distance.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import {
   ClientClosedError,
   FlowMQError,
@@ -29,7 +29,7 @@ import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts"
 import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { Verb } from "../../queue/tables/access.ts";
-import { isReplyQueue } from "../../wire/commands/request_headers.ts";
+import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
 import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Shards } from "./shards.ts";

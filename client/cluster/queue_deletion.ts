@@ -4,7 +4,7 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";

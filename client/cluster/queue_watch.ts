@@ -9,8 +9,8 @@
  * @module
  */
 
-import { sleep } from "../../runtime/waiting.ts";
-import type { QueueInfo } from "../../wire/mod.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
+import type { QueueInfo } from "../../lib/wire/mod.ts";
 import { QueueNotFoundError } from "../common/errors.ts";
 import { clientLimits, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";

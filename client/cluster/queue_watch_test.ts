@@ -1,6 +1,6 @@
 import { assertEquals, assertInstanceOf, assertStrictEquals } from "@std/assert";
-import { ErrorCode } from "../../wire/mod.ts";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply, type ReceivedRequest } from "../_server_testing.ts";
 import { captureWarnings, startClient } from "../_testing.ts";
 import { coreOf } from "../client.ts";

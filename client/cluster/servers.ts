@@ -4,9 +4,9 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { DEFAULT_PORT, parseAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { DEFAULT_PORT, parseAddress } from "../../lib/runtime/address.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 
 export interface Server extends Address {
   /** The WebSocket URL, with `http:` or `https:`, if the server is reached that way. */

@@ -26,13 +26,13 @@
  * @module
  */
 
-import { ErrorCode, isRetryable, type ProducerPosition } from "../../wire/mod.ts";
+import { ErrorCode, isRetryable, type ProducerPosition } from "../../lib/wire/mod.ts";
 import {
   addAbortCallback,
   forwardAborts,
   removeAbortCallback,
-} from "../../runtime/abort_signals.ts";
-import { Backoff, sleep, untilAborted } from "../../runtime/waiting.ts";
+} from "../../lib/runtime/abort_signals.ts";
+import { Backoff, sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
 import { Deadline } from "../common/deadline.ts";

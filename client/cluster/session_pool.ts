@@ -4,7 +4,7 @@
  * @module
  */
 
-import { translateId } from "../../wire/mod.ts";
+import { translateId } from "../../lib/wire/mod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FlowMQError } from "../common/errors.ts";
 import { Session, type SessionLostListener } from "./session.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { concat } from "@std/bytes";
-import { encodePush, encodeReply, ErrorCode } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { encodePush, encodeReply, ErrorCode } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 

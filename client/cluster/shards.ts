@@ -13,8 +13,8 @@ import {
   type RequestKind,
   type TypedRequest,
   versionFor,
-} from "../../wire/mod.ts";
-import { Backoff, sleep, untilAborted } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { Backoff, sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import { checkRequest } from "../common/check_request.ts";
 import type { Cluster } from "./cluster.ts";
 import { Deadline } from "../common/deadline.ts";

@@ -6,8 +6,8 @@
  */
 
 import type { GivenSettings } from "../../queue/format/settings.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
-import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
+import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { Deadline } from "../common/deadline.ts";
 import { type FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { positiveMs } from "../common/options.ts";

@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Address, Clock } from "../../runtime/runtime.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
+import type { Address, Clock } from "../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
 import type { Connection } from "./connection.ts";
 import { clientLimits } from "../common/options.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import type { Connection } from "./connection.ts";
 import { ThreadConnections } from "./thread_connections.ts";
 

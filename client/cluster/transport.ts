@@ -4,14 +4,14 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { normalizeCertificates } from "../../runtime/pem.ts";
-import { denoUnrefRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { webClientRuntime } from "../../runtime/platforms/web_client_runtime.ts";
-import type { Address, ClientRuntime, Dialer } from "../../runtime/runtime.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
-import { openWebSocket } from "../../runtime/web_socket.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { normalizeCertificates } from "../../lib/runtime/pem.ts";
+import { denoUnrefRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { webClientRuntime } from "../../lib/runtime/platforms/web_client_runtime.ts";
+import type { Address, ClientRuntime, Dialer } from "../../lib/runtime/runtime.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
+import { openWebSocket } from "../../lib/runtime/web_socket.ts";
 import type { ConnectOptions } from "../common/options.ts";
 import type { Server } from "./servers.ts";
 
@@ -91,7 +91,7 @@ function hasTcpSockets(): boolean {
 
 async function platformRuntime(servers: readonly Server[]): Promise<ClientRuntime> {
   if ("Deno" in globalThis) return denoUnrefRuntime(servers);
-  const { nodeUnrefRuntime } = await import("../../runtime/platforms/node_client_runtime.ts");
+  const { nodeUnrefRuntime } = await import("../../lib/runtime/platforms/node_client_runtime.ts");
   try {
     return await nodeUnrefRuntime();
   } catch (error) {

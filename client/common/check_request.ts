@@ -15,7 +15,7 @@ import {
   decodeRequest,
   encodeRequest,
   MalformedFrameError,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 /** Decodes a request as the broker would, and throws a `TypeError` if it is malformed. */
 export function checkRequest(what: string, request: ClientRequest): void {

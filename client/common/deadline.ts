@@ -4,10 +4,10 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { forwardAborts } from "../../runtime/abort_signals.ts";
-import { isAbortSignal } from "../../runtime/realms.ts";
-import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
+import { isAbortSignal } from "../../lib/runtime/realms.ts";
+import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 
 /** Validates a `signal` option. As in `fetch()`, `null` means no signal. */
 export function signalOf(signal: AbortSignal | null | undefined): AbortSignal | undefined {

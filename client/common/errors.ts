@@ -6,8 +6,8 @@
  */
 
 import type { Resource } from "../../queue/format/resources.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { ErrorCode, type ErrorReply, isRetryable } from "../../wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { ErrorCode, type ErrorReply, isRetryable } from "../../lib/wire/mod.ts";
 
 /** Options for the {@linkcode FlowMQError} constructor. */
 export interface FlowMQErrorOptions {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError, type FlowMQErrorOptions } from "./errors.ts";
 
 /** The job was canceled. It is not retried or dead-lettered, and it has no result. */

@@ -5,13 +5,13 @@
  */
 
 import { CUSTOM_ID_HEADER, customIdProblem } from "../../queue/format/job_record.ts";
-import { showValue } from "../../runtime/realms.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentTypeError,
   checkHeaders,
   type MessageHeaders,
   withoutJobId,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "./message_id.ts";
 import { warnOnce } from "./warnings.ts";
 

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { editDistance } from "../../text/edit_distance.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { editDistance } from "../../lib/text/edit_distance.ts";
 import { warnOnce } from "./warnings.ts";
 
 export type OptionNames<T> = readonly (keyof T & string)[];

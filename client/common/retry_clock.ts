@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ClientRuntime, Clock } from "../../runtime/runtime.ts";
+import type { ClientRuntime, Clock } from "../../lib/runtime/runtime.ts";
 
 /** A runtime that can tell the pauses before retries from other timers. */
 export interface RetryWatchingRuntime extends ClientRuntime {

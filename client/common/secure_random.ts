@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientRuntime } from "../../runtime/runtime.ts";
+import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 
 /** The default for a runtime without `secureRandom`. */
 export function processRandom(length: number): Uint8Array {

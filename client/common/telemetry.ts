@@ -5,7 +5,7 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
 
 /** An OpenTelemetry `Context`. */
 export interface TelemetryContext {

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { soon } from "../../runtime/soon.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 
 /** A batch that grows until the end of its turn. */
 interface PendingFlush {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, UpgradeDeferredError } from "./errors.ts";
 
 /** Whether a deferred upgrade caused an error. */

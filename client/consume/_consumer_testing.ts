@@ -4,8 +4,8 @@
  * @module
  */
 
-import { runMicrotasks } from "../../runtime/_testing.ts";
-import { SettleStatus } from "../../wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { SettleStatus } from "../../lib/wire/mod.ts";
 import type { FakeServer } from "../_server_testing.ts";
 import { type FakeNetwork, startClient } from "../_testing.ts";
 import type { Client } from "../client.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
 import { checkResultSize, validateResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { PublishArena, PublishBatch, type TransferTarget } from "../../wire/mod.ts";
+import { PublishArena, PublishBatch, type TransferTarget } from "../../lib/wire/mod.ts";
 import { clientLimits } from "../common/options.ts";
 
 /** Encoded messages and their targets. */

@@ -8,8 +8,8 @@ import {
   messageStart,
   publishedWith,
   SettleStatus,
-} from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+} from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { concat } from "@std/bytes";
-import { encodeReply, ErrorCode } from "../../wire/mod.ts";
-import { type Outcome, outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { encodeReply, ErrorCode } from "../../lib/wire/mod.ts";
+import { type Outcome, outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply, type FakeServer, type ReceivedRequest } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import type { Client } from "../client.ts";

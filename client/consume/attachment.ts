@@ -9,7 +9,7 @@
  * @module
  */
 
-import { ErrorCode, isRetryable, type ReplyTo, type RequestOf } from "../../wire/mod.ts";
+import { ErrorCode, isRetryable, type ReplyTo, type RequestOf } from "../../lib/wire/mod.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore, PushTarget } from "../cluster/core.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";

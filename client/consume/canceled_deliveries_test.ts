@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
-import { SettleStatus } from "../../wire/mod.ts";
+import { SettleStatus } from "../../lib/wire/mod.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { messageTimeMsMax, SettleOperation } from "../../wire/mod.ts";
+import { messageTimeMsMax, SettleOperation } from "../../lib/wire/mod.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 import { captureWarnings } from "../_testing.ts";
 import type { Delivery } from "./delivery.ts";

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { showValue } from "../../runtime/realms.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentRangeError,
   argumentTypeError,
   prefetchMax,
   QUEUE_SETTINGS,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, wholeMs } from "../common/options.ts";

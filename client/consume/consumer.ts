@@ -4,10 +4,10 @@
  * @module
  */
 
-import { showValue } from "../../runtime/realms.ts";
-import { argumentRangeError, type QueueInfo } from "../../wire/mod.ts";
-import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
+import { argumentRangeError, type QueueInfo } from "../../lib/wire/mod.ts";
+import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
 import {
   checkConsumeOptions,
   type CheckedConsumeOptions,

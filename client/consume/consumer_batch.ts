@@ -4,7 +4,7 @@
  * @module
  */
 
-import { SettleOperation } from "../../wire/mod.ts";
+import { SettleOperation } from "../../lib/wire/mod.ts";
 import { Delivery, type NackOptions, type ReleaseOptions } from "./delivery.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { plainSettle, readSettleOptions, type SettleOptions, withReason } from "./settle_batch.ts";

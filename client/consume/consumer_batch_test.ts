@@ -1,6 +1,6 @@
 import { assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";
 import type { FakeServer } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";

@@ -10,7 +10,7 @@
  */
 
 import type { JobSettings } from "../../queue/format/job_status.ts";
-import { ErrorCode, isRetryable, type PushOf, type TypedRequest } from "../../wire/mod.ts";
+import { ErrorCode, isRetryable, type PushOf, type TypedRequest } from "../../lib/wire/mod.ts";
 import { asFlowMQError, needsAttach } from "../common/errors.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { warnOnce } from "../common/warnings.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { decodeSettleAndPublish, ErrorCode, SettleOperation } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { decodeSettleAndPublish, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";
 import { errorReply, type FakeServer } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";

@@ -5,7 +5,7 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
-import { emptyBytes, ErrorCode, SettleOperation } from "../../wire/mod.ts";
+import { emptyBytes, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";

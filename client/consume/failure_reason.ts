@@ -7,7 +7,7 @@
  * @module
  */
 
-import { reasonBytesMax, utf8Length } from "../../wire/mod.ts";
+import { reasonBytesMax, utf8Length } from "../../lib/wire/mod.ts";
 
 /** The maximum depth of nested causes. */
 const depthMax = 5;

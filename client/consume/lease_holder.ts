@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ClientRuntime } from "../../runtime/runtime.ts";
+import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 
 /** A consumer of one partition that extends its leases automatically. */
 export interface LeaseHolder {

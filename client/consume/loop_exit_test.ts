@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { SettleOperation } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { SettleOperation } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { captureWarnings } from "../_testing.ts";

@@ -15,7 +15,7 @@ import {
   PublishBatch,
   type QueueInfo,
   type TransferTarget,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import {
   assertNoDedupWindow,
   type CheckedMessage,

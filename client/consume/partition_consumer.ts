@@ -7,7 +7,7 @@
  * @module
  */
 
-import { ErrorCode, isFromFormerLeader, type PushOf, type ReplyTo } from "../../wire/mod.ts";
+import { ErrorCode, isFromFormerLeader, type PushOf, type ReplyTo } from "../../lib/wire/mod.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";

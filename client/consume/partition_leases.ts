@@ -19,7 +19,7 @@ import {
   SettleOperation,
   SettleStatus,
   visitDeliveries,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import {

@@ -15,7 +15,7 @@ import {
   type MessageOptions,
   placeOfId,
   withoutCheckpoint,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertInstanceOf } from "@std/assert";
-import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
+import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { captureWarnings } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";

@@ -9,7 +9,7 @@ import {
   parseRequestHeaders,
   ReplyHeader,
   RequestHeader,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { encodeBody } from "../typed/message_body.ts";
 import { type ReceivedMessage, textOrBytesOf, valueOf } from "./received_message.ts";
 

@@ -7,7 +7,7 @@ import {
   messageStart,
   publishedWith,
   replyQueueOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 

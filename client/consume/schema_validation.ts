@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../wire/mod.ts";
+import { isDeadLetterQueue } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageInvalidError, type MessageSchema } from "../typed/message_schema.ts";
 import type { Delivery } from "./delivery.ts";

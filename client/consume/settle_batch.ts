@@ -12,7 +12,7 @@ import {
   type SettleOperation,
   SettleStatus,
   utf8Length,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { type FlowMQError, LeaseExpiredError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId } from "../common/message_id.ts";

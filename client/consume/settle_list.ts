@@ -11,7 +11,7 @@ import {
   type SettleCommand,
   SettleOperation,
   SettleStatus,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { clientLimits } from "../common/options.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { SettleOperation } from "../../wire/mod.ts";
+import type { SettleOperation } from "../../lib/wire/mod.ts";
 import type { Tracing } from "../tracing/tracing.ts";
 import type { SettlePart } from "./delivery.ts";
 

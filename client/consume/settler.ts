@@ -24,7 +24,7 @@ import {
   type Settled,
   SettleOperation,
   SettleStatus,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { type Connection, expectError, type ReplyHandler } from "../cluster/connection.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { Delivery } from "./delivery.ts";

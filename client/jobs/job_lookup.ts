@@ -6,8 +6,8 @@
 
 import { type FoundJob, isPendingJob, LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
-import { sleep } from "../../runtime/waiting.ts";
-import { ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
+import { ErrorCode, type PartitionInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { type CustomJob, formatJobId, type JobTarget } from "../common/job_id.ts";

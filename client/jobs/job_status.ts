@@ -6,7 +6,7 @@
 
 import { type FoundJob, isPendingJob, type JobState } from "../../queue/format/job_status.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
 import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";

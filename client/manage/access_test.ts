@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createHash } from "node:crypto";
-import { outcomeOf } from "../../runtime/_testing.ts";
+import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import type { UserRecord } from "../../queue/format/users.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";
 import { connect } from "../connect.ts";

@@ -6,7 +6,7 @@
 
 import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
 import { isPendingJob } from "../../queue/format/job_status.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { withFreshQueue } from "../cluster/partitions.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";

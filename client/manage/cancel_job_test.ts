@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { outcomeOf } from "../../runtime/_testing.ts";
+import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import { startClient } from "../_testing.ts";
 
 Deno.test("cancelJob() repeats its token after a lost response, and is unsure only without a record", async () => {

@@ -5,14 +5,14 @@
  */
 
 import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
-import type { ConnectionInfo } from "../../wire/messages/connection_messages.ts";
+import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import {
   argumentTypeError,
   type ClusterMetadata,
   ErrorCode,
   type NodeStatus,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import {

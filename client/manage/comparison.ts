@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { NodeInfo } from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
+import type { NodeInfo } from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";

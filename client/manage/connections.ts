@@ -5,13 +5,13 @@
  * @module
  */
 
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import {
   CONNECTION_PROTOCOLS,
   type ConnectionInfo,
   connectionPageMax,
   parseConnectionId,
-} from "../../wire/messages/connection_messages.ts";
+} from "../../lib/wire/messages/connection_messages.ts";
 import {
   argumentTypeError,
   type ClientRequest,
@@ -19,7 +19,7 @@ import {
   type ReplyTo,
   type RequestOf,
   type TypedRequest,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { checkRequest } from "../common/check_request.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";

@@ -11,7 +11,7 @@ import {
   type MessageHeaders,
   parseDeadLetterHeaders,
   type QueueSettings,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { hasCode, QueueNotFoundError } from "../common/errors.ts";
 
 /** A dead-letter queue, and a filter for the messages in it that belong to one source queue. */

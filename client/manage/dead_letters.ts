@@ -5,7 +5,7 @@
  */
 
 import type { ClientCore } from "../cluster/core.ts";
-import { ErrorCode, parseDeadLetterHeaders } from "../../wire/mod.ts";
+import { ErrorCode, parseDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, ifQueueExists, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";

@@ -11,8 +11,8 @@ import {
   isRetryable,
   type NodeInfo,
   type NodeStatus,
-} from "../../wire/mod.ts";
-import { isServed } from "../../health/quorum.ts";
+} from "../../lib/wire/mod.ts";
+import { isServed } from "../../lib/health/quorum.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   FlowMQError,
@@ -32,8 +32,8 @@ import {
   type Explanation,
   type ReplicaView,
 } from "./explanation.ts";
-import { describeCorruptData } from "../../health/corruption.ts";
-import { describeBacklog } from "../../health/transit.ts";
+import { describeCorruptData } from "../../lib/health/corruption.ts";
+import { describeBacklog } from "../../lib/health/transit.ts";
 import { transitBacklogs } from "./incoming.ts";
 import { findMessage, findPlace } from "./message_by_id.ts";
 import { parseJobId } from "../common/job_id.ts";

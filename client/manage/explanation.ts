@@ -11,9 +11,9 @@ import type {
   NodeInfo,
   PartitionCounts,
   PartitionInspection,
-} from "../../wire/mod.ts";
-import { jobMemoryProblems } from "../../health/job_memory.ts";
-import { electorateOf, marginOf, type Replica } from "../../health/quorum.ts";
+} from "../../lib/wire/mod.ts";
+import { jobMemoryProblems } from "../../lib/health/job_memory.ts";
+import { electorateOf, marginOf, type Replica } from "../../lib/health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { ConsumerReport, PeekedRecord, ShardStatus } from "../../wire/mod.ts";
-import { isServed } from "../../health/quorum.ts";
+import type { ConsumerReport, PeekedRecord, ShardStatus } from "../../lib/wire/mod.ts";
+import { isServed } from "../../lib/health/quorum.ts";
 import {
   explainCounts,
   explainEmpty,

@@ -13,8 +13,8 @@ import {
   parseDeadLetterHeaders,
   type TransitBacklog,
   withoutDeadLetterHeaders,
-} from "../../wire/mod.ts";
-import { mergeBacklogs } from "../../health/transit.ts";
+} from "../../lib/wire/mod.ts";
+import { mergeBacklogs } from "../../lib/health/transit.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";

@@ -6,8 +6,8 @@ import {
   PublishBatch,
   type ServerReply,
   withDeadLetterHeaders,
-} from "../../wire/mod.ts";
-import { outcomeOf } from "../../runtime/_testing.ts";
+} from "../../lib/wire/mod.ts";
+import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { ErrorCode, type QueueInfo, type ReplyTo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo, type ReplyTo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";

@@ -12,7 +12,7 @@ import {
   type MessageHappening,
   type ReplyTo,
   type TypedRequest,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";

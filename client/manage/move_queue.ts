@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import { clusterMetadata } from "./nodes.ts";

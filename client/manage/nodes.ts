@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ClusterMetadata, NodeStatus } from "../../wire/mod.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+import type { ClusterMetadata, NodeStatus } from "../../lib/wire/mod.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";

@@ -12,7 +12,7 @@ import type {
   PeekedPage,
   PeekedRecord,
   SeenState,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import type { OptionNames } from "../common/option_names.ts";

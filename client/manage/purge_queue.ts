@@ -4,7 +4,7 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import { FlowMQError } from "../common/errors.ts";

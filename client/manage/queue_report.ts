@@ -14,7 +14,7 @@ import {
   type QueueInfo,
   type QueueSettings,
   type ReplyTo,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, RequestTimeoutError } from "../common/errors.ts";

@@ -14,7 +14,7 @@ import {
   otherIdsOf,
   parseDeadLetterHeaders,
   type PartitionInfo,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   asFlowMQError,

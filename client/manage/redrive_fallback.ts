@@ -14,7 +14,7 @@ import {
   parseDeadLetterHeaders,
   prefetchMax,
   withoutDeadLetterHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode, ifQueueExists } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";

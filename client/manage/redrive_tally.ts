@@ -6,7 +6,7 @@
 
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import type { SkipCause } from "../../queue/format/redrive.ts";
-import { argumentTypeError, ErrorCode } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import {
   FlowMQError,
   hasCode,

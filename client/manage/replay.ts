@@ -4,8 +4,8 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { isDate, showValue } from "../../runtime/realms.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { isDate, showValue } from "../../lib/runtime/realms.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ErrorCode } from "../../wire/mod.ts";
-import { outcomeOf } from "../../runtime/_testing.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
+import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";

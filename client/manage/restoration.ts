@@ -6,7 +6,12 @@
  */
 
 import type { Subscription } from "../../queue/format/topic.ts";
-import { argumentTypeError, type QueueInfo, type ReplyTo, type RequestOf } from "../../wire/mod.ts";
+import {
+  argumentTypeError,
+  type QueueInfo,
+  type ReplyTo,
+  type RequestOf,
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 
 /** The size of the subscriptions in one request, as JSON. As UTF-8, it leaves room for the largest tags. */
@@ -15,7 +20,7 @@ const CHUNK_CHARACTERS = 32_768;
 type StagedQueue = Omit<RequestOf<"stageQueue">, "kind">;
 
 /**
- * Each method sends a request from `wire/messages/restore_messages.ts`, and requires the `admin`
+ * Each method sends a request from `lib/wire/messages/restore_messages.ts`, and requires the `admin`
  * permission.
  */
 export class Restoration {

@@ -8,14 +8,14 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import {
   argumentTypeError,
   checkHeaders,
   type MessageHeaders,
   type ScheduleTiming,
   withoutRequestHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ScheduledMessage } from "../../queue/format/schedule.ts";
 import {
   encodeProperties,

@@ -13,7 +13,7 @@ import {
   type ScheduleInfo,
   type ScheduleTiming,
   type TypedRequest,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ErrorCode, type ScheduleInfo } from "../../wire/mod.ts";
+import { ErrorCode, type ScheduleInfo } from "../../lib/wire/mod.ts";
 import { startClient } from "../_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { FlowMQError } from "../common/errors.ts";

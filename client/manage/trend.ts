@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, type TrendMinute } from "../../wire/mod.ts";
+import { ErrorCode, type TrendMinute } from "../../lib/wire/mod.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";

@@ -12,14 +12,14 @@ import {
   type UserLimits,
   type UserRecord,
 } from "../../queue/format/users.ts";
-import type { ClientRuntime } from "../../runtime/runtime.ts";
+import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 import {
   argumentRangeError,
   argumentTypeError,
   ErrorCode,
   hashToken,
   type RequestOf,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, FlowMQError, hasCode } from "../common/errors.ts";
 import { upgradeError } from "../common/upgrade_error.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
 
 /** The value of a text column: a string, or its bytes in UTF-8. */
 export type ColumnText = string | Uint8Array;

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode, partitionOfKey } from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { argumentTypeError, ErrorCode, partitionOfKey } from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode, MessageTooLargeError } from "../common/errors.ts";
 import { jobIdProblem } from "../common/job_id.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { frameBytesMax } from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { frameBytesMax } from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { type ColumnText, decodeColumn } from "./column_text.ts";
 import { packedColumn, PackedRow, rowsOf } from "./packed_row.ts";
 import type { OutboxQuery, RelayOptions } from "./relay_options.ts";

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
 import { type ColumnText, decodeColumn } from "./column_text.ts";
 
 const START = "flowmq,";

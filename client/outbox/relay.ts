@@ -12,9 +12,9 @@
  * @module
  */
 
-import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { Backoff, NO_LONGER_NEEDED, sleep, untilAborted } from "../../runtime/waiting.ts";
+import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { Backoff, NO_LONGER_NEEDED, sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { Deadline } from "../common/deadline.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { argumentRangeError, argumentTypeError, uniqueForMsMax } from "../../wire/mod.ts";
-import { showValue } from "../../runtime/realms.ts";
+import { argumentRangeError, argumentTypeError, uniqueForMsMax } from "../../lib/wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { shortenedKeysMax } from "../../wire/mod.ts";
+import { shortenedKeysMax } from "../../lib/wire/mod.ts";
 import type { StoredRows } from "./outbox_round.ts";
 import { BATCH_SIZE_MAX } from "./relay_options.ts";
 

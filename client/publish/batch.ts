@@ -11,7 +11,7 @@ import {
   PublishBatch,
   type Published,
   readMessageDetails,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import type { Completion, PartitionName } from "./completions.ts";

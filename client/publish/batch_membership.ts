@@ -11,7 +11,7 @@ import {
   type Membership,
   parseMembership,
 } from "../../queue/format/job_batch.ts";
-import { showValue } from "../../runtime/realms.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentRangeError,
   argumentTypeError,
@@ -19,7 +19,7 @@ import {
   COMMAND_BOUNDS,
   encodeHeaders,
   type MessageHeaders,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 
 /** The membership of a message that is published with a ticket. Throws a `TypeError` for a bad one. */
 export function membershipOf(ticket: string | undefined): Membership | undefined {

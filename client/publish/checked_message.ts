@@ -20,8 +20,8 @@ import {
   withoutBatchHeaders,
   withoutDeathHistory,
   withoutRequestHeaders,
-} from "../../wire/mod.ts";
-import { newBytes } from "../../wire/format/new_bytes.ts";
+} from "../../lib/wire/mod.ts";
+import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";

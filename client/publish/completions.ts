@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Published } from "../../wire/mod.ts";
-import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
+import type { Published } from "../../lib/wire/mod.ts";
+import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { asFlowMQError, type FlowMQError, withMaybeApplied } from "../common/errors.ts";
 import { messageIdPrefix } from "../common/message_id.ts";

@@ -9,8 +9,8 @@ import {
   argumentTypeError,
   type DedupWindowOptions,
   messageTimeMsMax,
-} from "../../wire/mod.ts";
-import { showValue } from "../../runtime/realms.ts";
+} from "../../lib/wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import { wholeMs } from "../common/options.ts";
 
 /** Options that also determine when a message is due, or how long its key applies. */

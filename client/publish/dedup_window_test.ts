@@ -1,7 +1,7 @@
 /** How the client sends messages with a deduplication window, and handles the responses. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { runMicrotasks } from "../../runtime/_testing.ts";
-import { type Duplicate, ErrorCode, type Published, uniqueForMsMax } from "../../wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { type Duplicate, ErrorCode, type Published, uniqueForMsMax } from "../../lib/wire/mod.ts";
 import { startClient } from "../_testing.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessageProperties } from "./message_properties.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, partitionOfKey } from "../../wire/mod.ts";
+import { ErrorCode, partitionOfKey } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { withFreshQueue } from "../cluster/partitions.ts";
 import { hasCode } from "../common/errors.ts";

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { PublishArena } from "../../wire/mod.ts";
+import { PublishArena } from "../../lib/wire/mod.ts";
 import type { Completion } from "./completions.ts";
 import type { Group, MessageRouting, Unsent } from "./redistribution.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { partitionOfKey } from "../../wire/mod.ts";
+import { partitionOfKey } from "../../lib/wire/mod.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import { clientLimits } from "../common/options.ts";
 

@@ -14,9 +14,9 @@ import {
   uniqueDigestBytesMax,
   uniqueForMsMax,
   utf8Length,
-} from "../../wire/mod.ts";
-import { isDate, showValue } from "../../runtime/realms.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import { isDate, showValue } from "../../lib/runtime/realms.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import type { OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
 import { debounceOptionsOf } from "./debounce_options.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { messageTimeMsMax, partitionOfKey } from "../../wire/mod.ts";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { messageTimeMsMax, partitionOfKey } from "../../lib/wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { encodeProperties, type MessageProperties } from "./message_properties.ts";
 

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { messageOf } from "../../runtime/thrown.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { Tracing } from "../tracing/tracing.ts";
 import type { MessageBody } from "../typed/message_body.ts";

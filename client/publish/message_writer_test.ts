@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
-import { decodeUtf8 } from "../../wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { decodeUtf8 } from "../../lib/wire/mod.ts";
 import { startClient } from "../_testing.ts";
 import { MessageInvalidError } from "../typed/message_schema.ts";
 import { ChunkError } from "./message_writer.ts";

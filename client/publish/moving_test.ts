@@ -1,8 +1,8 @@
 /** Client behavior when a partition moves to another shard and the old shard forwards requests. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
-import { ErrorCode, type QueueInfo, type ReplyOf, translateId } from "../../wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { ErrorCode, type QueueInfo, type ReplyOf, translateId } from "../../lib/wire/mod.ts";
 import { errorReply, type FakeServer, type ReceivedPublish } from "../_server_testing.ts";
 import { startClient } from "../_testing.ts";
 import { FlowMQError } from "../common/errors.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { showValue } from "../../runtime/realms.ts";
-import { argumentRangeError, ErrorCode } from "../../wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
+import { argumentRangeError, ErrorCode } from "../../lib/wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import {
   assertNoDedupWindow,

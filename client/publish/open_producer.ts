@@ -4,8 +4,8 @@
  * @module
  */
 
-import { argumentRangeError, argumentTypeError } from "../../wire/mod.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+import { argumentRangeError, argumentTypeError } from "../../lib/wire/mod.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";

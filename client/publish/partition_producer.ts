@@ -46,8 +46,8 @@ import {
   publishUniqueFor,
   ReplyType,
   RequestType,
-} from "../../wire/mod.ts";
-import type { ClientRuntime } from "../../runtime/runtime.ts";
+} from "../../lib/wire/mod.ts";
+import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 import { Batch, queueFullError } from "./batch.ts";
 import type { Completion } from "./completions.ts";
 import { type Connection, expectError, type ReplyHandler } from "../cluster/connection.ts";

@@ -24,8 +24,8 @@ import {
   PublishArena,
   type QueueInfo,
   type ReplyAddress,
-} from "../../wire/mod.ts";
-import { Backoff, sleep } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { Backoff, sleep } from "../../lib/runtime/waiting.ts";
 import { Batch } from "./batch.ts";
 import { type CheckedMessage, checkMessage, fitted } from "./checked_message.ts";
 import {

@@ -7,7 +7,12 @@
  * @module
  */
 
-import { batchCountMax, partitionOfKey, PublishArena, readMessageDetails } from "../../wire/mod.ts";
+import {
+  batchCountMax,
+  partitionOfKey,
+  PublishArena,
+  readMessageDetails,
+} from "../../lib/wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import type { Completion } from "./completions.ts";
 import { clientLimits } from "../common/options.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, type PublishBatch } from "../../wire/mod.ts";
+import { ErrorCode, type PublishBatch } from "../../lib/wire/mod.ts";
 import { type FlowMQError, MessageTooLargeError } from "../common/errors.ts";
 import { upgradeError } from "../common/upgrade_error.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import { ErrorCode, type ServerReply } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { ErrorCode, type ServerReply } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply, type FakeServer, type ReceivedPublish } from "../_server_testing.ts";
 import { startClient } from "../_testing.ts";
 

@@ -8,9 +8,9 @@
  * @module
  */
 
-import { ErrorCode } from "../../wire/mod.ts";
-import type { ClientRuntime, Clock, TimerId } from "../../runtime/runtime.ts";
-import { Backoff } from "../../runtime/waiting.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
+import type { ClientRuntime, Clock, TimerId } from "../../lib/runtime/runtime.ts";
+import { Backoff } from "../../lib/runtime/waiting.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 import { retryClockOf } from "../common/retry_clock.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertInstanceOf } from "@std/assert";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 import { FakeNetwork } from "../_testing.ts";

@@ -14,8 +14,8 @@ import {
   type ReplyTo,
   SettleOperation,
   visitDeliveries,
-} from "../../wire/mod.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+} from "../../lib/wire/mod.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import type { WaitOptions } from "../common/options.ts";

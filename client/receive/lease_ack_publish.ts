@@ -7,7 +7,7 @@
  * @module
  */
 
-import { decodeMessage, ErrorCode, type MessageHeaders } from "../../wire/mod.ts";
+import { decodeMessage, ErrorCode, type MessageHeaders } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { hasCode } from "../common/errors.ts";

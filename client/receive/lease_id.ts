@@ -5,7 +5,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../wire/mod.ts";
+import { COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 
 /** The delivery that a lease id identifies. */
 export interface LeaseIdParts {

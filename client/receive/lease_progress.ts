@@ -4,7 +4,7 @@
  * @module
  */
 
-import { encodeUtf8, SettleStatus, SHARED_CONSUMER_ID } from "../../wire/mod.ts";
+import { encodeUtf8, SettleStatus, SHARED_CONSUMER_ID } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";

@@ -21,9 +21,9 @@ import {
   SettleStatus,
   SHARED_CONSUMER_ID,
   type TypedRequest,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { warnOnce } from "../common/warnings.ts";
-import { untilAborted } from "../../runtime/waiting.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";

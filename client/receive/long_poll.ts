@@ -5,7 +5,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS, type PartitionInfo } from "../../wire/mod.ts";
+import { COMMAND_BOUNDS, type PartitionInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { groupBy } from "../common/node_20.ts";
 import type { WaitOptions } from "../common/options.ts";

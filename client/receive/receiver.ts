@@ -18,7 +18,7 @@ import {
   ErrorCode,
   type PartitionInfo,
   type QueueInfo,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { hasCode } from "../common/errors.ts";

@@ -9,7 +9,7 @@
  */
 
 import type { GivenSettings } from "../../queue/format/settings.ts";
-import { ErrorCode, type QueueInfo, replyQueueOf } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo, replyQueueOf } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type DeathNote, ErrorCode } from "../../wire/mod.ts";
+import { type DeathNote, ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 
 /** A request was rejected by a worker or exhausted its retries. Its message was dead-lettered. */

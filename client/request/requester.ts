@@ -18,8 +18,8 @@ import {
   parseDeadLetterHeaders,
   ReplyHeader,
   RequestHeader,
-} from "../../wire/mod.ts";
-import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
+} from "../../lib/wire/mod.ts";
+import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertInstanceOf, assertStringIncludes } from "@std/assert";
-import { ErrorCode, isReplyQueue, type Message, type MessageHeaders } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { ErrorCode, isReplyQueue, type Message, type MessageHeaders } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork } from "../_testing.ts";
 import { ClientCore } from "../cluster/core.ts";

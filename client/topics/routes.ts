@@ -5,7 +5,7 @@
  */
 
 import type { TopicInfo } from "../../queue/format/topic.ts";
-import { argumentTypeError, type MessageHeaders, requestLimits } from "../../wire/mod.ts";
+import { argumentTypeError, type MessageHeaders, requestLimits } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { topicRequest } from "./topic_requests.ts";

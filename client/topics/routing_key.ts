@@ -10,7 +10,7 @@ import {
   checkHeaders,
   type MessageHeaders,
   type QueueInfo,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { QueueNotFoundError } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";

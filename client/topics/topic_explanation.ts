@@ -5,7 +5,7 @@
  */
 
 import type { TopicInfo } from "../../queue/format/topic.ts";
-import { formatCount, formatMany } from "../../text/counts.ts";
+import { formatCount, formatMany } from "../../lib/text/counts.ts";
 
 interface TopicExplanation {
   readonly reason: "copiesBlocked" | "noSubscription" | "empty" | "underWay";

@@ -15,7 +15,12 @@ import {
   topicNameOf,
   topicNotFoundMessage,
 } from "../../queue/format/topic.ts";
-import { argumentTypeError, ErrorCode, type ReplyTo, type TypedRequest } from "../../wire/mod.ts";
+import {
+  argumentTypeError,
+  ErrorCode,
+  type ReplyTo,
+  type TypedRequest,
+} from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   awaitRemoval,

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { isError } from "../../runtime/realms.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { errorName } from "../../wire/mod.ts";
+import { isError } from "../../lib/runtime/realms.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { errorName } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type {
   Telemetry,

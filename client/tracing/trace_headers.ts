@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MessageHeaders } from "../../wire/mod.ts";
+import type { MessageHeaders } from "../../lib/wire/mod.ts";
 import type { Telemetry, TelemetryContext, TelemetrySpanContext } from "../common/telemetry.ts";
 import { guarded } from "./guarded_span.ts";
 import { privateSlot } from "./private_slot.ts";

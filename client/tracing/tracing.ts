@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address } from "../../runtime/runtime.ts";
-import { isReplyQueue, type MessageHeaders, SettleOperation } from "../../wire/mod.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
+import { isReplyQueue, type MessageHeaders, SettleOperation } from "../../lib/wire/mod.ts";
 import { groupBy } from "../common/node_20.ts";
 import type {
   Telemetry,

@@ -14,7 +14,7 @@ import {
   ErrorCode,
   ResultType,
   utf8Length,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { encodeBody, toJson } from "./message_body.ts";
 import type { MessageSchema } from "./message_schema.ts";

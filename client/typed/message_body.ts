@@ -4,8 +4,8 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { isBytes, isDate, typeNameOf } from "../../runtime/realms.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { isBytes, isDate, typeNameOf } from "../../lib/runtime/realms.ts";
 import { mayInspect, warnOnce } from "../common/warnings.ts";
 
 /**

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { toJson } from "./message_body.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { runMicrotasks } from "../../runtime/_testing.ts";
-import { decodeUtf8, SettleOperation } from "../../wire/mod.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { decodeUtf8, SettleOperation } from "../../lib/wire/mod.ts";
 import { type FakeNetwork, startClient } from "../_testing.ts";
 import { MessageInvalidError } from "./message_schema.ts";
 import type { SchemaResult, StandardSchema } from "./standard_schema.ts";

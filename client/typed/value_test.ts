@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { runMicrotasks } from "../../runtime/_testing.ts";
+import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { captureWarnings, startClient } from "../_testing.ts";
 import { reasonOf } from "../consume/failure_reason.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
+import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
 import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import { isThenable } from "../common/thenable.ts";

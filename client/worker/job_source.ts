@@ -12,9 +12,9 @@
  * @module
  */
 
-import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts";
-import type { TimerId } from "../../runtime/runtime.ts";
-import { NO_LONGER_NEEDED, sleep } from "../../runtime/waiting.ts";
+import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../lib/wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
+import { NO_LONGER_NEEDED, sleep } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { QueueWatch } from "../cluster/queue_watch.ts";
 import {

@@ -9,8 +9,8 @@ import {
   argumentTypeError,
   prefetchMax,
   QUEUE_SETTINGS,
-} from "../../wire/mod.ts";
-import { showValue } from "../../runtime/realms.ts";
+} from "../../lib/wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";

@@ -18,10 +18,10 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
-import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
-import { soon } from "../../runtime/soon.ts";
-import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../runtime/waiting.ts";
+import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
+import { soon } from "../../lib/runtime/soon.ts";
+import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";

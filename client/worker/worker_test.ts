@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
-import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
+import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";

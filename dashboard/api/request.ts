@@ -8,7 +8,7 @@
 import { signal } from "@preact/signals";
 import type { Api } from "../../http/api/mod.ts";
 import type { NamesIn } from "../../http/api/operation.ts";
-import { encodePathSegment } from "../../text/path_segment.ts";
+import { encodePathSegment } from "../../lib/text/path_segment.ts";
 
 const TOKEN_STORAGE_KEY = "flowmq-token";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QueueCondition } from "../../health/queue_health.ts";
+import type { QueueCondition } from "../../lib/health/queue_health.ts";
 import { endpoint } from "../api/request.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 import { useResource } from "../state/resource.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { formatQuotaUse } from "../../health/quotas.ts";
+import { formatQuotaUse } from "../../lib/health/quotas.ts";
 import type { Policy } from "../../http/common/policy_shapes.ts";
 import type { QuotaUse } from "../../queue/format/resources.ts";
-import { formatBytes } from "../../text/sizes.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 import { endpoint } from "../api/request.ts";
 import { clusterStats } from "../state/live.ts";
 import { useResource } from "../state/resource.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { batchRoleOf, percentOf, resultOf, visibleHeaders } from "./jobs.ts";
 
 Deno.test("falsy results are results", () => {

@@ -10,10 +10,10 @@ import {
   QUEUE_SETTINGS,
   type QueueSettings,
 } from "../../queue/format/settings.ts";
-import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
-import { parseRate, writeRate } from "../../text/rates.ts";
-import { parseTags, writeTags } from "../../text/tags.ts";
-import { parseDuration, writeDuration } from "../../text/times.ts";
+import { parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
+import { parseRate, writeRate } from "../../lib/text/rates.ts";
+import { parseTags, writeTags } from "../../lib/text/tags.ts";
+import { parseDuration, writeDuration } from "../../lib/text/times.ts";
 import { pluralize } from "./numbers.ts";
 
 export { hasSizeLimit } from "../../queue/format/settings.ts";

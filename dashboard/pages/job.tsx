@@ -7,7 +7,7 @@
 import { useMemo } from "preact/hooks";
 import { isPendingJob } from "../../queue/format/job_status.ts";
 import type { Job } from "../../http/common/job_json.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { type ApiError, endpoint, fetchJson } from "../api/request.ts";
 import { BodyView } from "../components/body_view.tsx";
 import { ConfirmButton } from "../components/buttons.tsx";

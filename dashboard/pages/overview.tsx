@@ -6,7 +6,7 @@
 
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
-import { needsAttention } from "../../health/queue_health.ts";
+import { needsAttention } from "../../lib/health/queue_health.ts";
 import { endpoint } from "../api/request.ts";
 import type { LiveNodeStats } from "../../http/common/shapes.ts";
 import { Chart } from "../components/chart.tsx";

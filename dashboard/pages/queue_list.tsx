@@ -6,7 +6,7 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
-import { needsAttention } from "../../health/queue_health.ts";
+import { needsAttention } from "../../lib/health/queue_health.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 import { type Column, type Sorting, VirtualTable } from "../components/virtual_table.tsx";
 import { Condition, ConditionBadge } from "../components/condition.tsx";

@@ -5,7 +5,7 @@
  */
 
 import { useState } from "preact/hooks";
-import { parseDuration, writeDuration } from "../../text/times.ts";
+import { parseDuration, writeDuration } from "../../lib/text/times.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import type { Schedule } from "../../http/common/shapes.ts";
 import { ActionButton, ConfirmButton } from "../components/buttons.tsx";

@@ -8,7 +8,11 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Subscription, SubscriptionPage, Topic } from "../../http/common/topic_shapes.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
-import { describeFilter, looksLikePattern, parseHeaderFilter } from "../../text/subscriptions.ts";
+import {
+  describeFilter,
+  looksLikePattern,
+  parseHeaderFilter,
+} from "../../lib/text/subscriptions.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
 import { Card, ErrorMessage, WideTable } from "../components/common.tsx";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatBytes } from "../../text/sizes.ts";
+import { formatBytes } from "../../lib/text/sizes.ts";
 import { useRef, useState } from "preact/hooks";
 import type { Route, Topic } from "../../http/common/topic_shapes.ts";
 import { topicTarget } from "../../queue/format/topic.ts";

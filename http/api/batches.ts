@@ -6,11 +6,11 @@
 
 import { batchMembers, coreOf } from "../../client/internal.ts";
 import { JOB_STATES } from "../../queue/format/job_status.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { batchMemberShape, jobJson } from "../common/job_json.ts";
 import { type BatchStatus, RequestTimeoutError } from "../../client/mod.ts";
-import { COMMAND_BOUNDS, priorityMax } from "../../wire/format/limits.ts";
-import { jobBatchInfo } from "../../wire/messages/job_batch_messages.ts";
+import { COMMAND_BOUNDS, priorityMax } from "../../lib/wire/format/limits.ts";
+import { jobBatchInfo } from "../../lib/wire/messages/job_batch_messages.ts";
 import {
   annotate,
   boolean,

@@ -6,9 +6,9 @@
 
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
 import { coreOf, hasCode, memberList } from "../../client/internal.ts";
-import { CONNECTION_PROTOCOLS } from "../../wire/messages/connection_messages.ts";
-import { ErrorCode } from "../../wire/mod.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { CONNECTION_PROTOCOLS } from "../../lib/wire/messages/connection_messages.ts";
+import { ErrorCode } from "../../lib/wire/mod.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { connection, connectionList } from "../common/connection_shapes.ts";
 import { RequestError } from "../common/problem.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";

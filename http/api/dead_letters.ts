@@ -25,7 +25,7 @@ import {
   type ScanCursor,
   scanDeadLetters,
 } from "../../client/internal.ts";
-import { DEATH_REASONS, deathReason } from "../../wire/messages/redrive_messages.ts";
+import { DEATH_REASONS, deathReason } from "../../lib/wire/messages/redrive_messages.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";

@@ -30,7 +30,7 @@ import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { allChecksPass, readiness } from "../health/readiness.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { Warn } from "./warnings.ts";
 
 const READY_WAIT_MS = 5_000;

@@ -12,7 +12,7 @@ import {
   jobTarget,
   withNewerThan,
 } from "../../client/internal.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
 import {
   annotate,

@@ -9,7 +9,7 @@ import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import { type Extent, invalidateQueue, mayLimit } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
-import { isArgumentError } from "../../wire/format/argument_errors.ts";
+import { isArgumentError } from "../../lib/wire/format/argument_errors.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import {
   annotate,
@@ -28,8 +28,8 @@ import { RequestError } from "../common/problem.ts";
 import { problem } from "../common/shapes.ts";
 import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
-import { countValues } from "../../text/lossless_json.ts";
-import { decodePathSegment } from "../../text/path_segment.ts";
+import { countValues } from "../../lib/text/lossless_json.ts";
+import { decodePathSegment } from "../../lib/text/path_segment.ts";
 import { decodeText } from "../common/text_decoding.ts";
 import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
 import { type Warn, Warnings } from "./warnings.ts";

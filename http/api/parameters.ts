@@ -5,9 +5,9 @@
  * @module
  */
 
-import { closestWord } from "../../text/edit_distance.ts";
-import { parseTag } from "../../text/tags.ts";
-import { isLocalTime, parseDuration, parsePastTime, parseTime } from "../../text/times.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
+import { parseTag } from "../../lib/text/tags.ts";
+import { isLocalTime, parseDuration, parsePastTime, parseTime } from "../../lib/text/times.ts";
 import type { JsonSchema } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
 import { decodeQueryPart } from "../common/text_decoding.ts";

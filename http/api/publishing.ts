@@ -6,7 +6,7 @@
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
 import { routingKeyProblem, topicNameOf, topicTarget } from "../../queue/format/topic.ts";
-import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
+import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../lib/wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";

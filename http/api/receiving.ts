@@ -5,7 +5,7 @@
  */
 
 import type { LeasedMessage, LeaseSettle, SettleResult } from "../../client/mod.ts";
-import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../lib/wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
@@ -29,7 +29,7 @@ import {
   uint,
   word,
 } from "../common/json_schema.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 import { countOwnCommands, readSettles, settleJson, SettleTurns } from "./settling.ts";

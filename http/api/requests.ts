@@ -5,8 +5,8 @@
  */
 
 import { RequestTimeoutError } from "../../client/mod.ts";
-import { ReplyHeader, RequestHeader } from "../../wire/commands/request_headers.ts";
-import { priorityMax } from "../../wire/format/limits.ts";
+import { ReplyHeader, RequestHeader } from "../../lib/wire/commands/request_headers.ts";
+import { priorityMax } from "../../lib/wire/format/limits.ts";
 import { rejectionResponse } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
 import { headersFrom, headersTo } from "./message_headers.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { priorityMax } from "../../wire/format/limits.ts";
+import { priorityMax } from "../../lib/wire/format/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { scheduleJson } from "../common/json_forms.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";

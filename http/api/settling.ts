@@ -5,10 +5,10 @@
  */
 
 import type { LeaseSettle } from "../../client/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
-import { mayRound, parseLossless } from "../../text/lossless_json.ts";
-import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
+import { mayRound, parseLossless } from "../../lib/text/lossless_json.ts";
+import { COMMAND_BOUNDS, messageTimeMsMax } from "../../lib/wire/format/limits.ts";
 import { anyJson } from "../common/job_json.ts";
 import {
   annotate,

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { countOwnCommands, SettleTurns } from "./settling.ts";
 
 Deno.test("large settle requests of a queue take turns, and one that times out is never sent", async () => {

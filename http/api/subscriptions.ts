@@ -5,7 +5,7 @@
  */
 
 import type { Subscription, Topic, WaitOptions } from "../../client/mod.ts";
-import { describeFilter } from "../../text/subscriptions.ts";
+import { describeFilter } from "../../lib/text/subscriptions.ts";
 import { boolean, omit } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
 import * as shapes from "../common/topic_shapes.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Client } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { type Overview, Overviews } from "../common/overview.ts";

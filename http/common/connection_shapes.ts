@@ -4,7 +4,7 @@
  * @module
  */
 
-import { connectionInfo } from "../../wire/messages/connection_messages.ts";
+import { connectionInfo } from "../../lib/wire/messages/connection_messages.ts";
 import { annotate, fieldsOf, named, text, timestamped, type TypeOf, uint } from "./json_schema.ts";
 
 export type Connection = TypeOf<typeof connection>;

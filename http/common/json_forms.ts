@@ -5,7 +5,7 @@
  */
 
 import { customIdOf } from "../../queue/format/job_record.ts";
-import type { MessageHeaders } from "../../wire/mod.ts";
+import type { MessageHeaders } from "../../lib/wire/mod.ts";
 import { limitsOf } from "../../queue/format/users.ts";
 import {
   type Delivery,

@@ -1,6 +1,6 @@
 /**
  * Builds the shapes of the HTTP API from those of the protocol, and converts shapes to JSON Schema. The notation is that
- * of `wire/format/readers.ts`.
+ * of `lib/wire/format/readers.ts`.
  *
  * @module
  */
@@ -18,9 +18,9 @@ import {
   typed,
   type TypeOf,
   uint,
-} from "../../wire/format/readers.ts";
+} from "../../lib/wire/format/readers.ts";
 
-export * from "../../wire/format/readers.ts";
+export * from "../../lib/wire/format/readers.ts";
 
 /**
  * Adds JSON Schema keywords to a shape, or just a description. Request bodies are validated against the JSON Schema, so

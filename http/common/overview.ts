@@ -10,9 +10,14 @@
 
 import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../../client/mod.ts";
 import type { LiveReports } from "../../client/internal.ts";
-import { healthOf } from "../../health/cluster_health.ts";
-import { blockedFinding, type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
-import { conditionOf, consumersOf, isFull } from "../../health/queue_health.ts";
+import { healthOf } from "../../lib/health/cluster_health.ts";
+import {
+  blockedFinding,
+  type Finding,
+  findingsOf,
+  findingsOfMap,
+} from "../../lib/health/findings.ts";
+import { conditionOf, consumersOf, isFull } from "../../lib/health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
 import { describeRoute, routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
 import { DeadLetterCollectors } from "./dead_letter_collectors.ts";

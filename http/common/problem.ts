@@ -6,9 +6,9 @@
 
 import type { Logger } from "../../broker/mod.ts";
 import { FlowMQError } from "../../client/basics.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { isArgumentError } from "../../wire/format/argument_errors.ts";
-import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_codes.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { isArgumentError } from "../../lib/wire/format/argument_errors.ts";
+import { ErrorCode, type ErrorName, errorName } from "../../lib/wire/format/error_codes.ts";
 import { type HttpRequest, pathOf } from "./host.ts";
 import type { Problem } from "./shapes.ts";
 

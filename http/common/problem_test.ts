@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { silentLogger } from "../../broker/mod.ts";
-import { argumentRangeError, argumentTypeError } from "../../wire/mod.ts";
+import { argumentRangeError, argumentTypeError } from "../../lib/wire/mod.ts";
 import type { HttpRequest } from "./host.ts";
 import { describeProblem } from "./problem.ts";
 

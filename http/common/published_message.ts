@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isJsonObject } from "../../runtime/realms.ts";
+import { isJsonObject } from "../../lib/runtime/realms.ts";
 import type {
   MessageHeaders,
   MessageOptions,

@@ -2,31 +2,31 @@
  * The JSON resources of the HTTP API, which commands with `--json` also print. `/openapi.json`, the types of the
  * handlers and the types of the dashboard are derived from these shapes.
  *
- * A resource that the protocol also carries is built from its shape in `wire/`, so a field added there appears here.
+ * A resource that the protocol also carries is built from its shape in `lib/wire/`, so a field added there appears here.
  *
  * @module
  */
 
-import { userLimits } from "../../wire/messages/access_messages.ts";
+import { userLimits } from "../../lib/wire/messages/access_messages.ts";
 import type * as client from "../../client/mod.ts";
-import type { NodeState } from "../../health/cluster_health.ts";
-import type { Finding } from "../../health/findings.ts";
-import { QUEUE_CONDITIONS, type QueueCondition } from "../../health/queue_health.ts";
+import type { NodeState } from "../../lib/health/cluster_health.ts";
+import type { Finding } from "../../lib/health/findings.ts";
+import { QUEUE_CONDITIONS, type QueueCondition } from "../../lib/health/queue_health.ts";
 import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
-import { metadata, nodeInfo, nodeStatus } from "../../wire/messages/cluster_messages.ts";
-import { departure } from "../../wire/messages/incoming_messages.ts";
+import { metadata, nodeInfo, nodeStatus } from "../../lib/wire/messages/cluster_messages.ts";
+import { departure } from "../../lib/wire/messages/incoming_messages.ts";
 import {
   foundState,
   historyEventReader,
   partitionInspection,
   seenState,
-} from "../../wire/messages/inspect_messages.ts";
-import { partitionCounts, partitionStorage } from "../../wire/messages/queue_messages.ts";
-import { redriveInfo } from "../../wire/messages/redrive_messages.ts";
-import { scheduleInfo } from "../../wire/messages/schedule_messages.ts";
-import { trendMinute } from "../../wire/messages/trend_messages.ts";
-import { verdict } from "../../wire/messages/verdicts.ts";
-import { QUEUE_SETTINGS, type QueueSettings } from "../../wire/mod.ts";
+} from "../../lib/wire/messages/inspect_messages.ts";
+import { partitionCounts, partitionStorage } from "../../lib/wire/messages/queue_messages.ts";
+import { redriveInfo } from "../../lib/wire/messages/redrive_messages.ts";
+import { scheduleInfo } from "../../lib/wire/messages/schedule_messages.ts";
+import { trendMinute } from "../../lib/wire/messages/trend_messages.ts";
+import { verdict } from "../../lib/wire/messages/verdicts.ts";
+import { QUEUE_SETTINGS, type QueueSettings } from "../../lib/wire/mod.ts";
 import {
   amount,
   annotate,

@@ -8,7 +8,7 @@ import {
   subscription as wireSubscription,
   topicInfo,
   topicOptions,
-} from "../../wire/messages/topic_messages.ts";
+} from "../../lib/wire/messages/topic_messages.ts";
 import { annotate, fieldsOf, named, readerOf, text, type TypeOf, uint } from "./json_schema.ts";
 
 const OPTION_NOTES = {

@@ -6,9 +6,9 @@
  */
 
 import type { ShardMeasures } from "../../broker/mod.ts";
-import { localFaultTolerance } from "../../health/quorum.ts";
+import { localFaultTolerance } from "../../lib/health/quorum.ts";
 import type { ListedNode } from "../../queue/mod.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
+import type { NodeStatus } from "../../lib/wire/mod.ts";
 import { gauge, labeled, type Metric } from "./exposition.ts";
 
 const MEMBER_STATES = ["active", "joining", "leaving", "drained"] as const;

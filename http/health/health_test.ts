@@ -7,7 +7,7 @@ import {
 } from "@std/assert";
 import { type RunningNode, silentLogger } from "../../broker/mod.ts";
 import { type Client, connect } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { until } from "../../tests/waiting.ts";

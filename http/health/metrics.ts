@@ -5,9 +5,9 @@
  * @module
  */
 
-import { blockedOwners } from "../../health/quotas.ts";
+import { blockedOwners } from "../../lib/health/quotas.ts";
 import type { QueueMemory } from "../../queue/format/queue_info.ts";
-import { dataKindOf, ownerBytes } from "../../text/memory_use.ts";
+import { dataKindOf, ownerBytes } from "../../lib/text/memory_use.ts";
 import type {
   LatencyCounts,
   PartitionMeasures,
@@ -15,7 +15,7 @@ import type {
   ShardMeasures,
   ThreadMeasures,
 } from "../../broker/mod.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
+import type { NodeStatus } from "../../lib/wire/mod.ts";
 import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";

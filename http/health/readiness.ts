@@ -4,10 +4,10 @@
  * @module
  */
 
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
-import { withTimeout } from "../../runtime/waiting.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { withTimeout } from "../../lib/runtime/waiting.ts";
 import type { RunningNode } from "../../broker/mod.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
+import type { NodeStatus } from "../../lib/wire/mod.ts";
 
 /** The result of one check. */
 export interface Check {

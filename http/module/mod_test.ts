@@ -6,10 +6,10 @@ import { createAuthority, createCertificate } from "../../cli/node/certificates.
 import { exists } from "../../cli/terminal/paths.ts";
 import { releasedFolder } from "../../packaging/client_module.ts";
 import { runProgram } from "../../packaging/run_program.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { Renewable } from "../../runtime/renewable.ts";
-import type { ServerTls } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
+import type { ServerTls } from "../../lib/runtime/runtime.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { serveHttp } from "../mod.ts";
 

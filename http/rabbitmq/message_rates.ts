@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { HttpStats } from "../common/stats.ts";
 import type { CountedQueue } from "./queue_reader.ts";
 

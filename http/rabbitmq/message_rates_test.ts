@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { MessageRates } from "./message_rates.ts";
 
 Deno.test("a rate covers the time since an earlier request, or else one second", async () => {

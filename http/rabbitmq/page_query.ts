@@ -8,7 +8,7 @@
  * @module
  */
 
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { HttpRequest } from "../common/host.ts";
 import { RequestError } from "../common/problem.ts";
 

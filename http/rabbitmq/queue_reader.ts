@@ -6,8 +6,8 @@
  */
 
 import { type ClientCore, ifQueueExists } from "../../client/internal.ts";
-import { consumersOf } from "../../health/queue_health.ts";
-import type { PartitionCounts, QueueInfo } from "../../wire/mod.ts";
+import { consumersOf } from "../../lib/health/queue_health.ts";
+import type { PartitionCounts, QueueInfo } from "../../lib/wire/mod.ts";
 import type { HttpRequest } from "../common/host.ts";
 import { RequestError } from "../common/problem.ts";
 

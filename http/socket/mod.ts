@@ -4,7 +4,7 @@
  * @module
  */
 
-import { acceptWebSocket } from "../../runtime/web_socket.ts";
+import { acceptWebSocket } from "../../lib/runtime/web_socket.ts";
 import type { Handler, HttpHost } from "../common/host.ts";
 import { batchWithOtherRequests } from "../common/request_batching.ts";
 import { rejectionResponse } from "../common/problem.ts";

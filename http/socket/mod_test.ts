@@ -2,15 +2,15 @@ import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { silentLogger } from "../../broker/mod.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { type Client, connect, ConnectionLostError, FlowMQError } from "../../client/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { type MessageStream, webSocketStream } from "../../runtime/message_stream.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { webClientRuntime } from "../../runtime/platforms/web_client_runtime.ts";
-import { Renewable } from "../../runtime/renewable.ts";
-import type { Address, ServerTls } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { type MessageStream, webSocketStream } from "../../lib/runtime/message_stream.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { webClientRuntime } from "../../lib/runtime/platforms/web_client_runtime.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
+import type { Address, ServerTls } from "../../lib/runtime/runtime.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
-import { decodeReply, encodeFrame, readFrames } from "../../wire/mod.ts";
+import { decodeReply, encodeFrame, readFrames } from "../../lib/wire/mod.ts";
 import { serveHttp } from "../mod.ts";
 
 /** Opens the HTTP port of a node of a cluster. */

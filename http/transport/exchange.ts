@@ -5,14 +5,14 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
-import { RESERVES } from "../../runtime/fair_share.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { RESERVES } from "../../lib/runtime/fair_share.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from "../common/host.ts";
 import type { Timeouts } from "../common/limits.ts";
 import { LimitError, problemResponse, requestProblem } from "../common/problem.ts";
 import { type Claim, type MemoryAccount, type MemoryLimit, UNVERIFIED } from "./memory.ts";
-import type { Scheduler } from "../../runtime/scheduler.ts";
+import type { Scheduler } from "../../lib/runtime/scheduler.ts";
 import { type HttpResponse, TextResponse } from "../common/response.ts";
 
 /** State shared by all connections of a port. */

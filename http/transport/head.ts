@@ -5,8 +5,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { AcceptedStream } from "../../runtime/runtime.ts";
-import { newBytes } from "../../wire/format/new_bytes.ts";
+import type { AcceptedStream } from "../../lib/runtime/runtime.ts";
+import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import { LimitError, TITLES } from "../common/problem.ts";
 
 /** A host name or IP address with an optional port: nothing that would change the path of a URL. */

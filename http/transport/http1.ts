@@ -9,12 +9,12 @@
  */
 
 import { Buffer } from "node:buffer";
-import { isAmqp } from "../../wire/format/frame.ts";
+import { isAmqp } from "../../lib/wire/format/frame.ts";
 import HttpParser from "npm:bare-http-parser@2.1.4";
 import type { PortConnection } from "../../broker/mod.ts";
-import type { AcceptedStream, TimerId } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
-import { newBytes } from "../../wire/format/new_bytes.ts";
+import type { AcceptedStream, TimerId } from "../../lib/runtime/runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
+import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import { Collector } from "../common/body.ts";
 import { LimitError, problemResponse, requestProblem } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";

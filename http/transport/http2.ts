@@ -7,8 +7,8 @@
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { PortConnection } from "../../broker/mod.ts";
-import { isDenoBefore } from "../../runtime/platforms/deno_version.ts";
-import type { AcceptedStream } from "../../runtime/runtime.ts";
+import { isDenoBefore } from "../../lib/runtime/platforms/deno_version.ts";
+import type { AcceptedStream } from "../../lib/runtime/runtime.ts";
 import { LimitError } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";
 import {

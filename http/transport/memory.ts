@@ -6,8 +6,8 @@
  */
 
 import type { BufferAccount, BufferPool } from "../../broker/mod.ts";
-import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import { FairShare, type Holder, isStalled } from "../../lib/runtime/fair_share.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
 import { LimitError } from "../common/problem.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { ManualClock } from "../../runtime/_testing.ts";
+import { ManualClock } from "../../lib/runtime/_testing.ts";
 import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { MemoryLimit } from "./memory.ts";
 
 const MIB = 1 << 20;

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
-import { Renewable } from "../../runtime/renewable.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
 import { HttpNode } from "../../tests/cluster/http_port.ts";
 import { until } from "../../tests/waiting.ts";
 

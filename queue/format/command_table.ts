@@ -2,7 +2,7 @@
  * The commands in a shard's log, each with its code, allowed senders, feature level and fields.
  *
  * This table is the only declaration. The types (`commands.ts`), the encoding
- * (`wire/commands/command_codec.ts`), the commands that a node accepts, and the table in
+ * (`lib/wire/commands/command_codec.ts`), the commands that a node accepts, and the table in
  * `docs/reference/` derive from it. To add a command, add a row with a new code, a case in
  * `machine.ts`, and the code that proposes it. A command unknown to older versions needs a feature
  * level (`feature_level.ts`).
@@ -27,7 +27,7 @@ import { FEATURES } from "./feature_level.ts";
  */
 export type Sender = "client" | "node" | "leader";
 
-/** The field types. `wire/commands/command_codec.ts` has a reader for each. */
+/** The field types. `lib/wire/commands/command_codec.ts` has a reader for each. */
 export interface FieldTypes {
   /** A non-negative integer. */
   readonly uint: number;

@@ -1,7 +1,7 @@
 /**
  * The commands in the Raft log of a shard. Nothing else changes its state.
  *
- * All ids are safe integers. A command is plain data, which `wire/` encodes. `command_table.ts`
+ * All ids are safe integers. A command is plain data, which `lib/wire/` encodes. `command_table.ts`
  * declares all commands. Settles and commands that carry messages or partition state are packed
  * (have their own binary codec), and their fields are defined here.
  *
@@ -145,7 +145,7 @@ export interface SettleCommand {
    * duration.
    */
   readonly leaseMs?: number;
-  /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  /** For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
   readonly results?: readonly Uint8Array[];
   /** Where the results start in the log entry, one after the other. Set by the decoder. */
   readonly resultsAt?: number;
@@ -198,7 +198,7 @@ export interface SettleAndPublishCommand {
   readonly bytes?: number;
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
-  /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  /** For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
   readonly results?: readonly Uint8Array[];
   /** Where the results start in the log entry, one after the other. Set by the decoder. */
   readonly resultsAt?: number;

@@ -176,7 +176,7 @@ export const FEATURES = {
   drainedTopicDeletion: 4,
   /** AMQP exchanges can delay messages, whose TTL then starts when they are due (`exchange_delay.ts`). */
   delayedExchanges: 4,
-  /** Messages above 8 MiB, and the frames and log entries that hold them (`wire/format/limits.ts`). */
+  /** Messages above 8 MiB, and the frames and log entries that hold them (`lib/wire/format/limits.ts`). */
   largeMessages: 4,
   /** Default settings and limits by name pattern (`policies.ts`). */
   policies: 4,

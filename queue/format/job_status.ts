@@ -66,7 +66,7 @@ export interface FoundJob {
   readonly reason?: DeathReason;
   /** JSON. */
   readonly progress?: string;
-  /** See `wire/commands/job_results.ts`. */
+  /** See `lib/wire/commands/job_results.ts`. */
   readonly result?: Uint8Array;
   /** For `replaced`: the id of the message that replaced it. */
   readonly replacedBy?: string;

@@ -126,7 +126,7 @@ export interface QueueMemory {
   };
 }
 
-/** The parts of a queue's size that a plain purge keeps. `text/memory_use.ts` has advice for each. */
+/** The parts of a queue's size that a plain purge keeps. `lib/text/memory_use.ts` has advice for each. */
 export type RetainedBytes = { [Part in keyof QueueMemory & `${string}Bytes`]?: number };
 
 /** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */

@@ -12,7 +12,7 @@ import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { JobBatchInfo, MemberVerdict } from "./job_batch.ts";
 
-/** Why a command was rejected. `wire/format/error_codes.ts` has the same names. */
+/** Why a command was rejected. `lib/wire/format/error_codes.ts` has the same names. */
 export type RejectionReason =
   | "queueNotFound"
   | "queueExists"

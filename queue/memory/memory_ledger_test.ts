@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { retentionAdvice } from "../../text/memory_use.ts";
+import { retentionAdvice } from "../../lib/text/memory_use.ts";
 import { BatchShard } from "../_model/batch_shard.ts";
 import type { Command } from "../format/commands.ts";
 import type { RetainedBytes } from "../format/queue_info.ts";

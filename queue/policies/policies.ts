@@ -302,7 +302,7 @@ export function prefixOf({ pattern }: Policy): string {
   return pattern.split("*", 1)[0]!;
 }
 
-/** `text/policy_terms.ts` parses this message. */
+/** `lib/text/policy_terms.ts` parses this message. */
 function aboveLimit(
   policy: Policy,
   name: string,

@@ -8,7 +8,7 @@
 
 import type { Configuration, HardState, NodeId } from "../../raft/state/types.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
-import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, parentPath } from "../../lib/runtime/file_system.ts";
 import {
   checkLog,
   checkRepair,

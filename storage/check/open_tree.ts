@@ -17,7 +17,7 @@ import {
   type FileHandle,
   type FileSystem,
   joinPath,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { hardStateNames } from "../shard/hard_state.ts";
 
 /** The most attempts for one directory. They must outlast a compaction of many small segments. */

@@ -25,7 +25,7 @@ import {
   joinPath,
   type OpenOptions,
   readFull,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { usedBytes } from "../segments/record_group.ts";
 import { decodeSegmentHeader, readHeaderBytes, segmentFirstIndex } from "../segments/segment.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { newDisk } from "../_testing.ts";
 import { CorruptFileError } from "../files/errors.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { ReadOnlyView } from "./read_only_view.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);

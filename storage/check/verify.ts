@@ -21,7 +21,7 @@ import {
 } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { copyOf, type MirroredFile } from "../files/mirrored_file.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { type Finding, findingOf } from "./findings.ts";
 import { readHardState } from "../shard/hard_state.ts";
 import { isJournal, readJournal } from "../log/journal_recovery.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import type { Finding } from "./findings.ts";
 import {
   decodeSlot,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { LogContents } from "../log/log_contents.ts";
 import { RecoveredLog } from "../log/log_recovery.ts";
 import { type TornTail, walkLog } from "../log/log_walk.ts";

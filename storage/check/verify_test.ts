@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { entriesFrom, newDisk, soloConfiguration } from "../_testing.ts";
 import { DataDirectory } from "../shard/data_dir.ts";
 import type { Finding } from "./findings.ts";

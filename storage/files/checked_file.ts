@@ -15,7 +15,7 @@
 
 import { crc32c } from "./crc32c.ts";
 import { CorruptFileError, UnsupportedFormatError } from "./errors.ts";
-import { type FileSystem, parentPath, writeAll } from "../../runtime/file_system.ts";
+import { type FileSystem, parentPath, writeAll } from "../../lib/runtime/file_system.ts";
 import { asCorruption, storageError } from "./failures.ts";
 
 /**

@@ -12,7 +12,7 @@ import {
   parentPath,
   type ReadableFile,
   readFull,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 
 /** The unit in which the page cache reads, and so fails. */
 const sectorBytes = 4096;

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { type FileSystem, parentPath } from "../../runtime/file_system.ts";
+import { type FileSystem, parentPath } from "../../lib/runtime/file_system.ts";
 import { isIntact, readCheckedFile, writeCheckedFile } from "./checked_file.ts";
 import { CorruptFileError, DiskFullError } from "./errors.ts";
 import { removeIfPresent, syncDirectory } from "./failures.ts";

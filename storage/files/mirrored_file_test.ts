@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { newDisk, randomFrom } from "../_testing.ts";
 import { writeCheckedFile } from "./checked_file.ts";
 import { CorruptFileError } from "./errors.ts";

@@ -8,7 +8,12 @@
 import { crc32c } from "./crc32c.ts";
 import { CorruptFileError } from "./errors.ts";
 import { attempt, attemptAsync, openEmpty } from "./failures.ts";
-import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  readFull,
+  writeAll,
+} from "../../lib/runtime/file_system.ts";
 
 /** Called between chunks of a long task. Awaiting it lets the event loop run other work. */
 export type Pause = () => Promise<void>;

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { asCorruption, attempt, syncDirectory } from "../files/failures.ts";
 import { readU32, RecordEntry } from "../files/record.ts";

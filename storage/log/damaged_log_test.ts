@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { bootstrapConfiguration, type Entry } from "../../raft/mod.ts";
-import { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { decodeRecords, encodeRecords } from "../files/record.ts";
 import { ShardStore } from "../shard/shard_store.ts";
 import { readShardRecords } from "../check/inspect.ts";

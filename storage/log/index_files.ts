@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { DiskFullError } from "../files/errors.ts";
 import { attempt, isUnreadable, removeIfPresent } from "../files/failures.ts";
 import { indexPathOf, isIndexName, writeSegmentIndex } from "../segments/segment_index.ts";

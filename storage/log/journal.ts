@@ -27,8 +27,8 @@ import {
   joinPath,
   readFull,
   writeAll,
-} from "../../runtime/file_system.ts";
-import { afterSends } from "../../runtime/soon.ts";
+} from "../../lib/runtime/file_system.ts";
+import { afterSends } from "../../lib/runtime/soon.ts";
 import { DiskFullError } from "../files/errors.ts";
 import {
   attempt,

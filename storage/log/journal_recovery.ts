@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath, parentPath, writeAll } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, parentPath, writeAll } from "../../lib/runtime/file_system.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import {
   asCorruption,

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { entriesFrom, newDisk, randomFrom, soloConfiguration } from "../_testing.ts";
 import { DataDirectory } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { entriesFrom, newDisk, plain, randomFrom, type TestClock } from "../_testing.ts";
-import { afterSends } from "../../runtime/soon.ts";
+import { afterSends } from "../../lib/runtime/soon.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { searchSize } from "../../tests/search_size.ts";
 import { Journal } from "./journal.ts";

@@ -13,7 +13,7 @@
 import { Archive } from "../segments/archive.ts";
 import { DiskFullError } from "../files/errors.ts";
 import { syncDirectory } from "../files/failures.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { invariant } from "../files/invariant.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";

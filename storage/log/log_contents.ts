@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
 import { LoadedBlocks } from "../segments/loaded_blocks.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";

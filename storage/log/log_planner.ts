@@ -7,7 +7,7 @@
  */
 
 import type { Entry } from "../../raft/state/types.ts";
-import { joinPath } from "../../runtime/file_system.ts";
+import { joinPath } from "../../lib/runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
 import type { LogContents } from "./log_contents.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";

@@ -11,7 +11,7 @@ import {
   joinPath,
   readFull,
   writeAll,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { readIntactParts, storageError } from "../files/failures.ts";
 import { readU32, readU64, recordBytes } from "../files/record.ts";

@@ -13,7 +13,7 @@
  */
 
 import { EntryKind } from "../../raft/state/types.ts";
-import { type FileSystem, joinPath, type ReadableFile } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, type ReadableFile } from "../../lib/runtime/file_system.ts";
 import { crc32c } from "../files/crc32c.ts";
 import {
   CorruptFileError,

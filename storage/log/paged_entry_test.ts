@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Entry } from "../../raft/state/types.ts";
-import { writeAll } from "../../runtime/file_system.ts";
+import { writeAll } from "../../lib/runtime/file_system.ts";
 import { entriesFrom, entryAt, LogRig, plainBorrowed, runMicrotasks } from "../_testing.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { PagedEntry } from "../segments/page_checksums.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import fc from "fast-check";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import {
   entriesFrom,
   entryAt,

@@ -36,7 +36,12 @@ import {
   storageError,
   syncDirectory,
 } from "../files/failures.ts";
-import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  readFull,
+  writeAll,
+} from "../../lib/runtime/file_system.ts";
 import type { SuffixCut } from "./log_contents.ts";
 import type { DiskFullHandler, SegmentedLogOptions, SharedSync } from "../segments/log_options.ts";
 import { encodeMark, groupOf, markBytes, type RecordGroup } from "../files/record.ts";

@@ -16,7 +16,7 @@
  */
 
 import type { Entry } from "../../raft/state/types.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import type { CorruptRecordError } from "../files/errors.ts";
 import { invariant } from "../files/invariant.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Entry } from "../../raft/state/types.ts";
-import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
+import type { FileHandle, FileSystem } from "../../lib/runtime/file_system.ts";
 import { decodeRecords } from "../files/record.ts";
 import { SegmentedLog } from "./segmented_log.ts";
 

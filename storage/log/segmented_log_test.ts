@@ -6,7 +6,7 @@ import {
   CorruptRecordError,
   DataDirectoryMismatchError,
 } from "../files/errors.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { InvariantError } from "../files/invariant.ts";
 import { markBytes, recordBytes, recordDataBytesMax } from "../files/record.ts";
 import { segmentHeaderBytes } from "../segments/segment.ts";

@@ -12,7 +12,7 @@
  */
 
 import { CorruptRecordError } from "../files/errors.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
 import { type LoadedBlock, LoadedBlocks } from "./loaded_blocks.ts";
 import type { SegmentedLogOptions } from "./log_options.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
-import { soon } from "../../runtime/soon.ts";
+import type { FileHandle, FileSystem } from "../../lib/runtime/file_system.ts";
+import { soon } from "../../lib/runtime/soon.ts";
 import { attempt } from "../files/failures.ts";
 
 /** The limit for all logs of a thread. */

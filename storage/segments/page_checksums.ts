@@ -12,7 +12,7 @@
  * @module
  */
 
-import { type FileSystem, readFull } from "../../runtime/file_system.ts";
+import { type FileSystem, readFull } from "../../lib/runtime/file_system.ts";
 import { crc32cRange } from "../files/crc32c.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";

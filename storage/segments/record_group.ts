@@ -16,7 +16,7 @@
  * @module
  */
 
-import { type ReadableFile, readFull } from "../../runtime/file_system.ts";
+import { type ReadableFile, readFull } from "../../lib/runtime/file_system.ts";
 import {
   decodeGroup,
   markBytes,

@@ -20,7 +20,7 @@
  * @module
  */
 
-import { type ReadableFile, readFull } from "../../runtime/file_system.ts";
+import { type ReadableFile, readFull } from "../../lib/runtime/file_system.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
 import {
   decodeGroup,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { attempt, isUnreadable } from "../files/failures.ts";
 import { RecordEntry } from "../files/record.ts";

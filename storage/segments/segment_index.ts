@@ -27,7 +27,7 @@ import {
   type FileSystem,
   type ReadableFile,
   writeAll,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { crc32c } from "../files/crc32c.ts";
 import { attempt, openEmpty } from "../files/failures.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";

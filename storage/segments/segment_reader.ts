@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FileSystem, type ReadableFile, readFull } from "../../runtime/file_system.ts";
+import { type FileSystem, type ReadableFile, readFull } from "../../lib/runtime/file_system.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";
 import {

@@ -9,7 +9,7 @@
 
 import { CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { attempt, isUnreadable } from "../files/failures.ts";
-import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
+import type { FileHandle, FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "./index_set.ts";
 import { encodeRecords, readU32, readU64, recordBytes, type RecordEntry } from "../files/record.ts";
 import type { RecordRange } from "./record_index.ts";

@@ -13,7 +13,7 @@
  */
 
 import { attempt, removeIfPresent } from "../files/failures.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { SegmentedLogOptions } from "./log_options.ts";
 
 /** A spare is kept only if the disk has space for this many more segments. */

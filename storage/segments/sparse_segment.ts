@@ -21,7 +21,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { encodeFileHeader } from "../files/file_header.ts";
 import { readU32, readU64, recordBytes, writeU32, writeU64 } from "../files/record.ts";
 import { RecordIndex } from "./record_index.ts";

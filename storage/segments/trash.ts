@@ -15,7 +15,7 @@
 
 import { DiskFullError } from "../files/errors.ts";
 import { attempt, attemptAsync, removeIfPresent, syncDirectory } from "../files/failures.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { SpareSegments } from "./spare_segments.ts";
 
 /**

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { newDisk, randomFrom, runMicrotasks, type TestClock } from "../_testing.ts";
 import { StorageFailedError } from "../files/errors.ts";
-import { readFull } from "../../runtime/file_system.ts";
+import { readFull } from "../../lib/runtime/file_system.ts";
 import { Trash } from "./trash.ts";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 
 /** Files of this size are truncated in steps of 100 bytes. */
 const FILE_BYTES = 400;

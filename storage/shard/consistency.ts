@@ -6,7 +6,7 @@
 
 import type { HardState } from "../../raft/state/types.ts";
 import { CorruptFileError } from "../files/errors.ts";
-import { joinPath } from "../../runtime/file_system.ts";
+import { joinPath } from "../../lib/runtime/file_system.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import { snapshotName } from "./snapshot_file.ts";
 import type { FoundSnapshots } from "./snapshot_files.ts";

@@ -21,7 +21,7 @@ import {
   joinPath,
   readFull,
   writeAll,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { asFailure, attempt, makeDirectoryDurable, syncDirectory } from "../files/failures.ts";
 import { copyOf, MirroredFile } from "../files/mirrored_file.ts";
 import type { MemberList } from "../../queue/mod.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { entriesFrom, entryAt, newDisk, received, soloConfiguration } from "../_testing.ts";
 import { crc32c } from "../files/crc32c.ts";
 import { DataDirectory } from "./data_dir.ts";

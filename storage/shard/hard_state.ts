@@ -38,7 +38,7 @@ import {
   joinPath,
   readFull,
   writeAll,
-} from "../../runtime/file_system.ts";
+} from "../../lib/runtime/file_system.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../files/record.ts";
 import {
   asCorruption,

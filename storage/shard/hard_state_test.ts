@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { newDisk, randomFrom, type TestClock } from "../_testing.ts";
 import { crc32cRange } from "../files/crc32c.ts";
 import {

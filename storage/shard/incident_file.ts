@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
 
 /** In version 1 of a checked file, the checksum does not cover the header. */

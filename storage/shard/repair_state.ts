@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { attempt, syncDirectory } from "../files/failures.ts";

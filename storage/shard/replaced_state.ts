@@ -9,7 +9,7 @@
  */
 
 import type { NodeId } from "../../raft/state/types.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
 import { attempt, syncDirectory } from "../files/failures.ts";
 import { logDirectoryOf, readShardFile, writeShardFile } from "./shard_file.ts";

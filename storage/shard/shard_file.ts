@@ -13,7 +13,7 @@ import { MirroredFile } from "../files/mirrored_file.ts";
 import { isConfiguration } from "./configuration.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { attempt, syncDirectory } from "../files/failures.ts";
-import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, parentPath } from "../../lib/runtime/file_system.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
 import { isIndexName } from "../segments/segment_index.ts";
 import { snapshotIndex } from "./snapshot_file.ts";

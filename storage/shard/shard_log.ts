@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { invariant } from "../files/invariant.ts";

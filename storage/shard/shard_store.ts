@@ -19,8 +19,8 @@ import type {
 } from "../../raft/state/types.ts";
 import { checkLog, checkRepair, checkSnapshot, extentOf } from "./consistency.ts";
 import { CorruptFileError, type CorruptRecordError, DiskFullError } from "../files/errors.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import { afterSends } from "../../runtime/soon.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
+import { afterSends } from "../../lib/runtime/soon.ts";
 import { isIntact } from "../files/checked_file.ts";
 import { HardStateFiles, hardStateNames, readHardState } from "./hard_state.ts";
 import { IncidentFile } from "./incident_file.ts";
@@ -159,7 +159,7 @@ export class ShardStore implements LogStorage {
    *
    * @example
    * ```ts
-   * import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+   * import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
    * import { assertEquals } from "@std/assert";
    *
    * const directory = Deno.makeTempDirSync();

@@ -3,7 +3,7 @@
  */
 
 import type { Entry } from "../../raft/state/types.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { IndexSet } from "../mod.ts";
 import { ShardStore } from "./shard_store.ts";
 

@@ -9,7 +9,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { Entry, HardState } from "../../raft/state/types.ts";
-import { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import {
   entryAt,
   plain,

@@ -6,7 +6,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import {
   entriesFrom,
   entryAt,
@@ -24,7 +24,7 @@ import {
   StorageFailedError,
 } from "../files/errors.ts";
 import { InvariantError } from "../files/invariant.ts";
-import { afterSends, soon } from "../../runtime/soon.ts";
+import { afterSends, soon } from "../../lib/runtime/soon.ts";
 import { ShardStore, type ShardStoreOptions } from "./shard_store.ts";
 
 const directory = "data/shard-0";

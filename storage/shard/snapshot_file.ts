@@ -28,7 +28,12 @@ import { crc32c } from "../files/crc32c.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { asCorruption, attempt, syncDirectory } from "../files/failures.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
-import { type FileHandle, type FileSystem, joinPath, readFull } from "../../runtime/file_system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  joinPath,
+  readFull,
+} from "../../lib/runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../files/record.ts";
 import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";

@@ -9,7 +9,7 @@ import { CorruptFileError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";
 import { copyOf } from "../files/mirrored_file.ts";
 import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";
-import { type FileSystem, joinPath, readFull } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, readFull } from "../../lib/runtime/file_system.ts";
 import { checkSnapshotFile, snapshotIndex, type StoredSnapshot } from "./snapshot_file.ts";
 import type { Trash } from "../segments/trash.ts";
 

@@ -37,7 +37,7 @@ import {
 } from "../segments/segment.ts";
 import { HardStateFiles, hardStateNames, readIntactHardState } from "./hard_state.ts";
 import { findSnapshots } from "./snapshot_files.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { logDirectoryOf, logNameOf, readIntactShardFile, writeShardFile } from "./shard_file.ts";
 import { type ShardSnapshotMetadata, SnapshotFileWriter, snapshotName } from "./snapshot_file.ts";
 

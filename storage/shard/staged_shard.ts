@@ -10,7 +10,7 @@
 
 import { MalformedRecordError } from "../files/errors.ts";
 import { makeDirectoryDurable } from "../files/failures.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import { resolveLogOptions, type SegmentedLogOptions } from "../segments/log_options.ts";
 import { encodeRecords, type RecordEntry } from "../files/record.ts";

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { until } from "../waiting.ts";
 import { seriousFindings } from "./accessibility.ts";
 import { TestBrowser } from "./browser.ts";

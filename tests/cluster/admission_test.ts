@@ -9,7 +9,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { captureWarnings } from "../../client/_testing.ts";
 import type { Client, Queue } from "../../mod.ts";
-import { partitionOfKey } from "../../wire/mod.ts";
+import { partitionOfKey } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { amqpErrorOf } from "../../amqp/common/errors.ts";
 import { flowmq } from "../../cli/_testing.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";

@@ -14,10 +14,10 @@ import {
 } from "../../broker/listeners/connection_registry.ts";
 import { startNode } from "../../broker/mod.ts";
 import { connect, type ListConnectionsOptions } from "../../mod.ts";
-import { localDialer, localStreams } from "../../runtime/local_streams.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { ByteStream, NodeRuntime } from "../../runtime/runtime.ts";
-import { encodeRequest } from "../../wire/mod.ts";
+import { localDialer, localStreams } from "../../lib/runtime/local_streams.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { ByteStream, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { encodeRequest } from "../../lib/wire/mod.ts";
 
 const COUNT = 10_000;
 const ROUNDS = 10;

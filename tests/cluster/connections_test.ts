@@ -2,10 +2,10 @@ import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } fro
 import { type LogFields, type Logger, silentLogger } from "../../broker/common/logger.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { type Client, connect, type ConnectionInfo, ErrorCode, FlowMQError } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { localDialer } from "../../runtime/local_streams.ts";
-import type { Address, ByteStream } from "../../runtime/runtime.ts";
-import { hashToken, ReplyType } from "../../wire/mod.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { localDialer } from "../../lib/runtime/local_streams.ts";
+import type { Address, ByteStream } from "../../lib/runtime/runtime.ts";
+import { hashToken, ReplyType } from "../../lib/wire/mod.ts";
 import { until, within } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";

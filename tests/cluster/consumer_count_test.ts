@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { coreOf } from "../../client/client.ts";
-import { consumersOf } from "../../health/queue_health.ts";
+import { consumersOf } from "../../lib/health/queue_health.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a worker on several partitions is counted as one consumer", async () => {

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { type Client, ErrorCode, type FlowMQError, QueueNotFoundError } from "../../mod.ts";
-import { withDeadLetterHeaders } from "../../wire/mod.ts";
+import { withDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
 import { requestJson } from "./sqs_client.ts";

@@ -8,7 +8,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { type Client, ErrorCode, FlowMQError, RequestTimeoutError } from "../../mod.ts";
-import { replyQueueOf } from "../../wire/mod.ts";
+import { replyQueueOf } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";

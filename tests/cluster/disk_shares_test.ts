@@ -13,7 +13,7 @@ import {
   smallestShare,
 } from "../../broker/common/disk_shares.ts";
 import { fairShare } from "../../broker/common/shares.ts";
-import { diskProblems } from "../../health/disk.ts";
+import { diskProblems } from "../../lib/health/disk.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";

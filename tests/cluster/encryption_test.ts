@@ -3,8 +3,8 @@ import type { PeerTls } from "../../broker/common/config.ts";
 import { type Logger, silentLogger } from "../../broker/common/logger.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { connect } from "../../mod.ts";
-import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { Renewable } from "../../runtime/renewable.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("certificates of all nodes are renewed while messages flow, and no connection is lost", async () => {

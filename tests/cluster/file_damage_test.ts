@@ -9,9 +9,9 @@ import { planRecovery } from "../../broker/recovery/recovery_plan.ts";
 import { inspectSurvivor, RecoveryError } from "../../broker/recovery/survivor.ts";
 import { LogReplay } from "../../broker/snapshots/log_replay.ts";
 import { coreOf, peekQueue } from "../../client/internal.ts";
-import { healthOf } from "../../health/cluster_health.ts";
-import { writeAll } from "../../runtime/file_system.ts";
-import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import { healthOf } from "../../lib/health/cluster_health.ts";
+import { writeAll } from "../../lib/runtime/file_system.ts";
+import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { inspectShard, ReadOnlyView, readShardRecords } from "../../storage/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -1,12 +1,12 @@
 /** A cluster whose shards the tests halt and repair. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { type Finding, findingsOf } from "../../health/findings.ts";
-import { healthOf } from "../../health/cluster_health.ts";
+import { type Finding, findingsOf } from "../../lib/health/findings.ts";
+import { healthOf } from "../../lib/health/cluster_health.ts";
 import { type Client, FlowMQError, type Queue } from "../../mod.ts";
-import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { ErrorCode, type ShardStatus } from "../../wire/mod.ts";
+import { ErrorCode, type ShardStatus } from "../../lib/wire/mod.ts";
 import type { NodeConfig } from "../../broker/common/config.ts";
 import { type LogFields, silentLogger } from "../../broker/common/logger.ts";
 import type { RunningShard } from "../../broker/common/running_shard.ts";

@@ -6,7 +6,7 @@
 
 import type { NodeConfig } from "../../broker/mod.ts";
 import { type HttpOptions, type HttpServer, serveHttp } from "../../http/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

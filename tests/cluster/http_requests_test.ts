@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { encodePathSegment } from "../../text/path_segment.ts";
+import { encodePathSegment } from "../../lib/text/path_segment.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 
 const LINES = { "content-type": "application/jsonl" };

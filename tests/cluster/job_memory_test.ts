@@ -1,8 +1,8 @@
 /** End-to-end tests of the warnings about a shard's memory for job records. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { healthOf } from "../../health/cluster_health.ts";
-import { findingsOf } from "../../health/findings.ts";
+import { healthOf } from "../../lib/health/cluster_health.ts";
+import { findingsOf } from "../../lib/health/findings.ts";
 import { nodeMetrics } from "../../http/health/metrics.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";

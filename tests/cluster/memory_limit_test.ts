@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { memoryProblems } from "../../health/memory.ts";
+import { memoryProblems } from "../../lib/health/memory.ts";
 
 /** Leaves 1.5 MiB for the state. */
 const memoryLimitBytes = 8 << 20;

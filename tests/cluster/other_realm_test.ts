@@ -7,7 +7,7 @@
 
 import { assertEquals } from "@std/assert";
 import { runInNewContext } from "node:vm";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { type Client, connect, type Delivery } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { type Client, LeaseExpiredError, QueueNotFoundError } from "../../mod.ts";
-import { withDeadLetterHeaders } from "../../wire/mod.ts";
+import { withDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Consumes and acks `count` messages, and returns their bodies. */

@@ -11,9 +11,9 @@ import { withDirectory } from "../../cli/_testing.ts";
 import { freePorts } from "../../cli/local_cluster/ports.ts";
 import { readNodeMeta } from "../../cli/node/serve_node.ts";
 import { connect } from "../../mod.ts";
-import { parseAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { hashToken } from "../../wire/mod.ts";
+import { parseAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

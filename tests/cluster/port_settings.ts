@@ -11,7 +11,7 @@ import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
 import { coreOf } from "../../client/internal.ts";
 import { serveHttp } from "../../http/mod.ts";
 import type { Client } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { sqs } from "./sqs_client.ts";

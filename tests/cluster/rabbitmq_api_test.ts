@@ -1,5 +1,5 @@
 import { assert, assertAlmostEquals, assertEquals, assertMatch } from "@std/assert";
-import { hashPassword } from "../../wire/format/password_hash.ts";
+import { hashPassword } from "../../lib/wire/format/password_hash.ts";
 import { HttpNode } from "./http_port.ts";
 
 interface Page {

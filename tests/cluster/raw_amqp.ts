@@ -17,7 +17,7 @@ import {
   PROTOCOL_HEADER,
   readMethod,
 } from "../../amqp/codec/mod.ts";
-import type { Address } from "../../runtime/runtime.ts";
+import type { Address } from "../../lib/runtime/runtime.ts";
 import { within } from "../waiting.ts";
 
 export const CLOSE = { replyCode: 200, replyText: "", classId: 0, methodId: 0 } as const;

@@ -8,8 +8,8 @@ import {
   type RedriveReport,
   type StartRedriveOptions,
 } from "../../mod.ts";
-import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { DeadLetterHeader, withDeadLetterHeaders } from "../../wire/mod.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { DeadLetterHeader, withDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";

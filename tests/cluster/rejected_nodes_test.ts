@@ -6,8 +6,8 @@ import {
   createAuthority,
   createCertificate,
 } from "../../cli/node/certificates.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { Renewable } from "../../runtime/renewable.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { until } from "../waiting.ts";
 

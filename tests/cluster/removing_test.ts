@@ -1,7 +1,7 @@
 /** Removing messages by ID, on running nodes. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 

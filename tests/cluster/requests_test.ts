@@ -11,7 +11,7 @@ import {
 } from "../../mod.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { RequestFailedError } from "../../client/request/request_failed.ts";
-import { DeadLetterHeader, replyQueueOf } from "../../wire/mod.ts";
+import { DeadLetterHeader, replyQueueOf } from "../../lib/wire/mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";

@@ -7,7 +7,7 @@ import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, RequestTimeoutError } from "../../mod.ts";
 import { LiveEntries, ShardMachine } from "../../queue/mod.ts";
-import { partitionOfKey } from "../../wire/mod.ts";
+import { partitionOfKey } from "../../lib/wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 

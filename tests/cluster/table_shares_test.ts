@@ -3,8 +3,8 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { coreOf } from "../../client/internal.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
-import { localDialer } from "../../runtime/local_streams.ts";
-import type { RequestOf } from "../../wire/mod.ts";
+import { localDialer } from "../../lib/runtime/local_streams.ts";
+import type { RequestOf } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -7,8 +7,8 @@ import {
 } from "@std/assert";
 import { NodeMemory } from "../../broker/common/node_memory.ts";
 import { threadCounters } from "../../broker/common/thread_counters.ts";
-import type { Clock } from "../../runtime/runtime.ts";
-import { memoryProblems } from "../../health/memory.ts";
+import type { Clock } from "../../lib/runtime/runtime.ts";
+import { memoryProblems } from "../../lib/health/memory.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -15,13 +15,13 @@ import {
   type ReplyOf,
   ReplyType,
   type ServerReply,
-} from "../../wire/mod.ts";
+} from "../../lib/wire/mod.ts";
 import { allocateAddresses } from "../loopback.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { localStreams } from "../../runtime/local_streams.ts";
-import { SimulatedDisk } from "../../runtime/memory/disk.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { localStreams } from "../../lib/runtime/local_streams.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { realSleep } from "../../testing/real_time.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";

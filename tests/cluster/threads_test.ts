@@ -1,9 +1,9 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { type NodeConfig, startNode } from "../../broker/mod.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { startThread } from "../../runtime/platforms/deno_threads.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { startThread } from "../../lib/runtime/platforms/deno_threads.ts";
 import { TestClient, TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 import { untilLoginRequired } from "./login_required.ts";

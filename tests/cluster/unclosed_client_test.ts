@@ -7,8 +7,8 @@
 import { assertEquals } from "@std/assert";
 import { silentLogger } from "../../broker/mod.ts";
 import { serveHttp } from "../../http/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { connect } from "../../mod.ts";
 import { repositoryRoot } from "../paths.ts";
 import { TestCluster } from "./test_cluster.ts";

@@ -6,8 +6,8 @@ import { PeerNetwork } from "../../broker/peers/peer_network.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { encodePeerState } from "../../wire/mod.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { encodePeerState } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

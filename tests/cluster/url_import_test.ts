@@ -6,7 +6,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { serveCheckout } from "./checkout_server.ts";
 import { repositoryRoot } from "../paths.ts";
 import { TestCluster } from "./test_cluster.ts";

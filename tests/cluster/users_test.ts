@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, connect, ErrorCode, FlowMQError, QueueNotFoundError } from "../../mod.ts";
-import { hashToken } from "../../wire/format/token_hash.ts";
+import { hashToken } from "../../lib/wire/format/token_hash.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { coreOf } from "../../client/internal.ts";
 import { type Client, ErrorCode, type FlowMQError } from "../../mod.ts";
-import { partitionOfKey } from "../../wire/mod.ts";
+import { partitionOfKey } from "../../lib/wire/mod.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 
 Deno.test("deduplication windows make only their own queue wait, until they end", async () => {

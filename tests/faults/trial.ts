@@ -16,7 +16,7 @@ import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { liveSetOf } from "../../broker/snapshots/live_set.ts";
 import { decodeMachine } from "../../broker/snapshots/machine_codec.ts";
 import { type Client, connect } from "../../mod.ts";
-import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { verifyDataDirectory } from "../../storage/mod.ts";
 import type { History } from "../process/history.ts";
 import { within } from "../waiting.ts";

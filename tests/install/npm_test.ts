@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { runProgram } from "../../packaging/run_program.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import { repositoryRoot } from "../paths.ts";
 import { longSeconds, type Shell } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";

@@ -33,7 +33,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "copies-what-comes-back",
     breaks: "replayed and redriven messages are not fanned out again",
     edits: [{
-      file: "wire/commands/transfer_codec.ts",
+      file: "lib/wire/commands/transfer_codec.ts",
       find: "    ...(comesBack ? { returning: labels } : { labels }),\n",
       replace: "    labels,\n",
     }],

@@ -11,11 +11,11 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "grouped-acks-share-one-result",
     breaks: "a job's result is that of its own ack",
     edits: [{
-      file: "wire/commands/job_results.ts",
+      file: "lib/wire/commands/job_results.ts",
       find: "  if (at === list.length) return results;\n",
       replace: "  if (at === list.length) return results.map(() => results[0]!);\n",
     }],
-    foundBy: { file: "wire/commands/job_results_test.ts" },
+    foundBy: { file: "lib/wire/commands/job_results_test.ts" },
     why: "few of its seeds reach this case",
   },
   {

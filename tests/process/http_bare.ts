@@ -16,8 +16,8 @@ import { defaultTimeouts, httpLimits } from "../../http/common/limits.ts";
 import type { Transport } from "../../http/transport/exchange.ts";
 import { Http1Connection } from "../../http/transport/http1.ts";
 import { MemoryLimit } from "../../http/transport/memory.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { Scheduler } from "../../runtime/scheduler.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { Scheduler } from "../../lib/runtime/scheduler.ts";
 
 const { clock, listen } = denoNodeRuntime();
 const transport: Transport = {

@@ -1,5 +1,5 @@
 /**
- * Runs the contract of `runtime/` on the oldest supported Deno, and on Node.js.
+ * Runs the contract of `lib/runtime/` on the oldest supported Deno, and on Node.js.
  *
  * @module
  */

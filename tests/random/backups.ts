@@ -10,7 +10,7 @@ import { ClusterCapture } from "../../cli/backup/cluster_capture.ts";
 import { runRestore } from "../../cli/backup/run_restore.ts";
 import { writeBackup } from "../../cli/backup/write_backup.ts";
 import { type Client, coreOf } from "../../client/client.ts";
-import { concatBytes } from "../../wire/mod.ts";
+import { concatBytes } from "../../lib/wire/mod.ts";
 import { type Outcome, REQUEST_TIMEOUT_MS } from "./calls.ts";
 import { QUEUES, TOPICS } from "./choices.ts";
 import type { Backup, Operation, Run } from "./run.ts";

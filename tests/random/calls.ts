@@ -7,7 +7,7 @@
 
 import { CommandError } from "../../cli/terminal/failures.ts";
 import { FlowMQError } from "../../client/mod.ts";
-import { errorName, isArgumentError } from "../../wire/mod.ts";
+import { errorName, isArgumentError } from "../../lib/wire/mod.ts";
 import type { World } from "../simulation/world/world.ts";
 
 /** The timeout of the clients' requests. */

@@ -5,7 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { hashPassword } from "../../wire/format/password_hash.ts";
+import { hashPassword } from "../../lib/wire/format/password_hash.ts";
 import { amqpUrlOf } from "../amqp/programs.ts";
 import { ownHost } from "../loopback.ts";
 import { repositoryRoot } from "../paths.ts";

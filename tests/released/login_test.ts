@@ -6,7 +6,7 @@
  */
 
 import { assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { hashToken } from "../../wire/mod.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { firstRelease, importCli } from "./released_version.ts";
 

@@ -37,8 +37,8 @@ const PROGRAM_MODULES: readonly string[] = [
   // The tests of HTTP input spy on this class.
   "http/common/line_results.ts",
   "http/mod.ts",
-  "runtime/memory/disk.ts",
-  "runtime/platforms/deno_node_runtime.ts",
+  "lib/runtime/memory/disk.ts",
+  "lib/runtime/platforms/deno_node_runtime.ts",
 ];
 
 /** Each process loads both versions, so more of them would only cost CPU time. */

@@ -1,14 +1,20 @@
 /**
- * The guarantees of the interfaces in `runtime/`. The simulator's results hold in production only
+ * The guarantees of the interfaces in `lib/runtime/`. The simulator's results hold in production only
  * if its implementations and the real ones pass the same checks. This file also runs on Node.js.
  *
  * @module
  */
 
 import { deepStrictEqual as equal, ok, rejects, throws } from "node:assert";
-import { errorCode, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
-import type { ByteStream, Clock, Dialer, Listener, NodeRuntime } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { errorCode, type FileSystem, readFull, writeAll } from "../../lib/runtime/file_system.ts";
+import type {
+  ByteStream,
+  Clock,
+  Dialer,
+  Listener,
+  NodeRuntime,
+} from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 
 /** Checks by name. A broken guarantee makes one throw or hang. */
 export type Contract<Subject> = Record<string, (subject: Subject) => void | Promise<void>>;

@@ -6,10 +6,10 @@
  */
 
 import "../load_libc.ts";
-import { localStreams } from "../../runtime/local_streams.ts";
-import { SimulatedDisk } from "../../runtime/memory/disk.ts";
-import { type MessageSocket, MessageStream } from "../../runtime/message_stream.ts";
-import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { localStreams } from "../../lib/runtime/local_streams.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
+import { type MessageSocket, MessageStream } from "../../lib/runtime/message_stream.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { TestClock } from "../../testing/test_clock.ts";
 import { Network } from "../simulation/world/network.ts";
 import { Machine, World } from "../simulation/world/world.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { denoUnrefRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { isDenoBefore } from "../../runtime/platforms/deno_version.ts";
-import { Renewable } from "../../runtime/renewable.ts";
-import type { Dialer, Listener, ServerTls } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { denoUnrefRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { isDenoBefore } from "../../lib/runtime/platforms/deno_version.ts";
+import { Renewable } from "../../lib/runtime/renewable.ts";
+import type { Dialer, Listener, ServerTls } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { type Check, checksOf, diskContract, streamContract, withConnection } from "./contract.ts";
 import { type Credentials, runAndExit, runtimeChecks } from "./real.ts";
 

@@ -7,9 +7,9 @@
 import { on, once } from "node:events";
 import net from "node:net";
 import tls from "node:tls";
-import { nodeUnrefRuntime } from "../../runtime/platforms/node_client_runtime.ts";
-import { nodeByteStream } from "../../runtime/platforms/node_stream.ts";
-import type { Listener, ServerTls } from "../../runtime/runtime.ts";
+import { nodeUnrefRuntime } from "../../lib/runtime/platforms/node_client_runtime.ts";
+import { nodeByteStream } from "../../lib/runtime/platforms/node_stream.ts";
+import type { Listener, ServerTls } from "../../lib/runtime/runtime.ts";
 import { runAndExit, runtimeChecks } from "./real.ts";
 
 /** FlowMQ has no listener for Node.js. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientRuntime, Listener, ServerTls } from "../../runtime/runtime.ts";
+import type { ClientRuntime, Listener, ServerTls } from "../../lib/runtime/runtime.ts";
 import * as contract from "./contract.ts";
 
 /** A certificate for 127.0.0.1, and its issuer. */

@@ -9,8 +9,8 @@ import { silentLogger } from "../../broker/mod.ts";
 import { version } from "../../broker/common/version.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { connect } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { until } from "../waiting.ts";
 

@@ -7,8 +7,8 @@
 
 import { silentLogger } from "../../broker/mod.ts";
 import { serveHttp } from "../../http/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { npmPackage } from "../install/npm_package.ts";
 import { installFromConda } from "../process/client_programs.ts";
 import { longSeconds, Shell, type ShellResult } from "../process/shell.ts";

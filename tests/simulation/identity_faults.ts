@@ -8,12 +8,12 @@
 import { type RunningNode, startNode } from "../../broker/mod.ts";
 import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
-import { formatAddress } from "../../runtime/address.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import type { Nemesis } from "./faults.ts";
 import { backUp, rollBack } from "./scenarios/disks.ts";
-import { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import type { Random } from "./world/random.ts";
 import { Machine, type Process } from "./world/world.ts";
 

@@ -12,9 +12,9 @@
 import type { MemberList } from "../../queue/mod.ts";
 import { nodeOf } from "../../broker/mod.ts";
 import { mayLead } from "../../broker/replication/successor.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Shard } from "../../broker/shard/shard.ts";
-import type { EncodableCommand } from "../../wire/mod.ts";
+import type { EncodableCommand } from "../../lib/wire/mod.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import type { Random } from "./world/random.ts";
 

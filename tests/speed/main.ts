@@ -9,7 +9,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { basename, resolve } from "node:path";
 import { versionOf } from "../program_version.ts";
 import { exists } from "../../cli/terminal/paths.ts";
-import { messageOf } from "../../runtime/thrown.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { toolFlags } from "../tool_flags.ts";
 import { type Contender, formatComparison, interleave } from "./comparison.ts";
 import type { Row } from "./row.ts";

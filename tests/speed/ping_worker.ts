@@ -7,8 +7,8 @@
 
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { parseServer } from "../../client/internal.ts";
-import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
-import { clientProtocolVersion, encodeRequest } from "../../wire/mod.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { clientProtocolVersion, encodeRequest } from "../../lib/wire/mod.ts";
 
 /** Leaves the CPU to the node. A block can be this much longer than measured. */
 const PAUSE_MS = 1;

@@ -6,8 +6,8 @@
 
 import { type Client, FlowMQError } from "../../../mod.ts";
 import { coreOf } from "../../../client/internal.ts";
-import { messageOf } from "../../../runtime/thrown.ts";
-import { isRetryable } from "../../../wire/mod.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
+import { isRetryable } from "../../../lib/wire/mod.ts";
 import { ClusterCapture } from "../../backup/cluster_capture.ts";
 import { switchFlag, textsFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

@@ -12,14 +12,19 @@ import {
   removalBlocker,
   unknownNodeProblem,
 } from "../../../broker/requests/member_requests.ts";
-import { leaderOf, type NodeView } from "../../../health/cluster_health.ts";
+import { leaderOf, type NodeView } from "../../../lib/health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../../queue/mod.ts";
-import { DEFAULT_PORT, formatAddress, isWildcard, parseAddress } from "../../../runtime/address.ts";
+import {
+  DEFAULT_PORT,
+  formatAddress,
+  isWildcard,
+  parseAddress,
+} from "../../../lib/runtime/address.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
 import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
-import { formatNodeIds } from "../../../text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/node_names.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";

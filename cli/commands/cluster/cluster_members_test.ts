@@ -3,7 +3,7 @@ import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
 import { coreOf } from "../../../client/client.ts";
-import type { NodeView } from "../../../health/cluster_health.ts";
+import type { NodeView } from "../../../lib/health/cluster_health.ts";
 import { FEATURE_LEVEL } from "../../../queue/mod.ts";
 import { freePorts } from "../../local_cluster/ports.ts";
 import { drainLine, MemberChanges } from "../../messages/member_changes.ts";

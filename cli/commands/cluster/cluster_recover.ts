@@ -9,7 +9,7 @@ import type { ClusterMember } from "../../../broker/common/config.ts";
 import type { RecoveryPlan } from "../../../broker/recovery/recovery_plan.ts";
 import type { ExcludedNode } from "../../../broker/recovery/undo_recovery.ts";
 import type { Survivor } from "../../../broker/recovery/survivor.ts";
-import { formatAddress } from "../../../runtime/address.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
@@ -18,8 +18,8 @@ import { clusterFlag, integersFlag, switchFlag, textFlag } from "../../flags/fla
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
-import { shellWord } from "../../../text/shell.ts";
-import { formatNodeIds } from "../../../text/node_names.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
+import { formatNodeIds } from "../../../lib/text/node_names.ts";
 import {
   brokenQueuesOf,
   corruptSources,

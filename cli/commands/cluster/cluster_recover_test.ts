@@ -2,8 +2,8 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { cpSync } from "node:fs";
 import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
 import type { Client } from "../../../mod.ts";
-import { formatAddress } from "../../../runtime/address.ts";
-import { denoNodeRuntime } from "../../../runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
+import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
 import { DataDirectory } from "../../../storage/mod.ts";
 import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";

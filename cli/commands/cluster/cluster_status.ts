@@ -13,10 +13,10 @@ import {
   healthOf,
   type NodeHealth,
   type NodeState,
-} from "../../../health/cluster_health.ts";
-import { capitalize, type Finding, findingsOf } from "../../../health/findings.ts";
-import { blockedOwners } from "../../../health/quotas.ts";
-import { marginOf } from "../../../health/quorum.ts";
+} from "../../../lib/health/cluster_health.ts";
+import { capitalize, type Finding, findingsOf } from "../../../lib/health/findings.ts";
+import { blockedOwners } from "../../../lib/health/quotas.ts";
+import { marginOf } from "../../../lib/health/quorum.ts";
 import {
   type ClusterVersions,
   describeUpgradeBlockers,
@@ -25,7 +25,7 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import { changeLine } from "../../messages/member_changes.ts";
-import { formatNodeIds } from "../../../text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/node_names.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import {
   formatBytes,

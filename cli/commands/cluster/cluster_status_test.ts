@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { denoNodeRuntime } from "../../../runtime/platforms/deno_node_runtime.ts";
-import { formatAddress } from "../../../runtime/address.ts";
+import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
 import { startNode } from "../../../broker/mod.ts";
 import { allocateAddresses } from "../../../tests/loopback.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";

@@ -8,7 +8,7 @@ import { version } from "../../../broker/common/version.ts";
 import type { Client } from "../../../mod.ts";
 import { LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { healthOf } from "../../../health/cluster_health.ts";
+import { healthOf } from "../../../lib/health/cluster_health.ts";
 import {
   compareVersions,
   describeUpgradeBlockers,
@@ -30,7 +30,7 @@ import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
 import { coreOf } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
-import { formatNodeIds } from "../../../text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/node_names.ts";
 
 const POLL_MS = 100;
 

@@ -5,7 +5,7 @@
  */
 
 import type { ConnectionInfo } from "../../../mod.ts";
-import { CONNECTION_PROTOCOLS } from "../../../wire/messages/connection_messages.ts";
+import { CONNECTION_PROTOCOLS } from "../../../lib/wire/messages/connection_messages.ts";
 import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { UsageError } from "../../terminal/failures.ts";

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { hasCode } from "../../../client/internal.ts";
 import type { Client } from "../../../mod.ts";
 import { topicTarget } from "../../../queue/format/topic.ts";
-import { ErrorCode } from "../../../wire/mod.ts";
+import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { readState } from "../../definitions/cluster_state.ts";
 import { type LineFinding, writeText } from "../../definitions/document.ts";
 import { execute, type Execution, readUsage } from "../../definitions/execute.ts";

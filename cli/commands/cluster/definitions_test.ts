@@ -3,7 +3,7 @@ import { type Client, connect } from "../../../mod.ts";
 import { repositoryRoot } from "../../../tests/paths.ts";
 import { until } from "../../../tests/waiting.ts";
 import { hasCode } from "../../../client/internal.ts";
-import { ErrorCode, hashToken } from "../../../wire/mod.ts";
+import { ErrorCode, hashToken } from "../../../lib/wire/mod.ts";
 import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
 import { readState } from "../../definitions/cluster_state.ts";
 import { execute } from "../../definitions/execute.ts";

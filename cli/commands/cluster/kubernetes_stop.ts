@@ -25,7 +25,7 @@ import type { Terminal } from "../../terminal/terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { messageOf } from "../../../runtime/thrown.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
 
 /** Timeout for the Kubernetes API request. */
 const API_TIMEOUT_MS = 10_000;

@@ -4,11 +4,15 @@
  * @module
  */
 
-import { describeBlocked, formatQuotaUse, scaledQuotaProblems } from "../../../health/quotas.ts";
+import {
+  describeBlocked,
+  formatQuotaUse,
+  scaledQuotaProblems,
+} from "../../../lib/health/quotas.ts";
 import type { PolicyInfo, QueueSettings } from "../../../mod.ts";
 import { QUOTA_FIELDS, statedQuotas } from "../../../queue/format/queue_info.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../queue/policies/policy_rules.ts";
-import { formatBytes, writeSize } from "../../../text/sizes.ts";
+import { formatBytes, writeSize } from "../../../lib/text/sizes.ts";
 import { flagName } from "../../flags/arguments.ts";
 import { integerFlag, sizeFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

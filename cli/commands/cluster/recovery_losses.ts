@@ -7,8 +7,8 @@
 import type { RecoveryPlan } from "../../../broker/recovery/recovery_plan.ts";
 import type { Corruption, LostMessages } from "../../../broker/recovery/surviving_shard.ts";
 import type { Survivor } from "../../../broker/recovery/survivor.ts";
-import { skipCommand } from "../../../health/halted_shards.ts";
-import { shellWord } from "../../../text/shell.ts";
+import { skipCommand } from "../../../lib/health/halted_shards.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { makeSecretFolder, readFile, writeSecret } from "../../node/secret_file.ts";
 import { dirname, exists } from "../../terminal/paths.ts";

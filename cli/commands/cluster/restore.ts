@@ -8,8 +8,8 @@ import type { Restorer } from "../../../broker/restore/restoration.ts";
 import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
 import { coreOf, hasCode, Restoration } from "../../../client/internal.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
-import { ErrorCode } from "../../../wire/mod.ts";
-import { RESTORE_LEASE_MS } from "../../../wire/messages/restore_messages.ts";
+import { ErrorCode } from "../../../lib/wire/mod.ts";
+import { RESTORE_LEASE_MS } from "../../../lib/wire/messages/restore_messages.ts";
 import { separatedBatchWarnings } from "../../backup/batch_warnings.ts";
 import { type BackupFile, openBackup } from "../../backup/backup_file.ts";
 import {

@@ -15,8 +15,8 @@ import {
 import { jobJson } from "../../../http/common/job_json.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { cancelsMembers, isFinished, parseTicket } from "../../../queue/format/job_batch.ts";
-import { parseLossless } from "../../../text/lossless_json.ts";
-import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";
+import { parseLossless } from "../../../lib/text/lossless_json.ts";
+import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";
 import { checkMessageId, collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import {
   choiceFlag,

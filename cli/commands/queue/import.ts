@@ -12,7 +12,7 @@ import {
   type QueueReport,
 } from "../../../mod.ts";
 import { crc32c } from "../../../storage/files/crc32c.ts";
-import { encodeUtf8, partitionOfKey } from "../../../wire/mod.ts";
+import { encodeUtf8, partitionOfKey } from "../../../lib/wire/mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { jsonSource } from "../../messages/message_source.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";

@@ -7,7 +7,7 @@
 import { coreOf, failureOf, finishedJob, jobStatus, jobTarget } from "../../../client/internal.ts";
 import { jobJson } from "../../../http/common/job_json.ts";
 import { type JobStatus, parseMessageId, RequestTimeoutError } from "../../../mod.ts";
-import { parseLossless } from "../../../text/lossless_json.ts";
+import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

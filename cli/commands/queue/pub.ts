@@ -12,8 +12,8 @@ import {
   QueueNotFoundError,
 } from "../../../mod.ts";
 import { routingKeyProblem, topicNameOf } from "../../../queue/format/topic.ts";
-import { suspiciousTimeWarning } from "../../../text/times.ts";
-import { messageTimeMsMax, uniqueForMsMax } from "../../../wire/format/limits.ts";
+import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
+import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
 import {
   checkMutuallyExclusive,

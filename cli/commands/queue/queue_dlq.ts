@@ -29,7 +29,7 @@ import { deadLetterQueueOf, isDeadLetterQueue } from "../../../queue/format/queu
 import { deadLetterInfoJson, deadLetterJson } from "../../../http/common/json_forms.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
-import { DEATH_REASONS, ErrorCode } from "../../../wire/mod.ts";
+import { DEATH_REASONS, ErrorCode } from "../../../lib/wire/mod.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { describeError } from "../../terminal/describe_error.ts";
@@ -40,7 +40,7 @@ import { formatCount, formatMany, formatTable, oneLine, right } from "../../term
 import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
-import { shellWord } from "../../../text/shell.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
 import { describeRoute } from "../../../queue/routing/dead_letter_route.ts";
 
 const sourceArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { connect, type IncomingMessage } from "../../../mod.ts";
 import { captureWarnings } from "../../../client/_testing.ts";
-import { DeadLetterHeader } from "../../../wire/mod.ts";
+import { DeadLetterHeader } from "../../../lib/wire/mod.ts";
 import { withNode } from "../../_testing.ts";
 import { stillInTransit } from "./queue_dlq.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";

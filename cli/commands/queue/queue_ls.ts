@@ -17,7 +17,7 @@ import {
   oneLine,
   right,
 } from "../../terminal/format.ts";
-import { consumersOf, isQuarantined } from "../../../health/queue_health.ts";
+import { consumersOf, isQuarantined } from "../../../lib/health/queue_health.ts";
 import { queueJson } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 import { tagsFlag } from "../../flags/flags.ts";

@@ -9,7 +9,7 @@ import { checkMutuallyExclusive, queueArgument } from "../../flags/common_argume
 import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import type { Cooldown } from "../../../mod.ts";
-import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { oneLine } from "../../terminal/format.ts";
 

@@ -14,9 +14,9 @@ import {
 } from "../../../mod.ts";
 import { graceMsDefault, withPermission } from "../../../client/internal.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
-import { writeDuration } from "../../../text/times.ts";
-import { utf8Length } from "../../../wire/format/bytes.ts";
-import { messageTimeMsMax, prefetchMax, reasonBytesMax } from "../../../wire/format/limits.ts";
+import { writeDuration } from "../../../lib/text/times.ts";
+import { utf8Length } from "../../../lib/wire/format/bytes.ts";
+import { messageTimeMsMax, prefetchMax, reasonBytesMax } from "../../../lib/wire/format/limits.ts";
 import { jsonLine } from "../../terminal/command_output.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
 import { type ExplicitValue, flagName } from "../../flags/arguments.ts";

@@ -10,7 +10,7 @@ import {
   describeFilter,
   looksLikePattern,
   parseHeaderFilter,
-} from "../../../text/subscriptions.ts";
+} from "../../../lib/text/subscriptions.ts";
 import { checkMutuallyExclusive, collectHeaders } from "../../flags/common_arguments.ts";
 import {
   choiceFlag,

@@ -10,7 +10,7 @@ import { TABLE_DEPTH_MAX } from "../../../amqp/codec/field_table.ts";
 import { declarationOf } from "../../../amqp/topology/queue_declaration.ts";
 import type { Tags } from "../../../queue/format/tags.ts";
 import type { JsonObject } from "./fields.ts";
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 
 /** Returns the reason if the port rejects what `attempt` does. */
 export function rejectionOf(attempt: () => void): string | undefined {

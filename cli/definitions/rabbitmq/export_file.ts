@@ -8,7 +8,7 @@
 import type { Path } from "../model.ts";
 import { Fields, type Findings, type JsonObject, quoted } from "./fields.ts";
 import { Regex } from "./regex.ts";
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 
 export interface Entry {
   readonly path: Path;

@@ -5,7 +5,7 @@
  */
 
 import type { Consequence, Finding, Path, Unmapped } from "../model.ts";
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 

@@ -5,7 +5,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 import type { RabbitMqAccess } from "./access.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";

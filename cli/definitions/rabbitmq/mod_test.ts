@@ -6,7 +6,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertObjectMatch } from "@std/assert";
-import { matchesPassword } from "../../../wire/format/password_hash.ts";
+import { matchesPassword } from "../../../lib/wire/format/password_hash.ts";
 import type { Finding, Located, ReadDefinitions } from "../model.ts";
 import { convertRabbitMq, isRabbitMqDefinitions } from "./mod.ts";
 

@@ -19,7 +19,7 @@ import type { Tags } from "../../../queue/format/tags.ts";
 import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../queue/format/topic.ts";
 import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
 import { isLocalForward } from "../../../queue/routing/dead_letter_route.ts";
-import { shellWord } from "../../../text/shell.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
 import type {
   Consequence,
   Path,

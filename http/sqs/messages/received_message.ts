@@ -11,7 +11,7 @@ import {
   type DeathNote,
   parseDeadLetterHeaders,
   withoutDeadLetterHeaders,
-} from "../../../wire/commands/dead_letter.ts";
+} from "../../../lib/wire/commands/dead_letter.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
 import type { Call } from "../protocol/call.ts";
 import { ACCOUNT } from "../protocol/queue_url.ts";

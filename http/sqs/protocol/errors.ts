@@ -6,8 +6,8 @@
 
 import type { HttpRequest } from "../../common/host.ts";
 import type { Logger } from "../../../broker/mod.ts";
-import { inPortTerms, type PortTerms } from "../../../text/policy_terms.ts";
-import type { ErrorName } from "../../../wire/format/error_codes.ts";
+import { inPortTerms, type PortTerms } from "../../../lib/text/policy_terms.ts";
+import type { ErrorName } from "../../../lib/wire/format/error_codes.ts";
 import { describeProblem } from "../../common/problem.ts";
 
 /** The names in the JSON protocol of the error codes that differ from the query protocol. */

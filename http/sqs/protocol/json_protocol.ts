@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 import type { HttpRequest } from "../../common/host.ts";
 import { badValue, SqsError } from "./errors.ts";
 import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts";

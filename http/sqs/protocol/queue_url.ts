@@ -5,7 +5,7 @@
  * @module
  */
 
-import { decodePathSegment, encodePathSegment } from "../../../text/path_segment.ts";
+import { decodePathSegment, encodePathSegment } from "../../../lib/text/path_segment.ts";
 import { badValue, SqsError } from "./errors.ts";
 
 /** The only account id. Clients require twelve digits. */

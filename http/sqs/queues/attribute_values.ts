@@ -5,7 +5,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { isJsonObject } from "../../../runtime/realms.ts";
+import { isJsonObject } from "../../../lib/runtime/realms.ts";
 import { SqsError } from "../protocol/errors.ts";
 
 /** The error for an invalid attribute value. */

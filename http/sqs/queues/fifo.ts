@@ -18,7 +18,7 @@ import {
   type WaitOptions,
 } from "../../../client/mod.ts";
 import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
-import { withTimeout } from "../../../runtime/waiting.ts";
+import { withTimeout } from "../../../lib/runtime/waiting.ts";
 
 /** The age at which an entry is refreshed, in milliseconds. */
 const FRESH_MS = 1_000;

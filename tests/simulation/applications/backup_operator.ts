@@ -10,7 +10,7 @@ import { writeBackup } from "../../../cli/backup/write_backup.ts";
 import { CommandError } from "../../../cli/terminal/failures.ts";
 import { coreOf } from "../../../client/client.ts";
 import { type Client, FlowMQError } from "../../../client/mod.ts";
-import { concatBytes } from "../../../wire/mod.ts";
+import { concatBytes } from "../../../lib/wire/mod.ts";
 import type { Random } from "../world/random.ts";
 import type { Application } from "./workload.ts";
 

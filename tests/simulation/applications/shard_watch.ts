@@ -7,7 +7,7 @@
  */
 
 import { isForeign } from "../../../queue/tables/foreign_ids.ts";
-import type { ByteStream, Dialer } from "../../../runtime/runtime.ts";
+import type { ByteStream, Dialer } from "../../../lib/runtime/runtime.ts";
 import {
   frameHeaderBytes,
   publishDebounced,
@@ -15,8 +15,8 @@ import {
   publishUniqueFor,
   RequestType,
   settleByReturn,
-} from "../../../wire/mod.ts";
-import { readU16, readU32, readU64 } from "../../../wire/format/bytes.ts";
+} from "../../../lib/wire/mod.ts";
+import { readU16, readU32, readU64 } from "../../../lib/wire/format/bytes.ts";
 import type { Counters } from "../world/counters.ts";
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import { type Client, FlowMQError } from "../../../client/mod.ts";
-import { hashToken } from "../../../wire/mod.ts";
+import { hashToken } from "../../../lib/wire/mod.ts";
 import { ADMIN_TOKEN } from "../cluster.ts";
 import type { Application } from "./workload.ts";
 

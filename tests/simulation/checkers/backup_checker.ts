@@ -27,7 +27,7 @@ import {
   decodeUtf8,
   messageEnd,
   messageStart,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import { isAlive } from "../model/message_model.ts";
 import type { ShardModel } from "../model/queue_model.ts";
 import type { World } from "../world/world.ts";

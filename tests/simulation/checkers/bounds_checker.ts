@@ -12,7 +12,7 @@ import { RANGE_MAX } from "../../../queue/messages/expiry_index.ts";
 import { type Command, hasFeature, type ShardMachine } from "../../../queue/mod.ts";
 import { sliceOf } from "../../../queue/structures/work.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
-import { decodeCommand } from "../../../wire/mod.ts";
+import { decodeCommand } from "../../../lib/wire/mod.ts";
 import type { World } from "../world/world.ts";
 
 /**

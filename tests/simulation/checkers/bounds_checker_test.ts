@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { DEFAULT_LIMITS } from "../../../broker/common/config.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
-import { encodeCommand } from "../../../wire/mod.ts";
+import { encodeCommand } from "../../../lib/wire/mod.ts";
 import { BoundsChecker } from "./bounds_checker.ts";
 import { World } from "../world/world.ts";
 

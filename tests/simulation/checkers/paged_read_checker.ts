@@ -13,7 +13,7 @@
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { Ready } from "../../../raft/mod.ts";
 import { CorruptRecordError, isUnreadable, PagedEntry } from "../../../storage/mod.ts";
-import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import type { DiskLocation } from "../world/disk_rot.ts";
 import type { Random } from "../world/random.ts";
 import type { World } from "../world/world.ts";

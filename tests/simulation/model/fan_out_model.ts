@@ -6,7 +6,7 @@
  */
 
 import type { QueueSettings, TransferTarget } from "../../../queue/mod.ts";
-import { partitionOfKey } from "../../../wire/mod.ts";
+import { partitionOfKey } from "../../../lib/wire/mod.ts";
 import type { ModelMessage } from "./message_model.ts";
 
 /** Queues with this prefix are repeatedly created and deleted. */

@@ -14,7 +14,7 @@ import {
 } from "../../../queue/format/job_batch.ts";
 import type { Command, CommandOf, Reply, Transfer } from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
-import { decodeCommand } from "../../../wire/mod.ts";
+import { decodeCommand } from "../../../lib/wire/mod.ts";
 import { isAlive, type ModelMessage } from "./message_model.ts";
 import type { ModelPartition, StoredMessage } from "./partition_model.ts";
 import type { ShardHost } from "./shard_host.ts";

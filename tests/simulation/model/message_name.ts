@@ -6,7 +6,7 @@
  */
 
 import type { DeadLetterRecord } from "../../../queue/format/transfer.ts";
-import { DeadLetterHeader, REPLAYED_FROM_HEADER, ScheduleHeader } from "../../../wire/mod.ts";
+import { DeadLetterHeader, REPLAYED_FROM_HEADER, ScheduleHeader } from "../../../lib/wire/mod.ts";
 
 /** What is known about a dead-lettered message. */
 export type DeadLetterInfo = Pick<

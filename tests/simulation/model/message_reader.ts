@@ -12,7 +12,7 @@ import {
   messageEnd,
   messageStart,
   publishedWith,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import { JobBatchHeader } from "../../../queue/format/job_batch.ts";
 import { scopedKey } from "../../../queue/messages/member_keys.ts";
 import { nameOfMessage } from "./message_name.ts";

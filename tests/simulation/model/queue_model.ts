@@ -28,7 +28,7 @@
 
 import { FINGERPRINT_CHARACTERS } from "../../../queue/dedup/fingerprint.ts";
 import { hashed } from "./dedup_model.ts";
-import { failsWhenFull } from "../../../wire/commands/publish_batch.ts";
+import { failsWhenFull } from "../../../lib/wire/commands/publish_batch.ts";
 import { BACKUP_HOME } from "../../../queue/tables/foreign_ids.ts";
 import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
 import { AccessModel } from "./access_model.ts";
@@ -43,7 +43,7 @@ import {
   type Reply,
   type Transfer,
 } from "../../../queue/mod.ts";
-import { commandTimestampMs, decodeCommand, publishedWith } from "../../../wire/mod.ts";
+import { commandTimestampMs, decodeCommand, publishedWith } from "../../../lib/wire/mod.ts";
 import { isEphemeral } from "./fan_out_model.ts";
 import { DeliveryChecker } from "../checkers/delivery_checker.ts";
 import type { KeyOrderChecker } from "../checkers/key_order_checker.ts";

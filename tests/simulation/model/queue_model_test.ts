@@ -15,7 +15,7 @@ import {
   encodePublishCommand,
   type MessageOptions,
   stampCommand,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import { KeyOrderChecker } from "../checkers/key_order_checker.ts";
 import { newClusterModel, ShardModel } from "./queue_model.ts";
 import { Violation, World } from "../world/world.ts";

@@ -1,7 +1,7 @@
 import { assertThrows } from "@std/assert";
 import type { Schedule } from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
-import { encodeFireSchedule } from "../../../wire/mod.ts";
+import { encodeFireSchedule } from "../../../lib/wire/mod.ts";
 import { ScheduleModel } from "./schedule_model.ts";
 import { strictHost } from "./_testing.ts";
 

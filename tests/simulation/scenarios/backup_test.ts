@@ -11,7 +11,7 @@ import { writeBackup } from "../../../cli/backup/write_backup.ts";
 import { CommandError } from "../../../cli/terminal/failures.ts";
 import { type Client, coreOf } from "../../../client/client.ts";
 import { FlowMQError } from "../../../client/common/errors.ts";
-import { concatBytes } from "../../../wire/mod.ts";
+import { concatBytes } from "../../../lib/wire/mod.ts";
 import { HEALTHY_NETWORK } from "../world/network.ts";
 import { ScenarioHarness } from "./harness.ts";
 

@@ -6,7 +6,7 @@
 
 import { assertEquals, assertInstanceOf, assertStringIncludes } from "@std/assert";
 import { DuplicateNodeError } from "../../../broker/peers/duplicates.ts";
-import { SimulatedDisk } from "../../../runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import { DataDirectory } from "../../../storage/mod.ts";
 import { Clone } from "../identity_faults.ts";
 import { ScenarioHarness } from "./harness.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { joinPath, parentPath, writeAll } from "../../../runtime/file_system.ts";
+import { joinPath, parentPath, writeAll } from "../../../lib/runtime/file_system.ts";
 import { readIntactParts } from "../../../storage/files/failures.ts";
 import type { SimulatedNode } from "../cluster.ts";
 

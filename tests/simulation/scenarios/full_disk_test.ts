@@ -6,7 +6,7 @@
 
 import { assert, assertEquals, assertGreater, assertMatch } from "@std/assert";
 import type { Client } from "../../../client/mod.ts";
-import { diskProblems } from "../../../health/disk.ts";
+import { diskProblems } from "../../../lib/health/disk.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";
 

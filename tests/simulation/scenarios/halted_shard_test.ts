@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { FlowMQError } from "../../../client/mod.ts";
-import { ErrorCode } from "../../../wire/mod.ts";
+import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { plantCommandBug } from "../../cluster/planted_bug.ts";
 import { ScenarioHarness } from "./harness.ts";
 

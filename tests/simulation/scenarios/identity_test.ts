@@ -10,7 +10,7 @@ import { DuplicateNodeError } from "../../../broker/peers/duplicates.ts";
 import { forkNode, planFork } from "../../../broker/recovery/fork_node.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone, swapAddresses } from "../identity_faults.ts";
-import { SimulatedDisk } from "../../../runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import { backUp, rollBack } from "./disks.ts";
 import { ScenarioHarness } from "./harness.ts";
 

@@ -8,7 +8,7 @@ import { assertEquals } from "@std/assert";
 import { JOIN_TIMEOUT_MS } from "../../../broker/common/member_rules.ts";
 import { nodeOf } from "../../../broker/mod.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
-import type { EncodableCommand } from "../../../wire/mod.ts";
+import type { EncodableCommand } from "../../../lib/wire/mod.ts";
 import { ADMIN_TOKEN, type SimulatedNode } from "../cluster.ts";
 import { Machine } from "../world/world.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";

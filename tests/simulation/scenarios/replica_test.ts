@@ -11,7 +11,7 @@ import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
 import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
 import { DivergedNodeError } from "../../../broker/replication/divergence.ts";
 import { isJoint } from "../../../raft/mod.ts";
-import { decodeFrame, encodeRaftMessage, encodeReplicaNotice } from "../../../wire/mod.ts";
+import { decodeFrame, encodeRaftMessage, encodeReplicaNotice } from "../../../lib/wire/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";
 import { Random } from "../world/random.ts";

@@ -6,7 +6,7 @@
  */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { type ClusterHealth, healthOf } from "../../../health/cluster_health.ts";
+import { type ClusterHealth, healthOf } from "../../../lib/health/cluster_health.ts";
 import { viewNodes } from "../../../cli/messages/cluster_view.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";

@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { Address } from "../../../runtime/runtime.ts";
-import { formatAddress } from "../../../runtime/address.ts";
-import type { ByteStream } from "../../../runtime/runtime.ts";
+import type { Address } from "../../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
+import type { ByteStream } from "../../../lib/runtime/runtime.ts";
 import type { Network } from "./network.ts";
 import type { PortListener } from "./port_listener.ts";
 import { Socket } from "./socket.ts";

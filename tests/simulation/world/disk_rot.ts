@@ -13,13 +13,13 @@
  * @module
  */
 
-import { joinPath } from "../../../runtime/file_system.ts";
+import { joinPath } from "../../../lib/runtime/file_system.ts";
 import { metaNames, readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
 import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
 import { readIntactParts } from "../../../storage/files/failures.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
 import { logDirectoryOf } from "../../../storage/shard/shard_file.ts";
-import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
+import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import type { Random } from "./random.ts";
 
 /** A byte of a file. */

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { newDisk, randomFrom, runMicrotasks } from "../../../storage/_testing.ts";
-import { errorCode } from "../../../runtime/file_system.ts";
-import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
+import { errorCode } from "../../../lib/runtime/file_system.ts";
+import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 
 const create = { read: true, write: true, create: true };
 

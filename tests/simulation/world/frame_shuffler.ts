@@ -12,11 +12,16 @@
  * @module
  */
 
-import { readU32 } from "../../../wire/format/bytes.ts";
-import { decodeFrame, decodePeerState, encodePeerState, PeerFrameType } from "../../../wire/mod.ts";
+import { readU32 } from "../../../lib/wire/format/bytes.ts";
+import {
+  decodeFrame,
+  decodePeerState,
+  encodePeerState,
+  PeerFrameType,
+} from "../../../lib/wire/mod.ts";
 import type { Counters } from "./counters.ts";
 import type { Random } from "./random.ts";
-import { copyOf } from "../../../runtime/memory/slab.ts";
+import { copyOf } from "../../../lib/runtime/memory/slab.ts";
 
 /** Fault probabilities per frame. */
 export interface FrameFaults {

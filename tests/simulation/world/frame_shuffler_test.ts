@@ -6,7 +6,7 @@ import {
   encodePeerState,
   FrameParser,
   PeerFrameType,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import { Counters } from "./counters.ts";
 import { type FrameFaults, FrameShuffler, NO_FRAME_FAULTS } from "./frame_shuffler.ts";
 import { Random } from "./random.ts";

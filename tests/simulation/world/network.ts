@@ -14,9 +14,9 @@
  * @module
  */
 
-import type { ByteStream, Dialer } from "../../../runtime/runtime.ts";
-import type { Address, Listener } from "../../../runtime/runtime.ts";
-import { formatAddress } from "../../../runtime/address.ts";
+import type { ByteStream, Dialer } from "../../../lib/runtime/runtime.ts";
+import type { Address, Listener } from "../../../lib/runtime/runtime.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
 import type { Machine, Process, World } from "./world.ts";
 import { Dial } from "./dial.ts";
 import { type FrameFaults, FrameShuffler, NO_FRAME_FAULTS } from "./frame_shuffler.ts";

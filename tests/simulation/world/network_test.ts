@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { ByteStream } from "../../../runtime/runtime.ts";
+import type { ByteStream } from "../../../lib/runtime/runtime.ts";
 import { Network } from "./network.ts";
 import { Random } from "./random.ts";
 import { Machine, type Process, World } from "./world.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Address, Listener } from "../../../runtime/runtime.ts";
-import type { ByteStream } from "../../../runtime/runtime.ts";
+import type { Address, Listener } from "../../../lib/runtime/runtime.ts";
+import type { ByteStream } from "../../../lib/runtime/runtime.ts";
 import type { Socket } from "./socket.ts";
 import type { Process } from "./world.ts";
 

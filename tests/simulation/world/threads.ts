@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ThreadPort } from "../../../runtime/runtime.ts";
+import type { ThreadPort } from "../../../lib/runtime/runtime.ts";
 import type { Process } from "./world.ts";
 
 /** Maximum message latency, in milliseconds. */

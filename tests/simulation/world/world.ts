@@ -9,7 +9,7 @@
  */
 
 import type { WriteLine } from "../../../broker/mod.ts";
-import type { Clock, TimerId } from "../../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import { type PlannedEvent, Timeline } from "./clock.ts";
 import { Counters } from "./counters.ts";
 import { EventHash } from "./event_hash.ts";

@@ -7,7 +7,7 @@
 import { flowmq } from "../../../cli/_testing.ts";
 import { MemoryTerminal } from "../../../cli/terminal/memory_terminal.ts";
 import { ifQueueExists } from "../../../client/internal.ts";
-import { blockedOwners } from "../../../health/quotas.ts";
+import { blockedOwners } from "../../../lib/health/quotas.ts";
 import type { Client } from "../../../mod.ts";
 import type { SharedCluster } from "../shared_cluster.ts";
 import { type Application, backlogOf, inParallel } from "./application.ts";

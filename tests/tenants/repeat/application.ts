@@ -15,7 +15,11 @@ import {
 } from "../../../http/sqs/protocol/shapes.ts";
 import { type Client, connect } from "../../../mod.ts";
 import type { QueueSettings } from "../../../queue/format/settings.ts";
-import { type ClientRequest, encodePublishCommand, visitDeliveries } from "../../../wire/mod.ts";
+import {
+  type ClientRequest,
+  encodePublishCommand,
+  visitDeliveries,
+} from "../../../lib/wire/mod.ts";
 import { RawAmqp } from "../../cluster/raw_amqp.ts";
 import type { Tenant } from "../shared_cluster.ts";
 import { AmqpChannel, type NativeReply, NativeSocket, Rejection, rejectionOf } from "./ports.ts";

@@ -16,7 +16,7 @@ import {
   PublishArena,
   PublishBatch,
   type RequestOf,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import {
   type Caller,
   DAY_MS,

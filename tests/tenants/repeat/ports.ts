@@ -21,7 +21,7 @@ import {
   type ReplyTo,
   type RequestKind,
   type ServerReply,
-} from "../../../wire/mod.ts";
+} from "../../../lib/wire/mod.ts";
 import { CLOSE, type RawAmqp } from "../../cluster/raw_amqp.ts";
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import { FlowMQError } from "../../../mod.ts";
-import { errorName } from "../../../wire/mod.ts";
+import { errorName } from "../../../lib/wire/mod.ts";
 import { within } from "../../waiting.ts";
 import { type Application, Caller, type Sample } from "./application.ts";
 import { growthOf, type Memory, NOISE_BYTES } from "./memory_meter.ts";

@@ -18,7 +18,7 @@ import {
   PROTOCOL_HEADER,
   readMethod,
 } from "../../../../amqp/codec/mod.ts";
-import type { ByteStream } from "../../../../runtime/runtime.ts";
+import type { ByteStream } from "../../../../lib/runtime/runtime.ts";
 import { CLOSE, framesOf, publishTo } from "../../../cluster/raw_amqp.ts";
 
 export interface AmqpMessage {

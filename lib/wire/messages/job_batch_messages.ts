@@ -1,0 +1,109 @@
+/**
+ * Requests and replies about job batches.
+ *
+ * @module
+ */
+
+import {
+  type BatchFailureRule,
+  JOB_BATCH_STATES,
+  type JobBatchInfo,
+  type MemberPlace,
+} from "../../../queue/format/job_batch.ts";
+import {
+  boolean,
+  bytes,
+  mapOf,
+  type Reader,
+  record,
+  text,
+  u32,
+  uint,
+  word,
+} from "../format/readers.ts";
+import { foundJob } from "./job_messages.ts";
+
+const failureRule: Reader<BatchFailureRule> = word("continue", "cancel");
+const headers: Reader<Record<string, string>> = mapOf(text);
+
+export const jobBatchInfo: Reader<JobBatchInfo> = record({
+  offset: uint,
+  state: word(...JOB_BATCH_STATES),
+  onFailure: failureRule,
+  total: uint,
+  pending: uint,
+  succeeded: uint,
+  failed: uint,
+  canceled: uint,
+  skipped: uint,
+  createdAtMs: uint,
+  expiresAtMs: uint,
+  "finishedAtMs?": uint,
+  "reason?": text,
+});
+
+const memberPlace: Reader<MemberPlace> = record({ source: text, queue: text, partition: uint });
+
+const name = { partitionId: u32, offset: uint };
+/** With a `token`, a batch that has another one is not found. */
+const nameOrTicket = { ...name, "token?": text };
+const needs = { needs: "jobBatches" } as const;
+
+export const jobBatchRequests = {
+  /** Stores a held completion job. A retry with the same token returns the same batch. */
+  createBatch: [
+    112,
+    {
+      partitionId: u32,
+      /** 32 random lowercase hex digits. */
+      token: text,
+      /** The deduplication key. Only for partition 0 of a queue. */
+      "unique?": text,
+      onFailure: failureRule,
+      expiresInMs: uint,
+      body: bytes,
+      headers,
+      priority: uint,
+    },
+    "batchReply",
+    needs,
+  ],
+  /** States how many members were published. */
+  sealBatch: [113, { ...name, token: text, count: uint }, "batchReply", needs],
+  cancelBatch: [114, nameOrTicket, "batchReply", needs],
+  findBatch: [115, nameOrTicket, "batchReply", "reads", needs],
+  /** Lists a page of the batches from `fromOffset` on, oldest first. */
+  listBatches: [
+    116,
+    { partitionId: u32, fromOffset: uint, unfinished: boolean },
+    "batchList",
+    "reads",
+    needs,
+  ],
+  /** Lists the partitions that have had members of a batch, in order of their first report. */
+  listMemberPlaces: [117, nameOrTicket, "memberPlaces", "reads", { needs: "memberLists" }],
+  /** Lists a page of a batch's members in one of those partitions, by ascending offset. */
+  listBatchMembers: [
+    118,
+    {
+      partitionId: u32,
+      /** The batch id. */
+      batch: text,
+      /** From `memberPlaces`. */
+      source: text,
+      fromOffset: uint,
+      limit: uint,
+    },
+    "memberList",
+    "reads",
+    { needs: "memberLists" },
+  ],
+} as const;
+
+export const jobBatchReplies = {
+  batchReply: [175, { batch: jobBatchInfo, "duplicate?": boolean }],
+  batchList: [176, { batches: [jobBatchInfo], "nextOffset?": uint }],
+  /** `queue` is empty if that queue was not restored with the batch. */
+  memberPlaces: [177, { places: [memberPlace] }],
+  memberList: [173, { members: [foundJob], "nextOffset?": uint }],
+} as const;

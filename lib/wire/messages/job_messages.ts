@@ -1,0 +1,148 @@
+/**
+ * Jobs by their ids: status, waiting, progress, checkpoints and cooldowns. Results travel with acks (`job_results.ts`).
+ *
+ * @module
+ */
+
+import { type FoundJob, JOB_STATES, type JobSettings } from "../../../queue/format/job_status.ts";
+import {
+  boolean,
+  bytes,
+  type Reader,
+  record,
+  text,
+  u32,
+  uint,
+  uintTo,
+  word,
+} from "../format/readers.ts";
+import { deathReason } from "./redrive_messages.ts";
+import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
+
+export const jobSettings: Reader<JobSettings> = record({
+  maxDeliveries: uint,
+  resultBytesMax: uint,
+});
+
+const partitionNumber: Reader<number> = uintTo(QUEUE_SETTINGS.partitions.max - 1);
+
+export const foundJob: Reader<FoundJob> = record({
+  state: word(...JOB_STATES, "unknown", "unrecorded"),
+  offset: uint,
+  attempts: uint,
+  resultTtlMs: uint,
+  "error?": text,
+  "reason?": deathReason,
+  "progress?": text,
+  "result?": bytes,
+  "dueAtMs?": uint,
+  "replacedBy?": text,
+  "finishedAtMs?": uint,
+  "startedAtMs?": uint,
+  "customId?": text,
+});
+
+export const jobRequests = {
+  /** Reads the status of a job. If it was redriven, that is the status of its newest message. */
+  findJob: [
+    100,
+    {
+      partitionId: u32,
+      offset: uint,
+      /** The number of the partition that the job was published to, if it is not this one. */
+      "home?": partitionNumber,
+      /** Long-polls until the job has finished, if its queue keeps job records. */
+      "waitMs?": uint,
+    },
+    "jobFound",
+    "reads",
+    { needs: "jobRecords" },
+  ],
+  /** Like `findJob`, for the newest job of the partition that has an id chosen by its publisher. */
+  findCustomJob: [
+    102,
+    { partitionId: u32, customId: text, "waitMs?": uint },
+    "jobFound",
+    "reads",
+    { needs: "customJobIds" },
+  ],
+  /** Stores the progress of leased jobs. */
+  reportProgress: [
+    101,
+    {
+      partitionId: u32,
+      /** Absent for sessionless leases. */
+      "sessionId?": uint,
+      consumerId: u32,
+      offsets: [uint],
+      deliveryCounts: [uint],
+      /** JSON of up to 1,024 bytes each. */
+      values: [text],
+    },
+    "progressReported",
+    { needs: "jobRecords" },
+  ],
+  /** Replaces the checkpoint of a leased job. Its next deliveries have the header `flowmq-checkpoint`. */
+  saveCheckpoint: [
+    103,
+    {
+      partitionId: u32,
+      /** Absent for sessionless leases. */
+      "sessionId?": uint,
+      consumerId: u32,
+      offset: uint,
+      deliveryCount: uint,
+      /** A checkpoint does not replace one of the same delivery that has a higher number. */
+      sequence: uint,
+      /** JSON of up to 65,536 bytes. */
+      value: bytes,
+    },
+    "progressReported",
+    { needs: "checkpoints" },
+  ],
+  /** Pauses the deliveries of a key, or else of the partition. It never shortens a cooldown. */
+  setCooldown: [
+    104,
+    {
+      partitionId: u32,
+      "key?": text,
+      /** More than a day counts as a day. */
+      forMs: uint,
+      /** A message of the key. The request fails if the cooldown would not hold it back. */
+      "offset?": uint,
+    },
+    "cooldownSet",
+    { needs: "cooldowns" },
+  ],
+  /** Ends the cooldown of a key, or else all cooldowns of the partition. */
+  liftCooldowns: [106, { partitionId: u32, "key?": text }, "cooldownsLifted", {
+    needs: "cooldowns",
+  }],
+  /** Asks shard 0 whether any shard may have a job with a custom id in transit to a queue. */
+  findJobInTransit: [
+    127,
+    { queue: text, customId: text },
+    "jobInTransit",
+    "reads",
+    { needs: "transitLookups" },
+  ],
+  /** The same for one shard, and any of several queues and topics. Shard 0 sends it. */
+  searchTransit: [
+    88,
+    { targets: [text], customId: text },
+    "jobInTransit",
+    "reads",
+    { needs: "transitLookups" },
+  ],
+} as const;
+
+export const jobReplies = {
+  jobFound: [170, foundJob],
+  /** One byte per job: its status, as in `settled`. */
+  progressReported: [171, { statuses: bytes, term: uint, index: uint }],
+  /** When the cooldown ends. */
+  cooldownSet: [146, { untilMs: uint }],
+  cooldownsLifted: [147, { count: uint }],
+  /** It is also set if more messages are in transit than the shard has searched yet. */
+  jobInTransit: [150, { mayBeInTransit: boolean }],
+} as const;
