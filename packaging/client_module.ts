@@ -18,7 +18,7 @@ import { runProgram } from "./run_program.ts";
 const tools = { rollup: "npm:rollup@4.53.3", dts: "npm:rollup-plugin-dts@6.3.0" };
 
 /** The immutable modules of released versions, with their checksums in `SHA256SUMS`. */
-export const releasedFolder: string = `${repositoryRoot}http/module/released`;
+export const releasedFolder: string = `${repositoryRoot}packaging/released`;
 
 /**
  * Collects the modules of all released versions, and builds the current one if it is unreleased.

@@ -37,7 +37,7 @@ deno task release [flags]
   --platforms NAME,…    executables to build: ${Object.keys(platforms).join(", ")} (default: all)
   --repository URL      the project's repository; install.sh downloads from its releases
   --maintainer TEXT     name and email address of the Debian package maintainer
-  --keep-client         only save this version's client module to http/module/released,
+  --keep-client         only save this version's client module to packaging/released,
                         which all later versions keep serving. Commit it before tagging
 
 FLOWMQ_COMPILE_COMMAND names a program to run instead of deno compile, with the same arguments.`;

@@ -176,8 +176,7 @@ function sources(folder: string): string[] {
 function sourcesIn(directory: string): string[] {
   return [...Deno.readDirSync(root + directory)].flatMap((entry) => {
     const path = `${directory}/${entry.name}`;
-    // Frozen builds of released clients are not sources.
-    if (entry.isDirectory) return path === "http/module/released" ? [] : sourcesIn(path);
+    if (entry.isDirectory) return sourcesIn(path);
     return /\.tsx?$/.test(path) && !/_(test|bench|testing)\.ts$/.test(path) ? [path] : [];
   });
 }

@@ -1,5 +1,5 @@
 # Publishes a version when its tag is pushed:
-#   deno task release --keep-client && git add http/module/released && git commit
+#   deno task release --keep-client && git add packaging/released && git commit
 #   git tag v0.6.0 && git push origin v0.6.0
 name: release
 on:
@@ -25,7 +25,7 @@ jobs:
       - name: The tag is the version in deno.json
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version deno.json)"
       - name: Its client module is in the repository
-        run: test -f "http/module/released/${GITHUB_REF_NAME#v}.js"
+        run: test -f "packaging/released/${GITHUB_REF_NAME#v}.js"
       - run: >
           deno task release
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"

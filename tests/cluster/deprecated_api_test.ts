@@ -14,7 +14,7 @@ import { TestCluster } from "./test_cluster.ts";
 const completion = { queue: "albums" };
 
 Deno.test("Client has every method of 0.4.0, and marks the aliases as deprecated", () => {
-  const released = Deno.readTextFileSync(`${repositoryRoot}http/module/released/0.4.0.d.ts`);
+  const released = Deno.readTextFileSync(`${repositoryRoot}packaging/released/0.4.0.d.ts`);
   const members = /^declare class Client .*?^\}/ms.exec(released)![0];
   const methods = new Set(Array.from(members.matchAll(/^ {4}(\w+)[(<]/gm), ([, name]) => name!));
   assert(methods.has("batches"));

@@ -72,7 +72,7 @@ export const SLOW_TESTS: readonly string[] = [
 ];
 
 /** Build output, frozen clients, and the data of `deno task start`. */
-const NOT_SOURCES = ["dist", "flowmq-data", "http/module/released", "node_modules"];
+const NOT_SOURCES = ["dist", "flowmq-data", "packaging/released", "node_modules"];
 
 /** Whether `path` is one of `parents`, or inside one of them. */
 export function isWithin(path: string, parents: readonly string[]): boolean {
