@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { OpenPort, PortOptions } from "../broker/listeners/ports.ts";
-import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
-import { type Feature, hasFeature } from "../queue/format/feature_level.ts";
+import type { OpenPort, PortOptions } from "../server/broker/listeners/ports.ts";
+import type { Logger, PortConnection, RunningNode } from "../server/broker/mod.ts";
+import { type Feature, hasFeature } from "../server/queue/format/feature_level.ts";
 import type { Renewable } from "../lib/runtime/renewable.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../lib/runtime/runtime.ts";
 import { Scheduler } from "../lib/runtime/scheduler.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NodeConfig } from "../broker/mod.ts";
+import type { NodeConfig } from "../server/broker/mod.ts";
 import { TestCluster } from "../tests/cluster/test_cluster.ts";
 import type { ExitCode } from "./terminal/exit_codes.ts";
 import { MemoryTerminal } from "./terminal/memory_terminal.ts";

@@ -22,7 +22,7 @@ import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
 import { variableName } from "./flags/variables.ts";
-import { version } from "../broker/common/version.ts";
+import { version } from "../server/broker/common/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 
 type Target =

@@ -9,7 +9,7 @@ import {
   TOPIC_HEADER,
   type TopicInfo,
   topicTarget,
-} from "../queue/format/topic.ts";
+} from "../server/queue/format/topic.ts";
 import { argumentTypeError } from "../lib/wire/mod.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";

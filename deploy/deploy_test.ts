@@ -1,7 +1,7 @@
 /** Tests the Prometheus and Grafana files, with a real Prometheus if one is installed. */
 
 import { assert, assertEquals } from "@std/assert";
-import { silentLogger } from "../broker/mod.ts";
+import { silentLogger } from "../server/broker/mod.ts";
 import { serveHttp } from "../http/mod.ts";
 import { isInstalled, runProgram } from "../packaging/run_program.ts";
 import { formatAddress } from "../lib/runtime/address.ts";

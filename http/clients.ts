@@ -8,10 +8,10 @@
  * @module
  */
 
-import type { RunningNode } from "../broker/mod.ts";
+import type { RunningNode } from "../server/broker/mod.ts";
 import { FlowMQError } from "../client/basics.ts";
 import type { Client } from "../client/mod.ts";
-import { covers, MANAGEMENT_LOGIN } from "../queue/tables/access.ts";
+import { covers, MANAGEMENT_LOGIN } from "../server/queue/tables/access.ts";
 import { localDialer } from "../lib/runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../lib/runtime/runtime.ts";
 import { ErrorCode } from "../lib/wire/format/error_codes.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
+import type { Logger, PortConnection, RunningNode } from "../server/broker/mod.ts";
 import type { Renewable } from "../lib/runtime/renewable.ts";
 import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../lib/runtime/runtime.ts";
 import { Scheduler } from "../lib/runtime/scheduler.ts";

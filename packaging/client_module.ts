@@ -8,7 +8,7 @@
  * @module
  */
 
-import { version } from "../broker/common/version.ts";
+import { version } from "../server/broker/common/version.ts";
 import { exists } from "../cli/terminal/paths.ts";
 import type { ClientModule, ClientModules } from "../http/module/versions.ts";
 import { repositoryRoot } from "../tests/paths.ts";

@@ -28,7 +28,7 @@ import { runProgram } from "./run_program.ts";
  * they must be listed.
  */
 const workers: Readonly<Record<string, string>> = {
-  "shard_worker.ts": "broker/threads/shard_worker.ts",
+  "shard_worker.ts": "server/broker/threads/shard_worker.ts",
   "seed_worker.ts": "tests/simulation/seed_worker.ts",
 };
 

@@ -13,7 +13,7 @@ import {
   MESSAGE_BYTES_MAX,
   SHARDS_MAX,
   THREADS_MAX,
-} from "../broker/common/config.ts";
+} from "../server/broker/common/config.ts";
 import { commandSections } from "../cli/commands/mod.ts";
 import { nodeSettings } from "../cli/commands/serve.ts";
 import { FILE_SCHEMA } from "../cli/definitions/file_schema.ts";
@@ -27,22 +27,22 @@ import { exitCodeMeanings } from "../cli/terminal/exit_codes.ts";
 import { formatCount, formatMany } from "../cli/terminal/format.ts";
 import { clientLimits } from "../client/common/options.ts";
 import { httpLimits } from "../http/common/limits.ts";
-import { FEEDS_MAX } from "../queue/format/feeds.ts";
-import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../queue/format/limits.ts";
+import { FEEDS_MAX } from "../server/queue/format/feeds.ts";
+import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../server/queue/format/limits.ts";
 import {
   COMPATIBILITY_SETTINGS,
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
-} from "../queue/format/setting_descriptions.ts";
+} from "../server/queue/format/setting_descriptions.ts";
 import {
   PORT_SETTING_NAMES,
   QUEUE_SETTINGS,
   type QueueSettings,
-} from "../queue/format/settings.ts";
+} from "../server/queue/format/settings.ts";
 import {
   CHARACTERS_MAX as TAG_CHARACTERS_MAX,
   NAME_MAX as TAG_NAME_MAX,
-} from "../queue/format/tags.ts";
+} from "../server/queue/format/tags.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import {
   attachLimits,

@@ -9,15 +9,14 @@ import { repositoryRoot } from "../tests/paths.ts";
 
 const folders = [
   "amqp",
-  "broker",
   "cli",
   "client",
   "dashboard",
   "http",
   "lib",
   "packaging",
-  "queue",
   "raft",
+  "server",
   "storage",
   "testing",
   "tests/simulation",

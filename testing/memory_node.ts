@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { RunningShard } from "../broker/common/running_shard.ts";
-import { startNodeOn } from "../broker/node/node.ts";
-import type { RunningNode } from "../broker/node/running_node.ts";
+import type { RunningShard } from "../server/broker/common/running_shard.ts";
+import { startNodeOn } from "../server/broker/node/node.ts";
+import type { RunningNode } from "../server/broker/node/running_node.ts";
 import { localStreams } from "../lib/runtime/local_streams.ts";
 import { SimulatedDisk } from "../lib/runtime/memory/disk.ts";
 import type { Address, Dialer, Listener, NodeRuntime } from "../lib/runtime/runtime.ts";

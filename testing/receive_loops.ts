@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { RunningShard } from "../broker/common/running_shard.ts";
+import type { RunningShard } from "../server/broker/common/running_shard.ts";
 import { realMs } from "./real_time.ts";
 
 export class ReceiveLoops {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { EARLIEST_MS } from "../broker/cluster/cluster_clock.ts";
+import { EARLIEST_MS } from "../server/broker/cluster/cluster_clock.ts";
 import { checkOptionNames } from "../client/common/option_names.ts";
 import type { RetryWatchingRuntime } from "../client/common/retry_clock.ts";
 import type { LeaseWatchingRuntime } from "../client/consume/lease_holder.ts";

@@ -328,8 +328,12 @@ Deno.test("an HTTP port without requests loads neither the client nor a handler"
 });
 
 Deno.test("a node loads no other command, unused port, client or Node.js module", () => {
-  const loaded = loadedBy("main.ts", "cli/node/serve_node.ts", "broker/threads/shard_worker.ts");
-  assert(loaded.has("broker/node/node.ts") && loaded.has("cli/commands/serve.ts"));
+  const loaded = loadedBy(
+    "main.ts",
+    "cli/node/serve_node.ts",
+    "server/broker/threads/shard_worker.ts",
+  );
+  assert(loaded.has("server/broker/node/node.ts") && loaded.has("cli/commands/serve.ts"));
   const unused = [
     /^node:/,
     /^(amqp|dashboard|testing|tests)\//,
@@ -346,8 +350,8 @@ Deno.test("the program starts without loading the broker", () => {
   const loaded = loadedBy("main.ts", "cli/commands/mod.ts");
   const parts = [
     "amqp/codec/frames.ts",
-    "broker/node/node.ts",
-    "queue/machine/machine.ts",
+    "server/broker/node/node.ts",
+    "server/queue/machine/machine.ts",
     "raft/core.ts",
     "storage/shard/shard_store.ts",
   ];
@@ -358,7 +362,8 @@ Deno.test("the program starts without loading the broker", () => {
 Deno.test("the client loads neither the test broker nor its internal entry point", () => {
   const loaded = loadedBy("mod.ts");
   assert(loaded.has("client/client.ts"));
-  const serverOnly = /^(testing|broker|storage|lib\/runtime\/memory)\/|^client\/internal\.ts$/;
+  const serverOnly =
+    /^(testing|server\/broker|storage|lib\/runtime\/memory)\/|^client\/internal\.ts$/;
   assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);
 });
 

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import { type ClientCore, coreOf, hostOf } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
 import { withoutSizes } from "../../lib/text/memory_use.ts";

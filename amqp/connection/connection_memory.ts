@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { BufferAccount } from "../../broker/mod.ts";
+import type { BufferAccount } from "../../server/broker/mod.ts";
 import type { CopyMemory, DeliveryMemory } from "../common/context.ts";
 import { amqpLimits } from "./limits.ts";
 import type { Output } from "./output.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import { PART_BYTES } from "../../client/internal.ts";
 import { AmqpError } from "../codec/mod.ts";
 import type { ConsumerQuota } from "../common/context.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RunningNode } from "../../broker/mod.ts";
+import type { RunningNode } from "../../server/broker/mod.ts";
 import {
   AmqpError,
   type FieldTable,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RunningNode } from "../../broker/mod.ts";
+import type { RunningNode } from "../../server/broker/mod.ts";
 import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { Scheduler } from "../../lib/runtime/scheduler.ts";
 import type { AmqpError } from "../codec/mod.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { BufferPool } from "../../broker/mod.ts";
+import type { BufferPool } from "../../server/broker/mod.ts";
 import { FairShare, type Holder, isStalled } from "../../lib/runtime/fair_share.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { AmqpError } from "../codec/mod.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { RunningNode } from "../../broker/mod.ts";
+import type { RunningNode } from "../../server/broker/mod.ts";
 import { type ClientCore, isForbidden } from "../../client/internal.ts";
 import { AmqpError } from "../codec/mod.ts";
 import type { Login } from "./login.ts";

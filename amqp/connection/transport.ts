@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import { soon } from "../../lib/runtime/soon.ts";
 import { AmqpError, FrameParser, FrameType, PROTOCOL_HEADER } from "../codec/mod.ts";
 import { ConnectionMemory } from "./connection_memory.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { PortConnection } from "../../broker/mod.ts";
-import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
+import { BufferPool } from "../../server/broker/listeners/buffer_pool.ts";
 import { localStreams } from "../../lib/runtime/local_streams.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { PROTOCOL_HEADER } from "../codec/mod.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { BackupReader } from "../../broker/backup/backup_reader.ts";
+import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
 import { decodeMessage, decodeUtf8, messageBoundsIn } from "../../lib/wire/mod.ts";
 
 /**

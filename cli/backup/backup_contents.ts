@@ -4,10 +4,10 @@
  * @module
  */
 
-import { BackupFileError, BackupReader } from "../../broker/backup/backup_reader.ts";
-import { Restorer } from "../../broker/restore/restoration.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
-import type { QueueInfo } from "../../queue/mod.ts";
+import { BackupFileError, BackupReader } from "../../server/broker/backup/backup_reader.ts";
+import { Restorer } from "../../server/broker/restore/restoration.ts";
+import { topicNameOf } from "../../server/queue/format/topic.ts";
+import type { QueueInfo } from "../../server/queue/mod.ts";
 import { CommandError } from "../terminal/failures.ts";
 
 export interface QueueContents {

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { BackupReader } from "../../broker/backup/backup_reader.ts";
-import { backupOf, beginMove, sampleShards } from "../../broker/backup/_testing.ts";
+import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
+import { backupOf, beginMove, sampleShards } from "../../server/broker/backup/_testing.ts";
 import { connect, FlowMQError } from "../../mod.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { BatchLink } from "../../broker/restore/running_batches.ts";
+import type { BatchLink } from "../../server/broker/restore/running_batches.ts";
 import { formatMany } from "../terminal/format.ts";
 
 const WARNINGS_MAX = 10;

@@ -1,7 +1,7 @@
 /**
  * Captures a consistent state of all shards, which one node reads from its local replicas.
  *
- * `broker/backup/shard_backups.ts` explains how the states are kept consistent. The capture
+ * `server/broker/backup/shard_backups.ts` explains how the states are kept consistent. The capture
  * restarts if a leader changes or a queue is switching to another shard.
  *
  * @module

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { BackupReader } from "../../broker/backup/backup_reader.ts";
-import { Restorer } from "../../broker/restore/restoration.ts";
-import type { RestoreChoice } from "../../broker/restore/restore_plan.ts";
+import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
+import { Restorer } from "../../server/broker/restore/restoration.ts";
+import type { RestoreChoice } from "../../server/broker/restore/restore_plan.ts";
 
 /**
  * Reads a backup up to the start of its messages.

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { namesOf } from "../../broker/restore/name_list.ts";
-import type { PlannedQueue } from "../../broker/restore/restore_plan.ts";
-import type { Policy, QueueInfo } from "../../queue/format/queue_info.ts";
-import { Policies } from "../../queue/policies/policies.ts";
+import { namesOf } from "../../server/broker/restore/name_list.ts";
+import type { PlannedQueue } from "../../server/broker/restore/restore_plan.ts";
+import type { Policy, QueueInfo } from "../../server/queue/format/queue_info.ts";
+import { Policies } from "../../server/queue/policies/policies.ts";
 
 /**
  * Computed locally, so that a dry run has the same warnings.

@@ -1,9 +1,14 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { backupOf, createQueue, sampleShards, ShardOfOne } from "../../broker/backup/_testing.ts";
+import {
+  backupOf,
+  createQueue,
+  sampleShards,
+  ShardOfOne,
+} from "../../server/broker/backup/_testing.ts";
 import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
-import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
+import { FEATURE_LEVEL, queueSettings } from "../../server/queue/mod.ts";
 import { ErrorCode, hashToken } from "../../lib/wire/mod.ts";
 import { type Call, fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Restorer } from "../../broker/restore/restoration.ts";
+import type { Restorer } from "../../server/broker/restore/restoration.ts";
 import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { BackupWriter } from "../../broker/backup/backup_writer.ts";
-import { version } from "../../broker/common/version.ts";
-import { ShardMachine } from "../../queue/mod.ts";
+import { BackupWriter } from "../../server/broker/backup/backup_writer.ts";
+import { version } from "../../server/broker/common/version.ts";
+import { ShardMachine } from "../../server/queue/mod.ts";
 import { concatBytes, encodePart } from "../../lib/wire/mod.ts";
 import type { CapturedPiece, ClusterCapture } from "./cluster_capture.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { DEFAULT_SHARDS, SHARDS_MAX, THREADS_MAX } from "../../broker/common/config.ts";
+import { DEFAULT_SHARDS, SHARDS_MAX, THREADS_MAX } from "../../server/broker/common/config.ts";
 import { prefetchMax } from "../../lib/wire/format/limits.ts";
 import { clusterFlags } from "../flags/common_arguments.ts";
 import { UsageError } from "../terminal/failures.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { DEFAULT_SHARDS, SHARDS_MAX } from "../../broker/common/config.ts";
+import { DEFAULT_SHARDS, SHARDS_MAX } from "../../server/broker/common/config.ts";
 import { type ExplicitValue, flagName } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
 import { defaultClientAddress, jsonFlag } from "../flags/common_arguments.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { nodeOf, type ReplicaId } from "../../broker/common/replica_id.ts";
+import { nodeOf, type ReplicaId } from "../../server/broker/common/replica_id.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";

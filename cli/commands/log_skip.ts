@@ -5,8 +5,8 @@
  */
 
 import { resolve } from "node:path";
-import type { RemovedMessage, SkipResult } from "../../broker/recovery/skip_entry.ts";
-import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
+import type { RemovedMessage, SkipResult } from "../../server/broker/recovery/skip_entry.ts";
+import type { SkipRequest } from "../../server/broker/recovery/skip_plan.ts";
 import { undoSkipAdvice } from "../../lib/health/halted_shards.ts";
 import { shellWord } from "../../lib/text/shell.ts";
 import { defineCommand } from "../flags/command.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { Machines } from "../../broker/recovery/_testing.ts";
-import type { Shard } from "../../broker/shard/shard.ts";
+import { Machines } from "../../server/broker/recovery/_testing.ts";
+import type { Shard } from "../../server/broker/shard/shard.ts";
 import { Overviews } from "../../http/common/overview.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";

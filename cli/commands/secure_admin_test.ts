@@ -1,11 +1,11 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { silentLogger } from "../../broker/common/logger.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
 import { hashToken } from "../../lib/wire/format/token_hash.ts";
 import { flowmq, withDirectory, withNode } from "../_testing.ts";
 import { adminRequestPath, findAdminRequest, writeAdminRequest } from "../node/admin_file.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { exists } from "../terminal/paths.ts";
-import { ADMIN_CHECK_MS } from "../../broker/node/admins.ts";
+import { ADMIN_CHECK_MS } from "../../server/broker/node/admins.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { DataDirectory } from "../../storage/mod.ts";
 import { until } from "../../tests/waiting.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { silentLogger } from "../../broker/common/logger.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
 import { connect } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { flowmq, withDirectory } from "../_testing.ts";

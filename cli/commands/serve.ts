@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { NodeConfig } from "../../broker/common/config.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
 import {
   DEFAULT_SHARDS,
   MESSAGE_BYTES_MAX,
   SHARDS_MAX,
   THREADS_MAX,
-} from "../../broker/common/config.ts";
-import { NODE_ID_MAX } from "../../broker/common/replica_id.ts";
+} from "../../server/broker/common/config.ts";
+import { NODE_ID_MAX } from "../../server/broker/common/replica_id.ts";
 import { parseAddress } from "../../lib/runtime/address.ts";
-import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
@@ -46,7 +46,7 @@ import { safeLine } from "../terminal/safe_text.ts";
 import { systemdNotifier, watchdogMs } from "../node/systemd.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
-import { MEMORY_LIMIT_MIN } from "../../broker/common/memory_budgets.ts";
+import { MEMORY_LIMIT_MIN } from "../../server/broker/common/memory_budgets.ts";
 
 /** Node settings, available as flags, as variables and in the `--config` file. */
 export const nodeSettings = {

@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { backupOf, createQueue, ShardOfOne } from "../../broker/backup/_testing.ts";
+import { backupOf, createQueue, ShardOfOne } from "../../server/broker/backup/_testing.ts";
 import { connect, UnrecoverableError } from "../../mod.ts";
 import { flowmq, SMALL_FILES, withDirectory, withNode } from "../_testing.ts";
 import { commands } from "./mod.ts";

@@ -6,13 +6,13 @@
 
 import { type ClientCore, coreOf } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../mod.ts";
-import type { Policy, QueueInfo } from "../../queue/format/queue_info.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
-import { queueSettings } from "../../queue/format/settings.ts";
-import type { Subscription } from "../../queue/format/topic.ts";
-import type { UserRecord } from "../../queue/format/users.ts";
-import { normalPolicy } from "../../queue/policies/policy_rules.ts";
-import { AccessTable, VERBS } from "../../queue/tables/access.ts";
+import type { Policy, QueueInfo } from "../../server/queue/format/queue_info.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
+import { queueSettings } from "../../server/queue/format/settings.ts";
+import type { Subscription } from "../../server/queue/format/topic.ts";
+import type { UserRecord } from "../../server/queue/format/users.ts";
+import { normalPolicy } from "../../server/queue/policies/policy_rules.ts";
+import { AccessTable, VERBS } from "../../server/queue/tables/access.ts";
 import { hashToken, type ReplyTo } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";

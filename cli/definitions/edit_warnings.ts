@@ -4,11 +4,15 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
-import type { QueueSettings } from "../../queue/format/settings.ts";
-import type { TopicSettings } from "../../queue/format/topic.ts";
-import { type LimitName, magnitude, READY_LIMITS } from "../../queue/policies/policy_rules.ts";
-import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
+import type { QueueSettings } from "../../server/queue/format/settings.ts";
+import type { TopicSettings } from "../../server/queue/format/topic.ts";
+import {
+  type LimitName,
+  magnitude,
+  READY_LIMITS,
+} from "../../server/queue/policies/policy_rules.ts";
+import { routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
 
 /** @param keepsAll Whether a queue or topic is known to keep every message that it gets. */
 export function queueWarnings(

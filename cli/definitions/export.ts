@@ -12,17 +12,17 @@ import {
   subscriptionKey,
   topicNameOf,
   topicTarget,
-} from "../../queue/format/topic.ts";
+} from "../../server/queue/format/topic.ts";
 import {
   isPassword,
   limitsOf,
   passwordOf,
   type TokenRecord,
   type UserRecord,
-} from "../../queue/format/users.ts";
-import { type QueueInfo, statedQuotas } from "../../queue/format/queue_info.ts";
-import type { Policies } from "../../queue/policies/policies.ts";
-import { isDeletedExchange } from "../../queue/topics/topics.ts";
+} from "../../server/queue/format/users.ts";
+import { type QueueInfo, statedQuotas } from "../../server/queue/format/queue_info.ts";
+import type { Policies } from "../../server/queue/policies/policies.ts";
+import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import {

@@ -21,9 +21,12 @@ import {
   uint,
 } from "../../http/common/json_schema.ts";
 import { settingShape } from "../../http/common/shapes.ts";
-import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
-import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
-import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../queue/policies/policy_rules.ts";
+import { SETTING_DESCRIPTIONS } from "../../server/queue/format/setting_descriptions.ts";
+import { QUEUE_SETTINGS, type QueueSettings } from "../../server/queue/format/settings.ts";
+import {
+  POLICY_DEFAULT_NAMES,
+  POLICY_LIMIT_NAMES,
+} from "../../server/queue/policies/policy_rules.ts";
 import { policy } from "../../lib/wire/messages/policy_messages.ts";
 import { scheduledMessage } from "../../lib/wire/messages/schedule_messages.ts";
 import { subscription, topicOptions } from "../../lib/wire/messages/topic_messages.ts";

@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { UserLimits } from "../../queue/format/users.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
-import type { QueueSettings } from "../../queue/format/settings.ts";
-import type { Tags } from "../../queue/format/tags.ts";
-import type { Subscription, TopicOptions } from "../../queue/format/topic.ts";
-import type { StoredToken } from "../../queue/format/users.ts";
+import type { UserLimits } from "../../server/queue/format/users.ts";
+import type { Policy } from "../../server/queue/format/queue_info.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
+import type { QueueSettings } from "../../server/queue/format/settings.ts";
+import type { Tags } from "../../server/queue/format/tags.ts";
+import type { Subscription, TopicOptions } from "../../server/queue/format/topic.ts";
+import type { StoredToken } from "../../server/queue/format/users.ts";
 
 /** The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line. */
 export type Path = readonly (string | number)[];

@@ -8,11 +8,11 @@
  * @module
  */
 
-import type { Policy } from "../../queue/format/queue_info.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
-import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.ts";
+import type { Policy } from "../../server/queue/format/queue_info.ts";
+import { topicTarget } from "../../server/queue/format/topic.ts";
+import { normalPolicy, policyProblem } from "../../server/queue/policies/policy_rules.ts";
 import { setPolicyRequest } from "../../lib/wire/messages/policy_messages.ts";
-import { isDeletedExchange } from "../../queue/topics/topics.ts";
+import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { Definitions, PolicyDefinition, TopicDefinition } from "./model.ts";

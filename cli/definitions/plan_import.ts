@@ -6,18 +6,18 @@
  */
 
 import { VirtualHost } from "../../amqp/common/virtual_host.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
-import { sourceQueueOf } from "../../queue/format/queue_name.ts";
-import { LOCAL_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
-import type { QueueSettings } from "../../queue/format/settings.ts";
-import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import type { Policy } from "../../server/queue/format/queue_info.ts";
+import { sourceQueueOf } from "../../server/queue/format/queue_name.ts";
+import { LOCAL_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";
+import type { QueueSettings } from "../../server/queue/format/settings.ts";
+import { topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
 import {
   forwardPrefixOf,
   isLocalForward,
   routeTargetOf,
-} from "../../queue/routing/dead_letter_route.ts";
-import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
-import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
+} from "../../server/queue/routing/dead_letter_route.ts";
+import { matches, matchesLocally, overlaps } from "../../server/queue/routing/glob.ts";
+import { AMQP_LOGIN_PREFIX, parsePermission } from "../../server/queue/tables/access.ts";
 import { shellWord } from "../../lib/text/shell.ts";
 import {
   type Definitions,

@@ -10,11 +10,15 @@
  * @module
  */
 
-import type { QueueInfo } from "../../queue/format/queue_info.ts";
-import { OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
-import { type Subscription, topicNameOf, topicTarget } from "../../queue/format/topic.ts";
-import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
-import { type Positions, routeBatch, type RoutedMessage } from "../../queue/routing/topic_graph.ts";
+import type { QueueInfo } from "../../server/queue/format/queue_info.ts";
+import { OWN_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";
+import { type Subscription, topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
+import { routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
+import {
+  type Positions,
+  routeBatch,
+  type RoutedMessage,
+} from "../../server/queue/routing/topic_graph.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf } from "./cluster_state.ts";
 import type { TopicDefinition } from "./model.ts";

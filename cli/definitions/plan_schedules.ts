@@ -4,12 +4,12 @@
  * @module
  */
 
-import { scheduleSizeProblem } from "../../broker/requests/schedule_requests.ts";
-import { readTiming } from "../../broker/time/schedule_dialects.ts";
-import { ScheduleError, ScheduleTimes } from "../../broker/time/schedule_times.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
-import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../queue/format/topic.ts";
-import { scheduleTimingProblem } from "../../queue/mod.ts";
+import { scheduleSizeProblem } from "../../server/broker/requests/schedule_requests.ts";
+import { readTiming } from "../../server/broker/time/schedule_dialects.ts";
+import { ScheduleError, ScheduleTimes } from "../../server/broker/time/schedule_times.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../server/queue/format/topic.ts";
+import { scheduleTimingProblem } from "../../server/queue/mod.ts";
 import { checkHeaders, isArgumentError } from "../../lib/wire/mod.ts";
 import { type StoredSchedule, unreadableScheduleMessage } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { sortedTags } from "../../queue/format/tags.ts";
+import { sortedTags } from "../../server/queue/format/tags.ts";
 import {
   normalSubscription,
   type Subscription,
@@ -13,9 +13,9 @@ import {
   topicNameOf,
   topicSettings,
   topicTarget,
-} from "../../queue/format/topic.ts";
-import { asPortTags, reservedNamesIn } from "../../queue/ports/reserved_tags.ts";
-import { isDeletedExchange } from "../../queue/topics/topics.ts";
+} from "../../server/queue/format/topic.ts";
+import { asPortTags, reservedNamesIn } from "../../server/queue/ports/reserved_tags.ts";
+import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { topicWarnings } from "./edit_warnings.ts";
 import type { SubscriptionDefinition, TopicDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";

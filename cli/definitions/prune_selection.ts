@@ -10,15 +10,15 @@
  * @module
  */
 
-import type { QueueInfo } from "../../queue/format/queue_info.ts";
-import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+import type { QueueInfo } from "../../server/queue/format/queue_info.ts";
+import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
 import {
   type Subscription,
   subscriptionKey,
   topicNameOf,
   topicTarget,
-} from "../../queue/format/topic.ts";
-import { isDeletedExchange } from "../../queue/topics/topics.ts";
+} from "../../server/queue/format/topic.ts";
+import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf, type StoredSchedule } from "./cluster_state.ts";
 import type { Planner } from "./planner.ts";

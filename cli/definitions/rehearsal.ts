@@ -7,19 +7,19 @@
  * @module
  */
 
-import { denialOf } from "../../broker/clients/permissions.ts";
-import { REQUESTS } from "../../broker/dispatch/request_table.ts";
-import { chosenSettings } from "../../broker/requests/unchanged_queue.ts";
-import { snapshotOfQueue } from "../../queue/catalog/catalog.ts";
-import { DEFAULT_LIMITS } from "../../queue/format/limits.ts";
-import type { ShardPart, SnapshotPart } from "../../queue/format/machine_snapshot.ts";
+import { denialOf } from "../../server/broker/clients/permissions.ts";
+import { REQUESTS } from "../../server/broker/dispatch/request_table.ts";
+import { chosenSettings } from "../../server/broker/requests/unchanged_queue.ts";
+import { snapshotOfQueue } from "../../server/queue/catalog/catalog.ts";
+import { DEFAULT_LIMITS } from "../../server/queue/format/limits.ts";
+import type { ShardPart, SnapshotPart } from "../../server/queue/format/machine_snapshot.ts";
 import {
   type Command,
   FEATURE_LEVEL,
   queueSettings,
   type Reply,
   ShardMachine,
-} from "../../queue/mod.ts";
+} from "../../server/queue/mod.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Step, StepRequest } from "./step.ts";
 

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { ClusterMember } from "../../broker/common/config.ts";
-import { permissionProblem } from "../../queue/tables/access.ts";
+import type { ClusterMember } from "../../server/broker/common/config.ts";
+import { permissionProblem } from "../../server/queue/tables/access.ts";
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { parseSize, writeSize } from "../../lib/text/sizes.ts";

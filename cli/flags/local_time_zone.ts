@@ -7,7 +7,7 @@
  * @module
  */
 
-import { TimeZone } from "../../broker/time/time_zone.ts";
+import { TimeZone } from "../../server/broker/time/time_zone.ts";
 
 /** Explains why local times cannot be parsed reliably. Returns `undefined` if they can. */
 export function localTimeZoneProblem(tz: string | undefined, year: number): string | undefined {

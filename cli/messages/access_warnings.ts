@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { UserRecord } from "../../queue/format/users.ts";
-import { lastAdminExpiryMs } from "../../queue/tables/access.ts";
+import type { UserRecord } from "../../server/queue/format/users.ts";
+import { lastAdminExpiryMs } from "../../server/queue/tables/access.ts";
 import { formatTimestamp } from "./schedule_text.ts";
 
 /** Warns if no user remains, or if every admin token expires. */

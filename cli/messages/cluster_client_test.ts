@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { startNode } from "../../broker/mod.ts";
+import { startNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { allocateAddresses } from "../../tests/loopback.ts";

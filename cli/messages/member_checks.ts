@@ -4,10 +4,10 @@
  * @module
  */
 
-import { pickVoters } from "../../broker/common/member_rules.ts";
-import { joinBlocker, unknownNodeProblem } from "../../broker/requests/member_requests.ts";
-import type { ListedNode, MemberList } from "../../queue/mod.ts";
-import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import { pickVoters } from "../../server/broker/common/member_rules.ts";
+import { joinBlocker, unknownNodeProblem } from "../../server/broker/requests/member_requests.ts";
+import type { ListedNode, MemberList } from "../../server/queue/mod.ts";
+import { COMMAND_BOUNDS } from "../../server/queue/format/limits.ts";
 
 /** The node at a peer address, unless it is leaving. */
 export function nodeAt({ nodes }: MemberList, address: string): ListedNode | undefined {

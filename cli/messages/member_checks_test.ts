@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { ListedNode, MemberList } from "../../queue/mod.ts";
+import type { ListedNode, MemberList } from "../../server/queue/mod.ts";
 import { additionProblem, replacementProblem } from "./member_checks.ts";
 
 /** Nodes 1 to 3 bootstrapped the cluster, and the others joined. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { readTiming } from "../../broker/time/schedule_dialects.ts";
-import { ScheduleError, ScheduleTimes } from "../../broker/time/schedule_times.ts";
+import { readTiming } from "../../server/broker/time/schedule_dialects.ts";
+import { ScheduleError, ScheduleTimes } from "../../server/broker/time/schedule_times.ts";
 import type { ScheduleInfo, ScheduleTiming } from "../../mod.ts";
 import { formatMs, oneLine } from "../terminal/format.ts";
 

@@ -1,13 +1,13 @@
 /**
  * The file with which the owner of a node's machine regains admin access. `flowmq secure admin`
  * writes the hash of a new token to the data directory, and the node picks it up
- * (`broker/node/admins.ts`).
+ * (`server/broker/node/admins.ts`).
  *
  * @module
  */
 
-import type { AdminRequest } from "../../broker/common/config.ts";
-import type { Logger } from "../../broker/common/logger.ts";
+import type { AdminRequest } from "../../server/broker/common/config.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import { denoFileSystem } from "../../lib/runtime/platforms/deno_file_system.ts";
 import { exists } from "../terminal/paths.ts";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/common/logger.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import {
   certificateForKey,
   certificateRejectionReason,

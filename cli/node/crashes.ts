@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/common/logger.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
 /** Installs the handlers until the result is disposed. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ListenError } from "../../broker/mod.ts";
+import type { ListenError } from "../../server/broker/mod.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

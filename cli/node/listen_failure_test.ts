@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { ListenError } from "../../broker/mod.ts";
+import { ListenError } from "../../server/broker/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { listenFailure } from "./listen_failure.ts";
 

@@ -8,15 +8,15 @@ import {
   isOrphan,
   type RolledBackCatalog,
   rolledBackCatalog,
-} from "../../broker/recovery/orphans.ts";
-import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
-import { LogReplay, type ReplayedEntry } from "../../broker/snapshots/log_replay.ts";
+} from "../../server/broker/recovery/orphans.ts";
+import type { ApplyError } from "../../server/broker/snapshots/apply_failure.ts";
+import { LogReplay, type ReplayedEntry } from "../../server/broker/snapshots/log_replay.ts";
 import {
   batchesIn,
   type LiveState,
   type SettleAndPublishCommand,
   type ShardMachine,
-} from "../../queue/mod.ts";
+} from "../../server/queue/mod.ts";
 import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { findFatalDamage } from "../../storage/mod.ts";
 import {

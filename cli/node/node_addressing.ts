@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
+import type { ClusterMember, NodeConfig } from "../../server/broker/common/config.ts";
 import {
   formatAddress,
   isLoopback,

@@ -7,9 +7,9 @@
 
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { repeat } from "../../lib/runtime/waiting.ts";
-import { advertisedAddress } from "../../broker/connections/advertise.ts";
-import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
-import type { Logger } from "../../broker/common/logger.ts";
+import { advertisedAddress } from "../../server/broker/connections/advertise.ts";
+import type { ClusterMember, NodeConfig } from "../../server/broker/common/config.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { CertificateFiles } from "./certificate_files.ts";
 import { UsageError } from "../terminal/failures.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { silentLogger } from "../../broker/common/logger.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
 import { until } from "../../tests/waiting.ts";
 import { type Certificate, createAuthority, createCertificate } from "./certificates.ts";
 import { UsageError } from "../terminal/failures.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
+import type { ApplyError } from "../../server/broker/snapshots/apply_failure.ts";
 import { skipCommand } from "../../lib/health/halted_shards.ts";
 
 export function replayFailureText({ message, shard, entry, level }: ApplyError): string {

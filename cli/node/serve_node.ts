@@ -4,29 +4,32 @@
  * @module
  */
 
-import type { NodeConfig } from "../../broker/common/config.ts";
-import { CLIENTS_MAX, connectionsMax, memoryLimitOf } from "../../broker/common/config.ts";
-import { memoryBudgets } from "../../broker/common/memory_budgets.ts";
-import { advertisedAddress, advertisesDialedAddress } from "../../broker/connections/advertise.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
+import { CLIENTS_MAX, connectionsMax, memoryLimitOf } from "../../server/broker/common/config.ts";
+import { memoryBudgets } from "../../server/broker/common/memory_budgets.ts";
+import {
+  advertisedAddress,
+  advertisesDialedAddress,
+} from "../../server/broker/connections/advertise.ts";
 import {
   ListenError,
   type Logger,
   RestartError,
   type RunningNode,
   startNode,
-} from "../../broker/mod.ts";
-import { listenOn } from "../../broker/common/listen_error.ts";
-import { version } from "../../broker/common/version.ts";
+} from "../../server/broker/mod.ts";
+import { listenOn } from "../../server/broker/common/listen_error.ts";
+import { version } from "../../server/broker/common/version.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
 import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
-import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
+import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
-import { DivergedNodeError } from "../../broker/replication/divergence.ts";
-import { SecondClusterError } from "../../broker/cluster/bootstrap_guard.ts";
-import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
+import { DivergedNodeError } from "../../server/broker/replication/divergence.ts";
+import { SecondClusterError } from "../../server/broker/cluster/bootstrap_guard.ts";
+import { DuplicateNodeError } from "../../server/broker/peers/duplicates.ts";
 import type { NodeAddressing } from "./node_addressing.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -42,7 +45,7 @@ import type { StderrLogger } from "./stderr_logger.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { runWatchdog, type Watchdog } from "./watchdog.ts";
 
-export { RaftTrace } from "../../broker/mod.ts";
+export { RaftTrace } from "../../server/broker/mod.ts";
 
 /** Returns the metadata of a data directory, or `undefined` if it belongs to no cluster yet. */
 export function readNodeMeta(path: string): DataDirectoryMeta | undefined {

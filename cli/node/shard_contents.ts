@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
-import { LogReplay } from "../../broker/snapshots/log_replay.ts";
-import { liveSetOf } from "../../broker/snapshots/live_set.ts";
+import type { ApplyError } from "../../server/broker/snapshots/apply_failure.ts";
+import { LogReplay } from "../../server/broker/snapshots/log_replay.ts";
+import { liveSetOf } from "../../server/broker/snapshots/live_set.ts";
 import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import {
   type IndexSet,

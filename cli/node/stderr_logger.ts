@@ -9,8 +9,8 @@
  * @module
  */
 
-import { AUDIT_MESSAGE } from "../../broker/common/audit_entry.ts";
-import type { LogFields, Logger } from "../../broker/common/logger.ts";
+import { AUDIT_MESSAGE } from "../../server/broker/common/audit_entry.ts";
+import type { LogFields, Logger } from "../../server/broker/common/logger.ts";
 import { soon } from "../../lib/runtime/soon.ts";
 
 /** In ascending order of severity. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/common/logger.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import { sendDatagram } from "../../lib/runtime/platforms/deno_libc.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { RunningNode } from "../../broker/mod.ts";
+import type { RunningNode } from "../../server/broker/mod.ts";
 import { allChecksPass, liveness } from "../../http/health/readiness.ts";
 import { sleep } from "../terminal/waiting.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { AmqpMeasures, AmqpServer } from "../../amqp/mod.ts";
-import type { NodeConfig } from "../../broker/common/config.ts";
-import type { Logger, RunningNode } from "../../broker/mod.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
+import type { Logger, RunningNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { NodeConfig } from "../../broker/common/config.ts";
-import type { Logger, RunningNode } from "../../broker/mod.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
+import type { Logger, RunningNode } from "../../server/broker/mod.ts";
 import type { HttpOptions, HttpServer } from "../../http/mod.ts";
 import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { ListenError, silentLogger, startNode } from "../../broker/mod.ts";
+import { ListenError, silentLogger, startNode } from "../../server/broker/mod.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { HttpPort } from "./http_port.ts";
 

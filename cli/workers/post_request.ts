@@ -7,7 +7,7 @@
 import type { Delivery } from "../../mod.ts";
 import { deliveryHeaders, jobHeaders } from "../../http/api/message_headers.ts";
 import { httpLimits } from "../../http/common/limits.ts";
-import { version } from "../../broker/common/version.ts";
+import { version } from "../../server/broker/common/version.ts";
 import { RequestHeader } from "../../lib/wire/mod.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { webhookHeaders, webhookId } from "./webhook_signature.ts";

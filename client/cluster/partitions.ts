@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Verb } from "../../queue/tables/access.ts";
+import type { Verb } from "../../server/queue/tables/access.ts";
 import {
   ErrorCode,
   type PartitionInfo,

@@ -4,8 +4,12 @@
  * @module
  */
 
-import { type FoundJob, isPendingJob, LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
+import {
+  type FoundJob,
+  isPendingJob,
+  LOST_MESSAGE_CAUSE,
+} from "../../server/queue/format/job_status.ts";
+import { topicNameOf } from "../../server/queue/format/topic.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode, type PartitionInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
+import { deadLetterQueueOf } from "../../server/queue/format/queue_name.ts";
 import {
   belongsTo,
   ErrorCode,

@@ -1,11 +1,15 @@
 /**
- * Starts, awaits, lists and cancels redrives. The cluster runs them: see `queue/machine/redrive_commands.ts`.
+ * Starts, awaits, lists and cancels redrives. The cluster runs them: see `server/queue/machine/redrive_commands.ts`.
  *
  * @module
  */
 
-import type { RedriveDetails, RedriveInfo, RedriveState } from "../../queue/format/redrive.ts";
-import type { DeathReason } from "../../queue/format/transfer.ts";
+import type {
+  RedriveDetails,
+  RedriveInfo,
+  RedriveState,
+} from "../../server/queue/format/redrive.ts";
+import type { DeathReason } from "../../server/queue/format/transfer.ts";
 import {
   argumentTypeError,
   belongsTo,

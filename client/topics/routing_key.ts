@@ -4,7 +4,11 @@
  * @module
  */
 
-import { ROUTING_KEY_HEADER, routingKeyProblem, topicNameOf } from "../../queue/format/topic.ts";
+import {
+  ROUTING_KEY_HEADER,
+  routingKeyProblem,
+  topicNameOf,
+} from "../../server/queue/format/topic.ts";
 import {
   argumentTypeError,
   checkHeaders,

@@ -6,8 +6,8 @@
  */
 
 import { signal } from "@preact/signals";
-import { covers, parsePermission, type Verb } from "../../queue/tables/access.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
+import { covers, parsePermission, type Verb } from "../../server/queue/tables/access.ts";
+import { topicTarget } from "../../server/queue/format/topic.ts";
 import {
   ApiError,
   endpoint,

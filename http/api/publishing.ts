@@ -5,7 +5,7 @@
  */
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
-import { routingKeyProblem, topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { routingKeyProblem, topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../lib/wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -35,7 +35,7 @@ import {
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
 import { warnIfUnmatched, warnOfMissingTopics } from "./warnings.ts";
-import { customIdProblem } from "../../queue/format/job_record.ts";
+import { customIdProblem } from "../../server/queue/format/job_record.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 

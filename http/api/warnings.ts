@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 import { type HttpRequest, pathOf } from "../common/host.ts";
 import {
   type Client,
@@ -15,10 +15,10 @@ import {
   TopicNotFoundError,
   type WaitOptions,
 } from "../../client/mod.ts";
-import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../server/queue/format/topic.ts";
 import { coreOf, ignoredTags } from "../../client/internal.ts";
-import type { GivenSettings } from "../../queue/format/settings.ts";
-import type { Tags } from "../../queue/format/tags.ts";
+import type { GivenSettings } from "../../server/queue/format/settings.ts";
+import type { Tags } from "../../server/queue/format/tags.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 
 /**
  * An embedded artifact, stored as Brotli-compressed JSON. A node that runs from source builds it on

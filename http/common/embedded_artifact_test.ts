@@ -1,5 +1,5 @@
 import { assertMatch, assertRejects } from "@std/assert";
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { EmbeddedArtifact } from "./embedded_artifact.ts";
 
 Deno.test("a build from source is logged before the request waits for it", async () => {

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { BufferPool, Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
+import type { BufferPool, Logger, PortConnection, RunningNode } from "../../server/broker/mod.ts";
 import type { Client } from "../../client/mod.ts";
-import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
+import { type Feature, hasFeature } from "../../server/queue/format/feature_level.ts";
 import type { AcceptedStream, Clock } from "../../lib/runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
 import type { HttpResponse } from "./response.ts";

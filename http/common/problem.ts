@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 import { FlowMQError } from "../../client/basics.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { isArgumentError } from "../../lib/wire/format/argument_errors.ts";

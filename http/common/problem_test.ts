@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { argumentRangeError, argumentTypeError } from "../../lib/wire/mod.ts";
 import type { HttpRequest } from "./host.ts";
 import { describeProblem } from "./problem.ts";

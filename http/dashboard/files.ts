@@ -6,7 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
 
 /** The sources are bundled into one script and one style sheet. */

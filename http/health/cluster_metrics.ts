@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { ShardMeasures } from "../../broker/mod.ts";
+import type { ShardMeasures } from "../../server/broker/mod.ts";
 import { localFaultTolerance } from "../../lib/health/quorum.ts";
-import type { ListedNode } from "../../queue/mod.ts";
+import type { ListedNode } from "../../server/queue/mod.ts";
 import type { NodeStatus } from "../../lib/wire/mod.ts";
 import { gauge, labeled, type Metric } from "./exposition.ts";
 

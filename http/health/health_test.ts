@@ -5,7 +5,7 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import { type RunningNode, silentLogger } from "../../broker/mod.ts";
+import { type RunningNode, silentLogger } from "../../server/broker/mod.ts";
 import { type Client, connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";

@@ -10,7 +10,7 @@
 import { ifQueueExists } from "../../client/internal.ts";
 import { type Client, FlowMQError, type NodeStatus, type TopicInfo } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
-import { matches } from "../../queue/routing/glob.ts";
+import { matches } from "../../server/queue/routing/glob.ts";
 import {
   type Handler,
   hasClusterFeature,

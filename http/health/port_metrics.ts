@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { BufferMeasures, PortMeasures } from "../../broker/mod.ts";
+import type { BufferMeasures, PortMeasures } from "../../server/broker/mod.ts";
 import { type Rejection, REJECTIONS } from "../common/problem.ts";
 import type { AmqpStats, HttpStats } from "../common/stats.ts";
 import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";

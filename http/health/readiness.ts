@@ -6,7 +6,7 @@
 
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { withTimeout } from "../../lib/runtime/waiting.ts";
-import type { RunningNode } from "../../broker/mod.ts";
+import type { RunningNode } from "../../server/broker/mod.ts";
 import type { NodeStatus } from "../../lib/wire/mod.ts";
 
 /** The result of one check. */

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { createHash } from "node:crypto";
-import { silentLogger } from "../../broker/mod.ts";
-import { version } from "../../broker/common/version.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
+import { version } from "../../server/broker/common/version.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { releasedFolder } from "../../packaging/client_module.ts";

@@ -6,7 +6,7 @@
  */
 
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 
 /** The client of one version, in one file. */
 export interface ClientModule {

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { type Client, connect, ConnectionLostError, FlowMQError } from "../../client/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

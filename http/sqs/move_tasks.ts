@@ -18,8 +18,8 @@ import {
   type RedriveInfo,
   type RedriveState,
 } from "../../client/mod.ts";
-import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
-import type { Verb } from "../../queue/mod.ts";
+import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
+import type { Verb } from "../../server/queue/mod.ts";
 import type { Call, Operations } from "./protocol/call.ts";
 import { badValue, SqsError } from "./protocol/errors.ts";
 import { queueNameOfArn } from "./protocol/queue_url.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import { RESERVES } from "../../lib/runtime/fair_share.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";

@@ -11,7 +11,7 @@
 import { Buffer } from "node:buffer";
 import { isAmqp } from "../../lib/wire/format/frame.ts";
 import HttpParser from "npm:bare-http-parser@2.1.4";
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import type { AcceptedStream, TimerId } from "../../lib/runtime/runtime.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { newBytes } from "../../lib/wire/format/new_bytes.ts";

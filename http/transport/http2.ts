@@ -6,7 +6,7 @@
  */
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
-import type { PortConnection } from "../../broker/mod.ts";
+import type { PortConnection } from "../../server/broker/mod.ts";
 import { isDenoBefore } from "../../lib/runtime/platforms/deno_version.ts";
 import type { AcceptedStream } from "../../lib/runtime/runtime.ts";
 import { LimitError } from "../common/problem.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { BufferAccount, BufferPool } from "../../broker/mod.ts";
+import type { BufferAccount, BufferPool } from "../../server/broker/mod.ts";
 import { FairShare, type Holder, isStalled } from "../../lib/runtime/fair_share.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { LimitError } from "../common/problem.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { ManualClock } from "../../lib/runtime/_testing.ts";
-import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
+import { BufferPool } from "../../server/broker/listeners/buffer_pool.ts";
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { MemoryLimit } from "./memory.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdict } from "../../queue/format/resources.ts";
+import type { Verdict } from "../../server/queue/format/resources.ts";
 import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";

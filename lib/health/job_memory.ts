@@ -4,7 +4,11 @@
  * @module
  */
 
-import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../../queue/format/resources.ts";
+import {
+  isNearlyFull,
+  type JobMemory,
+  type JobMemoryPool,
+} from "../../server/queue/format/resources.ts";
 import { formatBytes } from "../text/sizes.ts";
 
 export interface JobMemoryProblem {

@@ -9,7 +9,7 @@ export type PortTerms = Readonly<
   Record<string, readonly [name: string, convert?: (value: number) => number]>
 >;
 
-/** The message of `aboveLimit` in `queue/policies/policies.ts`. */
+/** The message of `aboveLimit` in `server/queue/policies/policies.ts`. */
 const LIMIT_MESSAGE =
   /(Policy "[\w.-]+" limits )(\w+)( of "(?:[^"\\]|\\.)*" to )(\d+)(: requested value is )(-?\d+)/;
 

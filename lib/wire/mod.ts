@@ -64,18 +64,18 @@ export {
   SettleOperation,
   SettleStatus,
   SHARED_CONSUMER_ID,
-} from "../../queue/format/commands.ts";
-export { translateId } from "../../queue/tables/foreign_ids.ts";
-export type { PartitionStats } from "../../queue/partition/partition_stats.ts";
-export type { PartitionInfo, QueueInfo } from "../../queue/format/queue_info.ts";
-export type { Duplicate, ProducerPosition } from "../../queue/format/replies.ts";
-export type { ScheduleInfo, ScheduleTiming } from "../../queue/format/schedule.ts";
+} from "../../server/queue/format/commands.ts";
+export { translateId } from "../../server/queue/tables/foreign_ids.ts";
+export type { PartitionStats } from "../../server/queue/partition/partition_stats.ts";
+export type { PartitionInfo, QueueInfo } from "../../server/queue/format/queue_info.ts";
+export type { Duplicate, ProducerPosition } from "../../server/queue/format/replies.ts";
+export type { ScheduleInfo, ScheduleTiming } from "../../server/queue/format/schedule.ts";
 export {
   hasByteLimit,
   QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
-} from "../../queue/format/settings.ts";
-export type { TransferTarget } from "../../queue/format/transfer.ts";
+} from "../../server/queue/format/settings.ts";
+export type { TransferTarget } from "../../server/queue/format/transfer.ts";
 export * from "./commands/job_results.ts";
-export { JOB_ID_HEADER, placeOfId } from "../../queue/format/job_record.ts";
+export { JOB_ID_HEADER, placeOfId } from "../../server/queue/format/job_record.ts";

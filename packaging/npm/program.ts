@@ -9,7 +9,7 @@
 // import.meta.url in node_modules.
 switch (globalThis.location?.hash) {
   case "#shard_worker.ts":
-    await import("../../broker/threads/shard_worker.ts");
+    await import("../../server/broker/threads/shard_worker.ts");
     break;
   case "#seed_worker.ts":
     await import("../../tests/simulation/seed_worker.ts");

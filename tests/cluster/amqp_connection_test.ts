@@ -6,7 +6,7 @@ import { encodeTable, NO_PROPERTIES, PROTOCOL_HEADER } from "../../amqp/codec/mo
 import { defaultTimeouts } from "../../amqp/connection/limits.ts";
 import { MessageRenderer } from "../../amqp/messages/mod.ts";
 import { serveAmqp } from "../../amqp/mod.ts";
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

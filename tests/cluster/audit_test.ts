@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { AwsClient } from "npm:aws4fetch@1.0.20";
-import { type LogFields, type Logger, silentLogger } from "../../broker/common/logger.ts";
+import { type LogFields, type Logger, silentLogger } from "../../server/broker/common/logger.ts";
 import { connect } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";

@@ -11,8 +11,8 @@ import {
   cleanClientName,
   ConnectionRegistry,
   type RegisteredConnection,
-} from "../../broker/listeners/connection_registry.ts";
-import { startNode } from "../../broker/mod.ts";
+} from "../../server/broker/listeners/connection_registry.ts";
+import { startNode } from "../../server/broker/mod.ts";
 import { connect, type ListConnectionsOptions } from "../../mod.ts";
 import { localDialer, localStreams } from "../../lib/runtime/local_streams.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { type LogFields, type Logger, silentLogger } from "../../broker/common/logger.ts";
+import { type LogFields, type Logger, silentLogger } from "../../server/broker/common/logger.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { type Client, connect, type ConnectionInfo, ErrorCode, FlowMQError } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

@@ -11,8 +11,8 @@ import {
   diskCapacity,
   type DiskUse,
   smallestShare,
-} from "../../broker/common/disk_shares.ts";
-import { fairShare } from "../../broker/common/shares.ts";
+} from "../../server/broker/common/disk_shares.ts";
+import { fairShare } from "../../server/broker/common/shares.ts";
 import { diskProblems } from "../../lib/health/disk.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { PeerTls } from "../../broker/common/config.ts";
-import { type Logger, silentLogger } from "../../broker/common/logger.ts";
+import type { PeerTls } from "../../server/broker/common/config.ts";
+import { type Logger, silentLogger } from "../../server/broker/common/logger.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { connect } from "../../mod.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";

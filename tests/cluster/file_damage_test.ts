@@ -4,10 +4,10 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { recoverNode } from "../../broker/recovery/recover_node.ts";
-import { planRecovery } from "../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor, RecoveryError } from "../../broker/recovery/survivor.ts";
-import { LogReplay } from "../../broker/snapshots/log_replay.ts";
+import { recoverNode } from "../../server/broker/recovery/recover_node.ts";
+import { planRecovery } from "../../server/broker/recovery/recovery_plan.ts";
+import { inspectSurvivor, RecoveryError } from "../../server/broker/recovery/survivor.ts";
+import { LogReplay } from "../../server/broker/snapshots/log_replay.ts";
 import { coreOf, peekQueue } from "../../client/internal.ts";
 import { healthOf } from "../../lib/health/cluster_health.ts";
 import { writeAll } from "../../lib/runtime/file_system.ts";

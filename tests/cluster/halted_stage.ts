@@ -7,11 +7,11 @@ import { type Client, FlowMQError, type Queue } from "../../mod.ts";
 import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { ErrorCode, type ShardStatus } from "../../lib/wire/mod.ts";
-import type { NodeConfig } from "../../broker/common/config.ts";
-import { type LogFields, silentLogger } from "../../broker/common/logger.ts";
-import type { RunningShard } from "../../broker/common/running_shard.ts";
-import { skipEntry, type SkipResult } from "../../broker/recovery/skip_entry.ts";
-import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
+import { type LogFields, silentLogger } from "../../server/broker/common/logger.ts";
+import type { RunningShard } from "../../server/broker/common/running_shard.ts";
+import { skipEntry, type SkipResult } from "../../server/broker/recovery/skip_entry.ts";
+import type { SkipRequest } from "../../server/broker/recovery/skip_plan.ts";
 
 /** A cluster with the queue `bad` in one of its two shards, and `good` in the other. */
 export class Stage implements AsyncDisposable {

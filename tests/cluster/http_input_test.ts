@@ -8,7 +8,7 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { LineResults } from "../../http/common/line_results.ts";
 import { until, within } from "../waiting.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NodeConfig } from "../../broker/mod.ts";
+import type { NodeConfig } from "../../server/broker/mod.ts";
 import { type HttpOptions, type HttpServer, serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { until } from "../waiting.ts";

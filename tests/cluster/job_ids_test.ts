@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { withDirectory, withNode } from "../../cli/_testing.ts";
 import { coreOf } from "../../client/client.ts";
-import { queueSettings } from "../../queue/mod.ts";
+import { queueSettings } from "../../server/queue/mod.ts";
 import { until } from "../waiting.ts";
 import { type Client, connect, ErrorCode, FlowMQError, parseMessageId } from "../../mod.ts";
 

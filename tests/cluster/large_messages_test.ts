@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { MESSAGE_BYTES_MAX } from "../../broker/common/config.ts";
+import { MESSAGE_BYTES_MAX } from "../../server/broker/common/config.ts";
 import { MessageTooLargeError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";

@@ -5,8 +5,8 @@
  */
 
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
-import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
+import { type NodeConfig, type RunningNode, startNode } from "../../server/broker/mod.ts";
+import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import { readNodeMeta } from "../../cli/node/serve_node.ts";
 import { resolveAddressing } from "../../cli/node/node_addressing.ts";
 import { connect } from "../../mod.ts";
@@ -14,7 +14,7 @@ import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { RemovedNodeError } from "../../storage/files/errors.ts";
 import { DataDirectory } from "../../storage/mod.ts";
-import type { MemberList } from "../../queue/mod.ts";
+import type { MemberList } from "../../server/queue/mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { until, within } from "../waiting.ts";
 import { TestClient } from "./test_cluster.ts";

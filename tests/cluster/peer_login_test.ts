@@ -5,8 +5,8 @@
  */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { peerToken } from "../../broker/common/peer_login.ts";
-import { findMembers, joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
+import { peerToken } from "../../server/broker/common/peer_login.ts";
+import { findMembers, joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import { withDirectory } from "../../cli/_testing.ts";
 import { freePorts } from "../../cli/local_cluster/ports.ts";
 import { readNodeMeta } from "../../cli/node/serve_node.ts";

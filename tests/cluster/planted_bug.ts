@@ -4,9 +4,9 @@
  * @module
  */
 
-import { type Command, ShardMachine } from "../../queue/mod.ts";
-import { ShardTables } from "../../queue/machine/shard_tables.ts";
-import { Partition } from "../../queue/partition/partition.ts";
+import { type Command, ShardMachine } from "../../server/queue/mod.ts";
+import { ShardTables } from "../../server/queue/machine/shard_tables.ts";
+import { Partition } from "../../server/queue/partition/partition.ts";
 
 /** Makes matching commands throw after their handler has run, unless a quarantine rejects them. */
 export function plantCommandBug(

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
-import type { PortConnection, RunningNode } from "../../broker/mod.ts";
+import type { PortConnection, RunningNode } from "../../server/broker/mod.ts";
 import { coreOf } from "../../client/internal.ts";
 import { peekBackward } from "../../client/manage/peek.ts";
 import { type Client, connect } from "../../mod.ts";

@@ -7,7 +7,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import * as amqplib from "npm:amqplib@2.4.4";
-import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
+import { type NodeConfig, silentLogger } from "../../server/broker/mod.ts";
 import { coreOf } from "../../client/internal.ts";
 import { serveHttp } from "../../http/mod.ts";
 import type { Client } from "../../mod.ts";

@@ -1,6 +1,6 @@
-import type { NodeConfig, PeerTls } from "../../broker/common/config.ts";
-import { silentLogger } from "../../broker/common/logger.ts";
-import { startNode } from "../../broker/mod.ts";
+import type { NodeConfig, PeerTls } from "../../server/broker/common/config.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
+import { startNode } from "../../server/broker/mod.ts";
 import {
   type Certificate,
   createAuthority,

@@ -1,12 +1,12 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { RunningShard } from "../../broker/common/running_shard.ts";
-import type { SavedCluster } from "../../broker/restore/restoration.ts";
-import { Restorer } from "../../broker/restore/restoration.ts";
-import type { RestoreChoice } from "../../broker/restore/restore_plan.ts";
+import type { RunningShard } from "../../server/broker/common/running_shard.ts";
+import type { SavedCluster } from "../../server/broker/restore/restoration.ts";
+import { Restorer } from "../../server/broker/restore/restoration.ts";
+import type { RestoreChoice } from "../../server/broker/restore/restore_plan.ts";
 import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, RequestTimeoutError } from "../../mod.ts";
-import { LiveEntries, ShardMachine } from "../../queue/mod.ts";
+import { LiveEntries, ShardMachine } from "../../server/queue/mod.ts";
 import { partitionOfKey } from "../../lib/wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";

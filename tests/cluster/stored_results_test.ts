@@ -1,13 +1,13 @@
 /** End-to-end tests of job results that stay in the log. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { RunningShard } from "../../broker/common/running_shard.ts";
-import type { NodeConfig } from "../../broker/common/config.ts";
+import type { RunningShard } from "../../server/broker/common/running_shard.ts";
+import type { NodeConfig } from "../../server/broker/common/config.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
-import { LEVEL_VERSIONS } from "../../queue/mod.ts";
+import { LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { Machines } from "../../broker/recovery/_testing.ts";
+import { Machines } from "../../server/broker/recovery/_testing.ts";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 
 const RECORDS = { resultTtlMs: 3_600_000 };

@@ -5,8 +5,8 @@ import {
   assertNotMatch,
   assertStringIncludes,
 } from "@std/assert";
-import { NodeMemory } from "../../broker/common/node_memory.ts";
-import { threadCounters } from "../../broker/common/thread_counters.ts";
+import { NodeMemory } from "../../server/broker/common/node_memory.ts";
+import { threadCounters } from "../../server/broker/common/thread_counters.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { memoryProblems } from "../../lib/health/memory.ts";
 import { type Client, FlowMQError } from "../../mod.ts";

@@ -24,7 +24,7 @@ import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.t
 import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { realSleep } from "../../testing/real_time.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
-import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
+import { type NodeConfig, type RunningNode, startNode } from "../../server/broker/mod.ts";
 import { until } from "../waiting.ts";
 import { ClusterClock } from "./cluster_clock.ts";
 

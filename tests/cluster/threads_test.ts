@@ -1,5 +1,5 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import { type NodeConfig, startNode } from "../../broker/mod.ts";
+import { type NodeConfig, startNode } from "../../server/broker/mod.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";

@@ -1,7 +1,7 @@
 /** Memory that deliveries, timers and purges add stays within the budget. */
 
 import { assert, assertEquals } from "@std/assert";
-import { NodeMemory } from "../../broker/common/node_memory.ts";
+import { NodeMemory } from "../../server/broker/common/node_memory.ts";
 import type { Client, CreateQueueOptions, Queue } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -1,8 +1,8 @@
 /** End-to-end tests of the limits on messages in transit, and of how they are reported. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { InternalClient } from "../../broker/cluster/internal_client.ts";
-import type { Shard } from "../../broker/shard/shard.ts";
+import { InternalClient } from "../../server/broker/cluster/internal_client.ts";
+import type { Shard } from "../../server/broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { nodeMetrics } from "../../http/health/metrics.ts";
 import { type Client, connect, type Queue } from "../../mod.ts";

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { QueueNotFoundError } from "../../mod.ts";
-import type { Logger } from "../../broker/mod.ts";
+import type { Logger } from "../../server/broker/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("an unused queue expires with its messages, and queues with waiting consumers stay", async () => {

@@ -1,11 +1,11 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { membersOf } from "../../broker/cluster/_testing.ts";
-import { silentLogger } from "../../broker/common/logger.ts";
-import { version } from "../../broker/common/version.ts";
-import { PeerNetwork } from "../../broker/peers/peer_network.ts";
+import { membersOf } from "../../server/broker/cluster/_testing.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
+import { version } from "../../server/broker/common/version.ts";
+import { PeerNetwork } from "../../server/broker/peers/peer_network.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
-import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { encodePeerState } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";

@@ -5,10 +5,10 @@
  * @module
  */
 
-import { formatFingerprint } from "../../queue/dedup/fingerprint.ts";
-import { HashedWindows } from "../../queue/dedup/hashed_windows.ts";
-import type { HashedWindow } from "../../queue/dedup/window_rows.ts";
-import { DedupKeyTable } from "../../queue/messages/dedup_key_table.ts";
+import { formatFingerprint } from "../../server/queue/dedup/fingerprint.ts";
+import { HashedWindows } from "../../server/queue/dedup/hashed_windows.ts";
+import type { HashedWindow } from "../../server/queue/dedup/window_rows.ts";
+import { DedupKeyTable } from "../../server/queue/messages/dedup_key_table.ts";
 
 const { gc } = globalThis as unknown as { gc(): void };
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];

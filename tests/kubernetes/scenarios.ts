@@ -8,7 +8,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { makeToken } from "../../client/basics.ts";
 import { connect } from "../../mod.ts";
 import { chartPath, manifestOf, manifestPath, renderChart } from "../../packaging/manifest.ts";
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../server/queue/mod.ts";
 import { repositoryRoot } from "../paths.ts";
 import { latestRelease } from "../released/released_version.ts";
 import { until } from "../waiting.ts";

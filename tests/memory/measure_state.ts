@@ -5,12 +5,12 @@
  * @module
  */
 
-import type { Command, MessageDetails } from "../../queue/format/commands.ts";
-import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
-import { type GivenSettings, queueSettings } from "../../queue/format/settings.ts";
-import { SettleOperation, ShardMachine } from "../../queue/mod.ts";
-import { JobBatchHeader } from "../../queue/format/job_batch.ts";
-import { ticketOf } from "../../queue/_model/batch_shard.ts";
+import type { Command, MessageDetails } from "../../server/queue/format/commands.ts";
+import { FEATURE_LEVEL } from "../../server/queue/format/feature_level.ts";
+import { type GivenSettings, queueSettings } from "../../server/queue/format/settings.ts";
+import { SettleOperation, ShardMachine } from "../../server/queue/mod.ts";
+import { JobBatchHeader } from "../../server/queue/format/job_batch.ts";
+import { ticketOf } from "../../server/queue/_model/batch_shard.ts";
 
 const COUNT = 200_000;
 const BATCH = 500;

@@ -16,7 +16,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "takes-over-the-producer-of-another-user",
     breaks: "no user can publish as another user",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "if (before.user === undefined || before.user === user) return true;",
       replace: 'if (before.user === undefined || before.user !== "") return true;',
     }],
@@ -26,7 +26,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "locks-all-users-out",
     breaks: "a user who can manage users can always authenticate",
     edits: [{
-      file: "queue/tables/access.ts",
+      file: "server/queue/tables/access.ts",
       find: 'users.filter(({ allow }) => allow.includes("admin"))',
       replace: "users",
     }],
@@ -36,11 +36,11 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "keeps-the-connections-of-a-removed-token",
     breaks: "a client whose token was revoked must authenticate again",
     edits: [{
-      file: "queue/tables/access.ts",
+      file: "server/queue/tables/access.ts",
       find: "return token === undefined || (token",
       replace: "return (token",
     }, {
-      file: "queue/tables/access.ts",
+      file: "server/queue/tables/access.ts",
       find: "const token = after.tokens.find((token) => token.hash === hash);",
       replace: "const token = after.tokens.find((token) => token.hash === hash) ?? { endsAtMs };",
     }],
@@ -50,7 +50,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "leaves-users-out-of-the-snapshot",
     breaks: "a snapshot contains the users",
     edits: [{
-      file: "queue/machine/shard_tables.ts",
+      file: "server/queue/machine/shard_tables.ts",
       find: "partsOfUsers(this.access.capture()),",
       replace: "[],",
     }],
@@ -60,7 +60,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "forgets-whose-a-session-is",
     breaks: "a session still belongs to its user after a snapshot",
     edits: [{
-      file: "queue/sessions/session_table.ts",
+      file: "server/queue/sessions/session_table.ts",
       find: "...(session.user === undefined ? {} : { user: session.user }),",
       replace: "",
     }],
@@ -70,7 +70,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     name: "judges-requests-before-users-are-settled",
     breaks: "no command runs without permission",
     edits: [{
-      file: "broker/clients/access_gate.ts",
+      file: "server/broker/clients/access_gate.ts",
       find: "    this.#proposed++;\n    this.#isOpen = false;",
       replace: "    this.#proposed++;",
     }],

@@ -11,7 +11,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "batches-ignore-members-added-by-acks",
     breaks: "a batch completes after all its members have ended",
     edits: [{
-      file: "queue/batches/batch_members.ts",
+      file: "server/queue/batches/batch_members.ts",
       find: "      parent.source.counts.add(parent.generation + 1);\n",
       replace: "",
     }],
@@ -22,7 +22,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "open-batch-completes",
     breaks: "a batch completes only after it is sealed",
     edits: [{
-      file: "queue/batches/job_batch.ts",
+      file: "server/queue/batches/job_batch.ts",
       find: 'this.state === "sealed" && this.counts.haveAllEnded',
       replace: "this.counts.haveAllEnded",
     }],
@@ -33,7 +33,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "batch-counts-a-repeated-report-twice",
     breaks: "a batch counts each member once, however often it is reported",
     edits: [{
-      file: "queue/batches/job_batch.ts",
+      file: "server/queue/batches/job_batch.ts",
       find: "this.sources.get(source)?.counts ?? new MemberCounts();",
       replace: "new MemberCounts();",
     }],
@@ -44,7 +44,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "batch-ignores-its-sealed-count",
     breaks: "a batch waits for members that no partition has reported yet",
     edits: [{
-      file: "queue/batches/job_batch.ts",
+      file: "server/queue/batches/job_batch.ts",
       find: "Math.max(this.sealedCount ?? 0, this.counts.joined)",
       replace: "this.counts.joined",
     }],
@@ -55,7 +55,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "dead-lettered-member-counts-as-succeeded",
     breaks: "a dead-lettered member counts as failed",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: 'job: "deathReason", member: failed',
       replace: 'job: "deathReason", member: succeeded',
     }],
@@ -66,7 +66,7 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "canceled-batch-keeps-its-members",
     breaks: "canceling a batch cancels its members",
     edits: [{
-      file: "queue/batches/job_batch.ts",
+      file: "server/queue/batches/job_batch.ts",
       find: "return cancelsMembers(this) ?",
       replace: 'return cancelsMembers(this) && this.state !== "canceled" ?',
     }],
@@ -77,13 +77,13 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "batch-compares-totals-across-generations",
     breaks: "a child that ends does not stand in for a member that still runs",
     edits: [{
-      file: "queue/batches/member_counts.ts",
+      file: "server/queue/batches/member_counts.ts",
       find:
         "    return (this.#generations.get(0)?.ended ?? 0) >= published &&\n      this.#generations.values().every(({ ended, added }) => ended >= added);\n",
       replace:
         "    const ended = this.#generations.values().reduce((sum, one) => sum + one.ended, 0);\n    return ended >= published + this.added;\n",
     }],
-    foundBy: { file: "queue/machine/job_batch_commands_test.ts" },
+    foundBy: { file: "server/queue/machine/job_batch_commands_test.ts" },
     why: "a child must end and be reported before its parent's ack is",
   },
 ];

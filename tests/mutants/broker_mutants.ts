@@ -11,7 +11,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "takes-time-from-its-own-clock",
     breaks: "time reaches the queue machine through the log only",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: "const timestampMs = commandTimestampMs(entry.data);",
       replace:
         "const timestampMs = Math.max(commandTimestampMs(entry.data), this.#host.clock.now());",
@@ -22,7 +22,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "groups-settles-before-the-upgrade",
     breaks: "the log has no command that a node of the previous release cannot apply",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: 'hasFeature(level, "settleGroups"),',
       replace: "true,",
     }],
@@ -36,7 +36,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "answers-a-read-without-asking-raft",
     breaks: "a read is answered once a quorum has confirmed the leader",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find:
         'this.#reads.begin((context) => this.#raft.readIndex(context).kind === "accepted", done);',
       replace: "done(true);",
@@ -51,7 +51,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "answers-a-read-before-its-index-is-applied",
     breaks: "a read is answered once its index is applied",
     edits: [{
-      file: "broker/shard/pending_reads.ts",
+      file: "server/broker/shard/pending_reads.ts",
       find: "    this.#waiting.push({ index, done });",
       replace: "    done(index > 0);",
     }],
@@ -62,7 +62,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "confirms-when-proposed",
     breaks: "a publish is confirmed when it is committed and applied",
     edits: [{
-      file: "broker/requests/packed_requests.ts",
+      file: "server/broker/requests/packed_requests.ts",
       find: "  shard.propose(frame.payload, (outcome) => {\n" +
         "    release();\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
@@ -94,27 +94,27 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "a-replaying-leader-delivers-of-old",
     breaks: "a leader that replays its log does not repeat old deliveries",
     edits: [{
-      file: "broker/clients/delivery_sender.ts",
+      file: "server/broker/clients/delivery_sender.ts",
       find: "        if (this.#bindings.link(sessionId[i]!) === undefined) continue;\n",
       replace: "",
     }, {
-      file: "broker/clients/delivery_sender.ts",
+      file: "server/broker/clients/delivery_sender.ts",
       find: "      const link = this.#bindings.link(sessionId);\n",
       replace: "      const link = this.#bindings.link(sessionId);\n" +
         "      if (link === undefined) continue;\n",
     }, {
-      file: "broker/shard/shard_clients.ts",
+      file: "server/broker/shard/shard_clients.ts",
       find: "    this.deliveries.forget(sessionId);\n",
       replace: "",
     }],
-    foundBy: { file: "broker/clients/delivery_sender_test.ts" },
+    foundBy: { file: "server/broker/clients/delivery_sender_test.ts" },
     why: "Few seeds attach a client in the turn in which a new leader replays its log.",
   },
   {
     name: "takes-the-log-of-a-snapshot-without-its-state",
     breaks: "a snapshot's log and state are installed atomically",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: "this.#machine = this.installer.install(",
       replace: "this.installer.install(",
     }],
@@ -125,7 +125,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "says-that-a-lost-proposal-surely-failed",
     breaks: "entries in a deposed leader's log may have been applied",
     edits: [{
-      file: "broker/clients/responses.ts",
+      file: "server/broker/clients/responses.ts",
       find: 'rejectRequest(link, frame, "leadershipLost", message, true);',
       replace: 'rejectRequest(link, frame, "internal", message);',
     }],
@@ -202,7 +202,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "takes-back-its-old-name",
     breaks: "a node whose disk was replaced does not reuse its old replica id",
     edits: [{
-      file: "broker/shard/replica_opener.ts",
+      file: "server/broker/shard/replica_opener.ts",
       find:
         "return await this.#open(id, isInitialMember ? this.#config.nodeId : allocateId, sharing);",
       replace: "return await this.#open(id, this.#config.nodeId, sharing);",
@@ -214,7 +214,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "repairs-under-its-old-name",
     breaks: "a corrupt replica is discarded with its votes and acknowledgments",
     edits: [{
-      file: "broker/shard/replica_opener.ts",
+      file: "server/broker/shard/replica_opener.ts",
       find: "      return await this.#open(id, allocateId, sharing);",
       replace: "      return await this.#open(id, this.#config.nodeId, sharing);",
     }],
@@ -225,7 +225,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "founds-a-cluster-alone",
     breaks: "a cluster bootstraps only when all its nodes are present and blank",
     edits: [{
-      file: "broker/cluster/bootstrap.ts",
+      file: "server/broker/cluster/bootstrap.ts",
       find: "    if (this.missing.length > 0) return;\n",
       replace: "",
     }],
@@ -239,7 +239,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "trusts-a-disk-that-was-rolled-back",
     breaks: "a replica that lacks entries it acknowledged is discarded",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: "if (lostIndex > 0) {",
       replace: "if (lostIndex < 0) {",
     }],
@@ -253,23 +253,23 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "hears-a-late-hello",
     breaks: "messages from a connection that a peer has replaced are ignored",
     edits: [{
-      file: "broker/peers/peer_listener.ts",
+      file: "server/broker/peers/peer_listener.ts",
       find: "if (connection.number < newest) {",
       replace: "if (connection.number < 0) {",
     }],
-    foundBy: { file: "broker/peers/peer_network_test.ts", name: "a late hello" },
+    foundBy: { file: "server/broker/peers/peer_network_test.ts", name: "a late hello" },
     why: "it needs a hello that is delayed until after the next connection opens",
   },
   {
     name: "believes-its-own-clock",
     breaks: "setting one clock does not move the cluster clock",
     edits: [{
-      file: "broker/cluster/cluster_clock.ts",
+      file: "server/broker/cluster/cluster_clock.ts",
       find: "    const { by: reached, isAgreed } = this.#majorityTime(this.#clocks);",
       replace: "    const { isAgreed } = this.#majorityTime(this.#clocks);\n" +
         "    const reached = this.#clocks.get(this.#nodeId);",
     }, {
-      file: "broker/cluster/cluster_clock.ts",
+      file: "server/broker/cluster/cluster_clock.ts",
       find: "    if (!this.#isSynced || Math.abs(jumpMs)",
       replace: "    if (jumpMs !== 0 || Math.abs(jumpMs)",
     }],
@@ -280,11 +280,11 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "stamps-with-the-cluster-clock",
     breaks: "nothing expires early when clocks are set",
     edits: [{
-      file: "broker/time/log_time.ts",
+      file: "server/broker/time/log_time.ts",
       find: "    const slewMs = Math.min(passedMs, SLEW_GAP_MS_MAX) * SLEW_RATE;",
       replace: "    const slewMs = Infinity;",
     }, {
-      file: "broker/cluster/cluster_clock.ts",
+      file: "server/broker/cluster/cluster_clock.ts",
       find: "    const { by: reached, isAgreed } = this.#majorityTime(this.#clocks);",
       replace: "    const { isAgreed } = this.#majorityTime(this.#clocks);\n" +
         "    const reached = Math.max(...this.#clocks.values());",
@@ -296,12 +296,12 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "believes-old-answers",
     breaks: "a long-delayed timestamp is not taken for the current time",
     edits: [{
-      file: "broker/cluster/cluster_clock.ts",
+      file: "server/broker/cluster/cluster_clock.ts",
       find: "    if (nowMs - requestedMs > ROUND_TRIP_MS_MAX) return undefined;\n",
       replace: "",
     }],
     foundBy: {
-      file: "broker/cluster/cluster_clock_test.ts",
+      file: "server/broker/cluster/cluster_clock_test.ts",
       name: "a long round trip",
     },
     why: "a clock that is off by a few seconds stays within the tolerance of its checks",
@@ -310,7 +310,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "forgets-that-the-cluster-clock-has-jumped",
     breaks: "no time is skipped when a leader is lost right after clocks were set",
     edits: [{
-      file: "broker/time/log_time.ts",
+      file: "server/broker/time/log_time.ts",
       find: "const otherMs = ms - this.#clusterClock.jumpedByMs;",
       replace: "const otherMs = ms;",
     }],
@@ -321,7 +321,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "sleeps-through-deadlines",
     breaks: "leases, delays and timeouts expire on time while a shard is quiesced",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: "      this.deadlines.check();\n",
       replace: "      if (!this.#raft.isQuiesced) this.deadlines.check();\n",
     }],
@@ -335,7 +335,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "sleeps-on-when-its-leader-wakes-up",
     breaks: "a heartbeat that wakes a shard restarts the timers of its node",
     edits: [{
-      file: "broker/shard/shard.ts",
+      file: "server/broker/shard/shard.ts",
       find: "if (!isHeartbeat || wasQuiesced && !this.#raft.isQuiesced) this.#host.busy();",
       replace: "if (!isHeartbeat) this.#host.busy();",
     }],
@@ -350,7 +350,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "rests-beside-a-dead-leader",
     breaks: "a leader that fails silently is detected while its shard is quiesced",
     edits: [{
-      file: "broker/shard/shard_peers.ts",
+      file: "server/broker/shard/shard_peers.ts",
       find: "if (this.#replicaOf(to) !== undefined) this.#shard.unquiesce();",
       replace: "",
     }],
@@ -361,12 +361,12 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "builds-a-frame-over-one-that-waits",
     breaks: "a deliver frame is not modified until it has been sent",
     edits: [{
-      file: "broker/clients/delivery_sender.ts",
+      file: "server/broker/clients/delivery_sender.ts",
       find: "void link.flushed().then(() => FRAMES.release(memory));",
       replace: "FRAMES.release(memory);",
     }],
     foundBy: {
-      file: "broker/clients/delivery_sender_test.ts",
+      file: "server/broker/clients/delivery_sender_test.ts",
       name: "a large frame's buffer is reused only after the",
     },
     why: "few of its seeds reach this case",

@@ -11,7 +11,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "copies-overtake-those-that-wait",
     breaks: "fan-out copies keep message order, even if some had to wait for outbox capacity",
     edits: [{
-      file: "queue/fanout/copies.ts",
+      file: "server/queue/fanout/copies.ts",
       find: "    if (lane === undefined && this.#barrierOf(target) === Infinity) {",
       replace: "    if (this.#barrierOf(target) === Infinity) {",
     }],
@@ -22,7 +22,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "forgets-where-copied-messages-are",
     breaks: "a message stays in the log until its last copy is in the outbox",
     edits: [{
-      file: "queue/features/fan_out.ts",
+      file: "server/queue/features/fan_out.ts",
       find: "lowest: (copies) => copies.lowest,",
       replace: "lowest: () => Infinity,",
     }],
@@ -44,7 +44,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "leaves-copies-behind",
     breaks: "waiting copies resume when the outbox has capacity",
     edits: [{
-      file: "queue/machine/outbox_commands.ts",
+      file: "server/queue/machine/outbox_commands.ts",
       find: "tables.outbox.done(id);\n  tables.sendPending(freed);\n",
       replace: "tables.outbox.done(id);\n",
     }],

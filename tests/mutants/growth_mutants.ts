@@ -11,7 +11,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "a-new-partition-holds-nothing-back",
     breaks: "a key that has moved waits until its older messages are gone",
     edits: [{
-      file: "queue/partition/partition_growth.ts",
+      file: "server/queue/partition/partition_growth.ts",
       find: "    return number >= growingFrom!;",
       replace: "    return number < 0;",
     }],
@@ -22,7 +22,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "takes-what-knew-fewer-partitions",
     breaks: "once an old partition is updated, it accepts no message whose key has moved",
     edits: [{
-      file: "queue/machine/admission.ts",
+      file: "server/queue/machine/admission.ts",
       find: "return partitionCount > 0 && partitionCount < identity.settings.partitions;",
       replace: "return false;",
     }],
@@ -33,7 +33,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "a-new-partition-knows-no-texts",
     breaks: "a message is stored once per deduplication window, even if its queue grows",
     edits: [{
-      file: "broker/reconcilers/growth_reconciler.ts",
+      file: "server/broker/reconcilers/growth_reconciler.ts",
       find: "const { texts, hashed } = partition.dedupWindows();",
       replace: "const texts: readonly DedupWindow[] = [];\n    const hashed = texts;",
     }],
@@ -47,7 +47,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "takes-what-is-leased-for-gone",
     breaks: "a partition is drained only when its leased messages are acked",
     edits: [{
-      file: "queue/partition/partition_growth.ts",
+      file: "server/queue/partition/partition_growth.ts",
       find: "const isExempt = ",
       replace: "const isExempt = table.stateOf(offset) === MessageState.leased || ",
     }],
@@ -83,24 +83,24 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "ends-a-growth-for-an-update-of-an-earlier-one",
     breaks: "a partition is drained of the messages it had when this growth began",
     edits: [{
-      file: "queue/catalog/growing_queues.ts",
+      file: "server/queue/catalog/growing_queues.ts",
       find: "if (queue?.growth === undefined || revision < queue.growth.revision) return;",
       replace: "if (queue?.growth === undefined) return;",
     }],
-    foundBy: { file: "queue/catalog/catalog_test.ts" },
+    foundBy: { file: "server/queue/catalog/catalog_test.ts" },
     why: "a report would have to stay in flight from one growth to the next",
   },
   {
     name: "drops-what-goes-to-a-partition-it-did-not-know",
     breaks: "a message in transit arrives even if its target queue gains partitions",
     edits: [{
-      file: "broker/reconcilers/outbox_reconciler.ts",
+      file: "server/broker/reconcilers/outbox_reconciler.ts",
       find: "    const queue = await this.#find(target);\n    if (queue === undefined) return",
       replace:
         "    const queue = this.#queues.get(name) ?? await this.#find(target);\n    if (queue === undefined) return",
     }],
     foundBy: {
-      file: "broker/reconcilers/outbox_reconciler_test.ts",
+      file: "server/broker/reconcilers/outbox_reconciler_test.ts",
       name: "looks a queue up again",
     },
     why: "few of its seeds reach this case",

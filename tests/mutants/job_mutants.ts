@@ -33,7 +33,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "snapshot-omits-the-newest-job-records",
     breaks: "a result survives a restart from a snapshot",
     edits: [{
-      file: "queue/features/job_records.ts",
+      file: "server/queue/features/job_records.ts",
       find: "return this.#chunks.map(({ bytes, start, end, shiftMs })",
       replace: "return this.#chunks.slice(0, -1).map(({ bytes, start, end, shiftMs })",
     }],
@@ -44,22 +44,22 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "compaction-drops-the-entry-of-a-result",
     breaks: "a segment that is rewritten keeps every entry with the result of a recorded job",
     edits: [{
-      file: "queue/partition/live_entries.ts",
+      file: "server/queue/partition/live_entries.ts",
       find: "return this.#takeResults(part.records);",
       replace: "return;",
     }],
-    foundBy: { file: "queue/machine/stored_results_test.ts" },
+    foundBy: { file: "server/queue/machine/stored_results_test.ts" },
     why: "the simulator's check of rewritten logs uses the same live set",
   },
   {
     name: "progress-overwrites-the-result",
     breaks: "a job that reported progress returns its own result",
     edits: [{
-      file: "queue/features/job_records.ts",
+      file: "server/queue/features/job_records.ts",
       find: "bytes.set(result, errorAt + error.length + progress.length);",
       replace: "bytes.set(result, errorAt + error.length);",
     }, {
-      file: "queue/format/job_record.ts",
+      file: "server/queue/format/job_record.ts",
       find: "return at + RECORD_HEAD_BYTES + detailBytesAt(view, at);",
       replace: "return at + RECORD_HEAD_BYTES;",
     }],
@@ -70,7 +70,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "late-ack-of-a-canceled-job-succeeds",
     breaks: "the ack of a canceled job is rejected",
     edits: [{
-      file: "queue/features/cancellations.ts",
+      file: "server/queue/features/cancellations.ts",
       find: "return this.#delivered.get(offset) ?? this.#undelivered.get(offset);",
       replace: "return this.#undelivered.get(offset);",
     }],
@@ -81,40 +81,40 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "debounce-ignores-the-maximum-wait",
     breaks: "a burst is delivered after debounceMaxMs at the latest",
     edits: [{
-      file: "queue/features/debounce.ts",
+      file: "server/queue/features/debounce.ts",
       find: "const burstAtMs = earlier?.burstAtMs ?? nowMs;",
       replace: "const burstAtMs = nowMs;",
     }],
-    foundBy: { file: "queue/partition/debounce_test.ts" },
+    foundBy: { file: "server/queue/partition/debounce_test.ts" },
     why: "its publishers do not debounce",
   },
   {
     name: "debounce-replaces-a-running-job",
     breaks: "only a message that was never delivered is replaced",
     edits: [{
-      file: "queue/messages/deduplicator.ts",
+      file: "server/queue/messages/deduplicator.ts",
       find: "this.#awaitsDelivery(owner.offset, nowMs) ? owner",
       replace: "this.#messages.has(owner.offset) ? owner",
     }],
-    foundBy: { file: "queue/partition/debounce_test.ts" },
+    foundBy: { file: "server/queue/partition/debounce_test.ts" },
     why: "its publishers do not debounce",
   },
   {
     name: "debounced-key-outlives-its-delivery",
     breaks: "the delivery of a debounced message frees its deduplication key",
     edits: [{
-      file: "queue/features/debounce.ts",
+      file: "server/queue/features/debounce.ts",
       find: "{ offset, term, endsAtDelivery: true, burstAtMs }",
       replace: "{ offset, term, burstAtMs }",
     }],
-    foundBy: { file: "queue/partition/debounce_key_test.ts" },
+    foundBy: { file: "server/queue/partition/debounce_key_test.ts" },
     why: "its publishers do not debounce",
   },
   {
     name: "concurrency-shares-are-rounded-up",
     breaks: "the partitions of a queue together respect maxConcurrency",
     edits: [{
-      file: "queue/partition/concurrency_limit.ts",
+      file: "server/queue/partition/concurrency_limit.ts",
       find:
         "Math.floor(maxConcurrency / partitions) + Number(number < maxConcurrency % partitions)",
       replace: "Math.ceil(maxConcurrency / partitions)",
@@ -126,11 +126,11 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "new-partition-exceeds-the-concurrency-limit",
     breaks: "maxConcurrency holds while a queue gains partitions",
     edits: [{
-      file: "queue/partition/concurrency_limit.ts",
+      file: "server/queue/partition/concurrency_limit.ts",
       find: "  if (partition.growth?.hasAllWindows === false) return 0;\n",
       replace: "",
     }],
-    foundBy: { file: "queue/partition/concurrency_limit_test.ts" },
+    foundBy: { file: "server/queue/partition/concurrency_limit_test.ts" },
     why: "few queues grow while they are at their concurrency limit",
   },
 ];

@@ -12,7 +12,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "drops-a-backlog-in-one-command",
     breaks: "the work of a command is bounded",
     edits: [{
-      file: "queue/partition/partition.ts",
+      file: "server/queue/partition/partition.ts",
       find: "added + (this.hasBulkChange ? 0 : sliceOf(this.#shard))",
       replace: "Infinity",
     }],
@@ -23,7 +23,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "delivers-before-it-is-due",
     breaks: "a delayed message is delivered when log time reaches its due time, and not before",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "messages.due(nowMs)",
       replace: "messages.due(nowMs + 50)",
     }],
@@ -34,7 +34,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "delivers-what-has-expired",
     breaks: "a message that is requeued after its TTL expires",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find:
         "    if (this.ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);\n",
       replace: "",
@@ -46,7 +46,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "leaves-expiries-out-of-the-snapshot",
     breaks: "a snapshot contains the expiry times of messages",
     edits: [{
-      file: "queue/partition/partition_capture.ts",
+      file: "server/queue/partition/partition_capture.ts",
       find: 'yield { kind: "expiries", firstOffset, expiresAtMs: value };',
       replace: "",
     }],
@@ -57,7 +57,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "what-comes-back-has-no-priority",
     breaks: "a message keeps its priority when it is requeued",
     edits: [{
-      file: "queue/messages/messages.ts",
+      file: "server/queue/messages/messages.ts",
       find: "    this.#table.set(offset, MessageState.ready, deliveryCount, priority);\n    if",
       replace: "    if (deliveryCount > 0) priority = 0;\n" +
         "    this.#table.set(offset, MessageState.ready, deliveryCount, priority);\n    if",
@@ -69,7 +69,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "dies-one-delivery-too-late",
     breaks: "a message is dead-lettered when delivery number maxDeliveries fails",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "failures >= maxDeliveries &&",
       replace: "failures > maxDeliveries &&",
     }],
@@ -80,7 +80,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "moves-a-dead-letter-twice",
     breaks: "a message that leaves a shard's outbox arrives once",
     edits: [{
-      file: "queue/machine/outbox_commands.ts",
+      file: "server/queue/machine/outbox_commands.ts",
       find: "if (firstId <= takenId) return",
       replace: "if (lastId < takenId) return",
     }],
@@ -91,7 +91,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "forgets-what-a-batch-did-not-store",
     breaks: "a retried batch reports the same duplicates as the original",
     edits: [{
-      file: "queue/sessions/producer_window.ts",
+      file: "server/queue/sessions/producer_window.ts",
       find: "    const repeats = this.#duplicates?.get(this.#ring[place]!);",
       replace: "    const repeats = undefined;",
     }],
@@ -102,7 +102,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-leased-message-frees-its-unique-text",
     breaks: "no message with the same deduplication key is stored until the first is acked",
     edits: [{
-      file: "queue/messages/deduplicator.ts",
+      file: "server/queue/messages/deduplicator.ts",
       find: "    if (!endsAtDelivery) return messages.has(offset);\n",
       replace: "    if (!endsAtDelivery) return messages.isWaiting(offset);\n",
     }],
@@ -113,7 +113,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "an-acked-message-keeps-its-unique-text",
     breaks: "an ack frees the deduplication key",
     edits: [{
-      file: "queue/messages/deduplicator.ts",
+      file: "server/queue/messages/deduplicator.ts",
       find: "    if (!endsAtDelivery) return messages.has(offset);\n",
       replace: "    if (!endsAtDelivery) return offset >= messages.lowOffset;\n",
     }],
@@ -124,7 +124,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "forgets-a-text-with-its-message",
     breaks: "a deduplication window applies regardless of what happens to the message",
     edits: [{
-      file: "queue/messages/deduplicator.ts",
+      file: "server/queue/messages/deduplicator.ts",
       find: "    this.#liveKeys = undefined;\n",
       replace: "    this.#liveKeys = undefined;\n    this.clearWindows();\n",
     }],
@@ -135,7 +135,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "leaves-unique-texts-out-of-the-snapshot",
     breaks: "a snapshot contains the deduplication keys",
     edits: [{
-      file: "queue/features/deduplication.ts",
+      file: "server/queue/features/deduplication.ts",
       find: 'for (const part of alive?.parts() ?? []) yield { kind: "uniques", ...part };',
       replace: "",
     }],
@@ -146,7 +146,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-producer-leaves-its-numbers-to-nobody",
     breaks: "a named producer resumes where its last session ended",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "    tables.publishers.move(before.id, id);\n",
       replace: "",
     }],
@@ -157,7 +157,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-release-counts-as-a-failure",
     breaks: "a release does not count toward dead-lettering",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "this.#setReleaseCount(offset, count + 1);",
       replace: "if (delayMs === 0) this.#setReleaseCount(offset, count + 1);",
     }],
@@ -168,7 +168,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-partition-takes-the-whole-rate",
     breaks: "the partitions of a queue share its rate limit",
     edits: [{
-      file: "queue/partition/partition_limits.ts",
+      file: "server/queue/partition/partition_limits.ts",
       find: "    const perSecond = ratePerSecond / partitions;",
       replace: "    const perSecond = ratePerSecond * Math.sign(partitions);",
     }],
@@ -179,7 +179,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "leaves-the-rate-out-of-the-snapshot",
     breaks: "a partition respects its rate limit across failovers",
     edits: [{
-      file: "queue/partition/dispatcher.ts",
+      file: "server/queue/partition/dispatcher.ts",
       find: "    return { redelivered, delivered, ...this.rate.part };",
       replace: "    return { redelivered, delivered };",
     }],
@@ -190,7 +190,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-delay-of-the-queue-overrules-messages",
     breaks: "a message's own delay overrides the queue's",
     edits: [{
-      file: "queue/messages/messages.ts",
+      file: "server/queue/messages/messages.ts",
       find: "let dueMs = atMs === undefined ? nowMs + delayMs :",
       replace: "let dueMs = atMs === undefined ? nowMs + (settings.delayMs || delayMs) :",
     }],
@@ -201,7 +201,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-delivered-message-keeps-its-text",
     breaks: "a deduplication key that lasts until delivery is freed by the delivery",
     edits: [{
-      file: "queue/messages/deduplicator.ts",
+      file: "server/queue/messages/deduplicator.ts",
       find: "messages.deliveryCountOf(offset) === 0 &&",
       replace: "true &&",
     }],

@@ -11,7 +11,7 @@ export const MOVING_MUTANTS: readonly Mutant[] = [
     name: "moves-without-the-numbers-of-producers",
     breaks: "a message published before a move is not stored again after it",
     edits: [{
-      file: "queue/machine/move_commands.ts",
+      file: "server/queue/machine/move_commands.ts",
       find: "      for (const producer of part.producers) tables.publishers.restore(producer);\n",
       replace: "",
     }],

@@ -38,7 +38,7 @@ export interface NamedTest {
 export type Detector = SimulatorName | NamedTest;
 
 /** The queue machine against its naive model. */
-export const MODEL_TEST: NamedTest = { file: "queue/machine/model_test.ts" };
+export const MODEL_TEST: NamedTest = { file: "server/queue/machine/model_test.ts" };
 
 /** Random histories of a shard's store, with crashes. */
 export const STORE_CRASH_TEST: NamedTest = { file: "storage/shard/shard_store_crash_test.ts" };

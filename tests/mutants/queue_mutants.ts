@@ -11,7 +11,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "starts-leases-without-a-session-again",
     breaks: "a sessionless lease keeps its expiry across failovers",
     edits: [{
-      file: "queue/messages/lease_table.ts",
+      file: "server/queue/messages/lease_table.ts",
       find: "  extendAll(nowMs: number): void {\n",
       replace: "  extendAll(nowMs: number): void {\n" +
         "    for (const slot of this.#slotsOf(this.sessionlessHolder)) {\n" +
@@ -24,7 +24,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-shared-leases-disturb-consumers",
     breaks: "a shared lease cannot settle a message that is leased in another way",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: 'return holder === messages.leases.sharedHolder ? "held" : "lost";',
       replace: 'return "held";',
     }],
@@ -35,7 +35,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "gives-a-poison-candidate-to-a-receiver-with-others",
     breaks: "a poison candidate is received alone",
     edits: [{
-      file: "queue/partition/dispatcher.ts",
+      file: "server/queue/partition/dispatcher.ts",
       find: "const count = this.#hasDeliverableCandidate(nowMs) ? 1 : countMax;",
       replace: "const count = countMax;",
     }],
@@ -46,11 +46,11 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "fires-a-schedule-for-a-due-time-again",
     breaks: "a schedule is fired once for each due time",
     edits: [{
-      file: "queue/machine/schedule_commands.ts",
+      file: "server/queue/machine/schedule_commands.ts",
       find: "dueMs >= schedule.nextMs && dueMs <= tables.calendarMs;",
       replace: "dueMs <= tables.calendarMs;",
     }, {
-      file: "broker/reconcilers/schedule_reconciler.ts",
+      file: "server/broker/reconcilers/schedule_reconciler.ts",
       find: "this.shard.propose(this.#commandFor(schedule, nowMs), (outcome) => {",
       replace: "this.shard.propose(this.#commandFor(schedule, nowMs), () => {});\n" +
         "      this.shard.propose(this.#commandFor(schedule, nowMs), (outcome) => {",
@@ -62,7 +62,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "passes-over-due-times",
     breaks: "no due time is skipped while there is a leader",
     edits: [{
-      file: "broker/time/schedule_times.ts",
+      file: "server/broker/time/schedule_times.ts",
       find: "return { dueMs: newestMs, nextMs: this.after(newestMs) };",
       replace: "return { dueMs: newestMs, nextMs: this.after(this.after(newestMs)) };",
     }],
@@ -73,7 +73,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-schedules-to-a-wrong-date",
     breaks: "schedules keep firing after the cluster clock is set back",
     edits: [{
-      file: "queue/machine/cluster_clock.ts",
+      file: "server/queue/machine/cluster_clock.ts",
       find:
         'if (laterMs > 0 && hasFeature(tables.level, "scheduleUpdates")) tables.schedules.markStale();',
       replace: "",
@@ -85,7 +85,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-schedules-out-of-the-snapshot",
     breaks: "a snapshot contains the schedules",
     edits: [{
-      file: "queue/machine/shard_tables.ts",
+      file: "server/queue/machine/shard_tables.ts",
       find: "partsOfSchedules(this.schedules.capture()),",
       replace: "[],",
     }],
@@ -96,7 +96,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "replays-what-was-acked-after-the-question",
     breaks: "a retried replay does not replay a message twice",
     edits: [{
-      file: "queue/features/history_events.ts",
+      file: "server/queue/features/history_events.ts",
       find: "if (chunk.index[at]! > untilIndex) return;",
       replace: "",
     }],
@@ -107,7 +107,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "gives-the-log-of-its-history-back",
     breaks: "messages that can be replayed stay in the log",
     edits: [{
-      file: "queue/features/history_feature.ts",
+      file: "server/queue/features/history_feature.ts",
       find:
         "restoreReplayable(part),\n      moved: null,\n      restored: null,\n      retains: (part) => part,",
       replace: "restoreReplayable(part), moved: null, restored: null, retains: null,",
@@ -119,7 +119,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-the-history-out-of-the-snapshot",
     breaks: "a snapshot contains the history",
     edits: [{
-      file: "queue/features/history_feature.ts",
+      file: "server/queue/features/history_feature.ts",
       find: "partsOfHistory(history.capture())",
       replace: "[]",
     }],
@@ -130,7 +130,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "hands-poison-candidates-out-with-others",
     breaks: "a poison candidate is its next consumer's only message",
     edits: [{
-      file: "queue/partition/dispatcher.ts",
+      file: "server/queue/partition/dispatcher.ts",
       find: "if (consumer.held > 0) {",
       replace: "if (false) {",
     }],
@@ -141,7 +141,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-others-die-with-a-lost-worker",
     breaks: "a lost consumer's message is dead-lettered only if it was its only one",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "const isSpared = isCauseUnknown && !this.poisonCandidates.has(offset);",
       replace: "const isSpared = false;",
     }],
@@ -152,7 +152,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "delivers-what-was-removed",
     breaks: "a removed message is not delivered",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "this.#end(offset, ENDINGS.removed);\n    this.freeEnded();",
       replace: "this.purged++;",
     }],
@@ -163,7 +163,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "stores-a-repeated-batch-again",
     breaks: "a message is stored once, however often it is sent",
     edits: [{
-      file: "queue/machine/partition_commands.ts",
+      file: "server/queue/machine/partition_commands.ts",
       find: "return retryResponse(verdict.answer, count, partitionId);",
       replace: "break;",
     }],
@@ -173,14 +173,14 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "new-leader-forgets-the-dedupe-table",
     breaks: "producer windows survive a failover",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "for (const session of tables.sessions.values()) detach(tables, session);",
       replace: "for (const session of tables.sessions.values()) {\n" +
         "    detach(tables, session);\n" +
         "    tables.publishers.deleteSession(session.id);\n" +
         "  }",
     }, {
-      file: "queue/machine/partition_commands.ts",
+      file: "server/queue/machine/partition_commands.ts",
       find: "if (partition !== undefined && baseSequence > 0) return sequenceGap(baseSequence, 0);",
       replace: "",
     }],
@@ -190,7 +190,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-the-dedupe-table-out-of-the-snapshot",
     breaks: "a snapshot contains the producer windows",
     edits: [{
-      file: "queue/machine/shard_tables.ts",
+      file: "server/queue/machine/shard_tables.ts",
       find: "partsOfProducers(this.publishers.capture()),",
       replace: "[],",
     }],
@@ -201,18 +201,18 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "remembers-too-few-batches",
     breaks: "a producer window covers as many batches as a client has in flight",
     edits: [{
-      file: "queue/sessions/producer_window.ts",
+      file: "server/queue/sessions/producer_window.ts",
       find: "if (this.#size < this.#capacityMax) {",
       replace: "if (this.#size < CAPACITY_MIN) {",
     }],
-    foundBy: { file: "queue/sessions/producer_window_test.ts" },
+    foundBy: { file: "server/queue/sessions/producer_window_test.ts" },
     why: "few of its seeds reach this case",
   },
   {
     name: "answers-a-repeat-with-another-receipt",
     breaks: "a repeated batch gets the receipt of the first one",
     edits: [{
-      file: "queue/sessions/producer_window.ts",
+      file: "server/queue/sessions/producer_window.ts",
       find: "answer: this.#responseAt(low) }",
       replace: "answer: this.#responseAt(this.#size - 1) }",
     }],
@@ -222,7 +222,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "accepts-a-stale-ack",
     breaks: "an ack applies only to its own delivery",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "return isHolder && deliveryCount === newest ?",
       replace: "return (sessionId === 0 ? isHolder && deliveryCount === newest : holder) ?",
     }],
@@ -233,7 +233,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leases-end-without-a-leader",
     breaks: "a failover renews every lease",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "for (const partition of tables.partitions.busy) partition.renewLeases(tables.nowMs);",
       replace: "",
     }],
@@ -243,7 +243,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "new-leader-does-not-rearm-sessions",
     breaks: "after a failover, every session is detached until its client reconnects",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "for (const session of tables.sessions.values()) detach(tables, session);",
       replace: "",
     }],
@@ -253,7 +253,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "an-old-connection-detaches-the-session",
     breaks: "closing an old connection does not affect a session that has a newer one",
     edits: [{
-      file: "queue/machine/session_commands.ts",
+      file: "server/queue/machine/session_commands.ts",
       find: "if (session?.attachIndex === command.attachIndex) detach(tables, session);",
       replace: "if (session !== undefined) detach(tables, session);",
     }],
@@ -264,7 +264,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-gone-consumer-keeps-its-leases",
     breaks: "a closed consumer's messages are requeued at once",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "of this.messages.leases.heldBy(consumer).slice(0, countMax)) {",
       replace: "of [] as number[]) {",
     }],
@@ -275,7 +275,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "delivers-without-a-lease",
     breaks: "a message is leased to one consumer at a time",
     edits: [{
-      file: "queue/partition/dispatcher.ts",
+      file: "server/queue/partition/dispatcher.ts",
       find: "      this.delivered++;\n      ring.endTurn(consumer);",
       replace: '      this.#lifecycle.loseLease(offset, consumer, nowMs, "leaseExpired", 0);\n' +
         "      this.delivered++;\n      ring.endTurn(consumer);",
@@ -286,7 +286,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "extends-a-lease-in-words-only",
     breaks: "an extended lease gets its full time again",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);",
       replace: "return;",
     }],
@@ -297,11 +297,11 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "gives-one-more-than-the-prefetch",
     breaks: "a consumer never exceeds its prefetch limit",
     edits: [{
-      file: "queue/messages/consumer.ts",
+      file: "server/queue/messages/consumer.ts",
       find: "return this.receiving && this.held < this.prefetch &&",
       replace: "return this.receiving && this.held <= this.prefetch &&",
     }, {
-      file: "queue/messages/consumer.ts",
+      file: "server/queue/messages/consumer.ts",
       find: "if (head.held < head.prefetch) this.rotate();",
       replace: "if (head.held <= head.prefetch) this.rotate();",
     }],
@@ -311,7 +311,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "overwrites-a-window-that-a-capture-has",
     breaks: "a capture is unaffected by later state changes",
     edits: [{
-      file: "queue/sessions/producer_window.ts",
+      file: "server/queue/sessions/producer_window.ts",
       find: "    this.#isShared = true;\n    return capture;",
       replace: "    return capture;",
     }],
@@ -322,12 +322,12 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-capture-grows-with-the-batches",
     breaks: "a capture's batch records are unaffected by later state changes",
     edits: [{
-      file: "queue/structures/range_index.ts",
+      file: "server/queue/structures/range_index.ts",
       find: "const end = at === this.#chunks.length - 1 ? this.#length : chunk.length;",
       replace: "const end = chunk.length;",
     }],
     foundBy: {
-      file: "queue/structures/batch_index_test.ts",
+      file: "server/queue/structures/batch_index_test.ts",
       name: "BatchIndex.capture() is unaffected by later",
     },
     why: "few of its seeds reach this case",
@@ -336,15 +336,15 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "dead-messages-keep-their-bytes",
     breaks: "the bytes of a queue are those of the messages that wait or are leased",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "this.messages.end(offset);",
       replace: 'this.messages.end(offset, counter !== "dead");',
     }, {
-      file: "queue/messages/messages.ts",
+      file: "server/queue/messages/messages.ts",
       find: "  end(offset: number): void {",
       replace: "  end(offset: number, isCounted = true): void {",
     }, {
-      file: "queue/messages/messages.ts",
+      file: "server/queue/messages/messages.ts",
       find: "    this.#ranges.held.subtract(offset);",
       replace: "    if (isCounted) this.#ranges.held.subtract(offset);",
     }],
@@ -355,7 +355,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "fresh-messages-overtake-returned-ones",
     breaks: "requeued messages are delivered before new ones",
     edits: [{
-      file: "queue/messages/ready_lists.ts",
+      file: "server/queue/messages/ready_lists.ts",
       find: "if (lowest < oldest) oldest",
       replace: "if (lowest < oldest && (priority > 0 || freshOffset === Infinity)) oldest",
     }],
@@ -365,7 +365,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "does-not-count-what-came-back",
     breaks: "published = ready + leased + acked, at every moment",
     edits: [{
-      file: "queue/partition/partition.ts",
+      file: "server/queue/partition/partition.ts",
       find: "    const { ready, delayed, nextOffset, skipped, bytesPublished } = this.#messages;",
       replace: "    const { delayed, nextOffset, skipped, bytesPublished } = this.#messages;\n" +
         "    const ready = nextOffset - this.#messages.part.freshOffset;",
@@ -377,7 +377,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "forgets-what-comes-back-often",
     breaks: "a message is kept until it is acked, however often it is redelivered",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "    if (waitMs > 0) this.messages.delay",
       replace:
         "    if (deliveryCount > 3) return this.messages.end(offset);\n    if (waitMs > 0) this.messages.delay",
@@ -389,15 +389,15 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-restored-lease-is-not-counted",
     breaks: "a replica restored from a snapshot has the same counts as the others",
     edits: [{
-      file: "queue/partition/partition.ts",
+      file: "server/queue/partition/partition.ts",
       find: "    const leased = this.#messages.leases.size;",
       replace: "    const leased = this.#messages.leases.size - this.#messages.leases.restored;",
     }, {
-      file: "queue/messages/messages.ts",
+      file: "server/queue/messages/messages.ts",
       find: "      const slot = this.leases.lease(",
       replace: "      this.leases.restored++;\n      const slot = this.leases.lease(",
     }, {
-      file: "queue/messages/lease_table.ts",
+      file: "server/queue/messages/lease_table.ts",
       find: "export class LeaseTable {\n",
       replace: "export class LeaseTable {\n  restored = 0;\n",
     }],
@@ -408,7 +408,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "serves-one-consumer-until-it-is-full",
     breaks: "consumers are served round-robin, message by message",
     edits: [{
-      file: "queue/messages/consumer.ts",
+      file: "server/queue/messages/consumer.ts",
       find: "if (head.held < head.prefetch) this.rotate();\n    else this",
       replace: "if (head.held >= head.prefetch) this",
     }],
@@ -419,7 +419,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-failed-message-does-not-wait",
     breaks: "a message waits for its backoff before it is redelivered",
     edits: [{
-      file: "queue/partition/lifecycle.ts",
+      file: "server/queue/partition/lifecycle.ts",
       find: "if (waitMs > 0) this.messages.delay",
       replace: "if (waitMs > 1e9) this.messages.delay",
     }],
@@ -429,7 +429,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-delayed-messages-out-of-the-snapshot",
     breaks: "a snapshot contains the delayed messages",
     edits: [{
-      file: "queue/partition/partition_capture.ts",
+      file: "server/queue/partition/partition_capture.ts",
       find: "groups(delayed.drain())",
       replace: "groups([])",
     }],
@@ -440,7 +440,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-two-of-a-key-be-in-flight",
     breaks: "with key ordering, a message is delivered only after the previous one is settled",
     edits: [{
-      file: "queue/keys/key_line.ts",
+      file: "server/queue/keys/key_line.ts",
       find: "return this.#keys.leased[key]! >= this.#limits.concurrency;",
       replace: "return this.#keys.leased[key]! > this.#limits.concurrency;",
     }],
@@ -451,7 +451,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-backoff-does-not-hold-its-key",
     breaks: "with key ordering, a requeued message precedes the others of its key",
     edits: [{
-      file: "queue/keys/key_line.ts",
+      file: "server/queue/keys/key_line.ts",
       find: " && !(this.#limits.holds && returned[key]! > 0)) return false;",
       replace: ") return false;",
     }],
@@ -462,12 +462,12 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "forgets-a-key-that-was-settled",
     breaks: "a key resumes once its message is settled",
     edits: [{
-      file: "queue/messages/keyed_messages.ts",
+      file: "server/queue/messages/keyed_messages.ts",
       find: "    this.#line.wake(key);\n    keys.freeIfUnused(key);\n",
       replace:
         "    if (state !== MessageState.leased) this.#line.wake(key);\n    keys.freeIfUnused(key);\n",
     }, {
-      file: "queue/keys/key_line.ts",
+      file: "server/queue/keys/key_line.ts",
       find: "places[key] !== Place.none || !this.#isDeliverable(key),",
       replace: "true,",
     }],
@@ -478,7 +478,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "forgets-the-rates-of-keys-in-a-snapshot",
     breaks: "a key's rate limit usage survives a restart",
     edits: [{
-      file: "queue/keys/key_line.ts",
+      file: "server/queue/keys/key_line.ts",
       find: "      this.#keys.refilledAtMs[key] = atMs[at]!;",
       replace: "      this.#keys.refilledAtMs[key] = 0;",
     }],
@@ -489,7 +489,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-a-removed-message-come-back",
     breaks: "a delayed message that was removed is not delivered",
     edits: [{
-      file: "queue/messages/delayed_messages.ts",
+      file: "server/queue/messages/delayed_messages.ts",
       find: "heap.size > 0 && !this.#table.isDelayed(heap.firstId, kind, heap.firstRank)",
       replace: "false",
     }],

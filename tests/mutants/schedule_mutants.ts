@@ -11,7 +11,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     name: "fires-by-the-values-before",
     breaks: "once a schedule is redeclared, its old values are never published",
     edits: [{
-      file: "queue/machine/schedule_commands.ts",
+      file: "server/queue/machine/schedule_commands.ts",
       find: "const schedule = { ...before, number, timing, message };",
       replace: "const schedule = { ...before, timing, message };",
     }],
@@ -22,7 +22,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     name: "declares-a-due-time-twice",
     breaks: "each due time fires once, even if the schedule is redeclared at that moment",
     edits: [{
-      file: "queue/machine/schedule_commands.ts",
+      file: "server/queue/machine/schedule_commands.ts",
       find:
         "  if (nextMs <= before.lastMs) return changed(tables, { ...schedule, nextMs, isStale: true });\n",
       replace: "",
@@ -34,7 +34,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     name: "declares-from-now-on",
     breaks: "a schedule that gets another message keeps its next due time",
     edits: [{
-      file: "queue/machine/schedule_commands.ts",
+      file: "server/queue/machine/schedule_commands.ts",
       find: "  if (isSameTiming(before.timing, timing)) return changed(tables, schedule);\n",
       replace: "",
     }],
@@ -45,7 +45,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
     name: "overlooks-short-visits",
     breaks: "an unused queue is not deleted early",
     edits: [{
-      file: "broker/clients/last_uses.ts",
+      file: "server/broker/clients/last_uses.ts",
       find: "    this.#lastUseMs.set(partitionId, nowMs);\n",
       replace: "",
     }],

@@ -11,7 +11,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
     name: "founds-shards-again-after-a-wipe",
     breaks: "a node that has lost its disk does not vote under its old identity",
     edits: [{
-      file: "queue/machine/shard_count.ts",
+      file: "server/queue/machine/shard_count.ts",
       find: "isFounder: member.incarnation === incarnation };",
       replace: "isFounder: true };",
     }],
@@ -22,12 +22,12 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
     name: "founds-shards-that-work",
     breaks: "a node that was down while shards were added becomes a voter only through the others",
     edits: [{
-      file: "queue/machine/shard_count.ts",
+      file: "server/queue/machine/shard_count.ts",
       find: 'return { kind: "founding", isFounder: false };',
       replace: 'return { kind: "founding", isFounder: true };',
     }],
     foundBy: {
-      file: "queue/machine/shard_count_test.ts",
+      file: "server/queue/machine/shard_count_test.ts",
       name: "a node bootstraps new shards once: not after a",
     },
     why: "few of its seeds reach this case",
@@ -36,7 +36,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
     name: "forgets-how-many-shards-it-had",
     breaks: "a node records which replicas it had, and resumes them",
     edits: [{
-      file: "broker/node/local_shards.ts",
+      file: "server/broker/node/local_shards.ts",
       find: 'if (standing !== "member" || shards !== count) await',
       replace: 'if (standing !== "member") await',
     }],
@@ -47,7 +47,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
     name: "threads-do-not-introduce-themselves",
     breaks: "a thread learns other nodes' clocks and incarnations before it receives their entries",
     edits: [{
-      file: "broker/threads/shard_thread.ts",
+      file: "server/broker/threads/shard_thread.ts",
       find: "nodeState: () => this.#nodeState,",
       replace: "nodeState: () => undefined,",
     }],

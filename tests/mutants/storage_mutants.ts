@@ -192,7 +192,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: "rewrites-without-delivered-messages",
     breaks: "a segment that is rewritten keeps every entry with a message that is not acked",
     edits: [{
-      file: "queue/partition/live_entries.ts",
+      file: "server/queue/partition/live_entries.ts",
       find: "(isFresh || known.next(lastOffset, offset) < offset)",
       replace: "(isFresh)",
     }],

@@ -11,7 +11,7 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "unsubscribe-leaves-the-route",
     breaks: "a queue gets no copies after it is unsubscribed",
     edits: [{
-      file: "queue/topics/topics.ts",
+      file: "server/queue/topics/topics.ts",
       find: "    this.#nodes.get(topicTarget(subscription.topic))?.router.delete(subscription);\n",
       replace: "",
     }],
@@ -22,7 +22,7 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "snapshot-omits-subscriptions",
     breaks: "subscriptions survive a restart from a snapshot",
     edits: [{
-      file: "queue/topics/topics.ts",
+      file: "server/queue/topics/topics.ts",
       find: "{ kind, subscriptions: [...this.#table.all.values()] },",
       replace: "{ kind, subscriptions: [] },",
     }],
@@ -33,7 +33,7 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "deleted-queue-keeps-its-subscriptions",
     breaks: "a new queue does not inherit the subscriptions of a deleted one",
     edits: [{
-      file: "queue/topics/topics.ts",
+      file: "server/queue/topics/topics.ts",
       find: "      this.#remove(key);\n      this.#markIfUnused(topic);\n",
       replace: "      this.#markIfUnused(topic);\n",
     }],
@@ -44,7 +44,7 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "fallback-gets-matched-messages",
     breaks: "a fallback gets only messages that match no subscription",
     edits: [{
-      file: "queue/routing/topic_graph.ts",
+      file: "server/queue/routing/topic_graph.ts",
       find: "if (sets.length === 0 && fallback !== undefined)",
       replace: "if (fallback !== undefined)",
     }],
@@ -55,7 +55,7 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "topic-copies-ignore-the-key",
     breaks: "copies with the same key go to the same partition, in order",
     edits: [{
-      file: "queue/fanout/topic_copies.ts",
+      file: "server/queue/fanout/topic_copies.ts",
       find: "labels.partitionOf(position, partitions) ?? (firstOffset + position) % partitions;",
       replace: "(firstOffset + position) % partitions;",
     }],
@@ -66,11 +66,11 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     name: "batch-is-routed-by-its-first-headers",
     breaks: "each message of a batch is routed by its own headers",
     edits: [{
-      file: "queue/routing/topic_graph.ts",
+      file: "server/queue/routing/topic_graph.ts",
       find: 'const key = readsHeaders ? position : message.routingKey ?? "";',
       replace: 'const key = message.routingKey ?? "";',
     }],
-    foundBy: { file: "queue/machine/model_test.ts", name: "with topics" },
+    foundBy: { file: "server/queue/machine/model_test.ts", name: "with topics" },
     why: "its subscriptions have no header filters",
   },
 ];

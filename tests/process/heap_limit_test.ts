@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { memoryBudgets } from "../../broker/common/memory_budgets.ts";
+import { memoryBudgets } from "../../server/broker/common/memory_budgets.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { heapFlag, v8Flags } from "../../cli/node/memory.ts";

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { silentLogger } from "../../broker/common/logger.ts";
-import { testLedger } from "../../broker/listeners/_testing.ts";
-import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
-import { ConnectionRegistry } from "../../broker/listeners/connection_registry.ts";
-import { Port } from "../../broker/listeners/port.ts";
+import { silentLogger } from "../../server/broker/common/logger.ts";
+import { testLedger } from "../../server/broker/listeners/_testing.ts";
+import { BufferPool } from "../../server/broker/listeners/buffer_pool.ts";
+import { ConnectionRegistry } from "../../server/broker/listeners/connection_registry.ts";
+import { Port } from "../../server/broker/listeners/port.ts";
 import { json } from "../../http/api/operation.ts";
 import { readBytes } from "../../http/common/body.ts";
 import { defaultTimeouts, httpLimits } from "../../http/common/limits.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { BackupReader } from "../../broker/backup/backup_reader.ts";
-import { Restorer } from "../../broker/restore/restoration.ts";
+import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
+import { Restorer } from "../../server/broker/restore/restoration.ts";
 import { ClusterCapture } from "../../cli/backup/cluster_capture.ts";
 import { runRestore } from "../../cli/backup/run_restore.ts";
 import { writeBackup } from "../../cli/backup/write_backup.ts";

@@ -10,7 +10,7 @@ import {
   type GivenSettings,
   type QueueSettings,
   queueSettings,
-} from "../../queue/format/settings.ts";
+} from "../../server/queue/format/settings.ts";
 
 /** An operation that affects the messages that were published before it ended. */
 export interface Effect {

@@ -5,7 +5,7 @@
  */
 
 import type { Client, ReceivedMessage } from "../../client/mod.ts";
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../server/queue/mod.ts";
 import { type ScenarioClient, ScenarioHarness } from "../simulation/scenarios/harness.ts";
 import { Random } from "../simulation/world/random.ts";
 import type { World } from "../simulation/world/world.ts";

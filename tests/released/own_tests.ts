@@ -29,8 +29,8 @@ const { root, version } = latestRelease;
  */
 const PROGRAM_MODULES: readonly string[] = [
   "amqp/mod.ts",
-  "broker/mod.ts",
-  "broker/node/node.ts",
+  "server/broker/mod.ts",
+  "server/broker/node/node.ts",
   "cli/run.ts",
   "cli/terminal/memory_terminal.ts",
   "cli/terminal/stepped_clock.ts",

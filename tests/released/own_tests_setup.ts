@@ -7,7 +7,7 @@
 
 import { assert, assertEquals, assertInstanceOf, assertNotInstanceOf } from "@std/assert";
 import { stripVTControlCharacters } from "node:util";
-import { version } from "../../broker/common/version.ts";
+import { version } from "../../server/broker/common/version.ts";
 import { Client } from "../../client/client.ts";
 import type * as HttpPort from "../cluster/http_port.ts";
 import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";

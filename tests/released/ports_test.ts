@@ -7,7 +7,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
-import { LEVEL_VERSIONS } from "../../queue/mod.ts";
+import { LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";
 import { assertAsDeclared, declareAll, replaceTags, tagNames } from "../cluster/port_settings.ts";
 import { repositoryRoot } from "../paths.ts";

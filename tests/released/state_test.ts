@@ -10,19 +10,23 @@
 
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { type CommandDeclaration, COMMANDS } from "../../queue/format/command_table.ts";
-import type { Command, CommandMeta } from "../../queue/format/commands.ts";
-import { FEATURES } from "../../queue/format/feature_level.ts";
-import type { SnapshotPart } from "../../queue/format/machine_snapshot.ts";
-import { hasQuotas } from "../../queue/format/queue_info.ts";
-import { levelOfSettings, type QueueSettings, queueSettings } from "../../queue/format/settings.ts";
-import { ShardMachine } from "../../queue/machine/machine.ts";
-import { hashAll } from "../../queue/machine/state_hash.ts";
-import { Model } from "../../queue/_model/model.ts";
-import { settings } from "../../queue/_model/random_settings.ts";
-import { step } from "../../queue/_model/random_steps.ts";
-import { setUp } from "../../queue/_model/set_up.ts";
-import { commandOf, type Step } from "../../queue/_model/step_commands.ts";
+import { type CommandDeclaration, COMMANDS } from "../../server/queue/format/command_table.ts";
+import type { Command, CommandMeta } from "../../server/queue/format/commands.ts";
+import { FEATURES } from "../../server/queue/format/feature_level.ts";
+import type { SnapshotPart } from "../../server/queue/format/machine_snapshot.ts";
+import { hasQuotas } from "../../server/queue/format/queue_info.ts";
+import {
+  levelOfSettings,
+  type QueueSettings,
+  queueSettings,
+} from "../../server/queue/format/settings.ts";
+import { ShardMachine } from "../../server/queue/machine/machine.ts";
+import { hashAll } from "../../server/queue/machine/state_hash.ts";
+import { Model } from "../../server/queue/_model/model.ts";
+import { settings } from "../../server/queue/_model/random_settings.ts";
+import { step } from "../../server/queue/_model/random_steps.ts";
+import { setUp } from "../../server/queue/_model/set_up.ts";
+import { commandOf, type Step } from "../../server/queue/_model/step_commands.ts";
 import { isAtLeast, pathIn, type Release, releases } from "./released_version.ts";
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 100);
@@ -52,9 +56,9 @@ interface ReleasedRules {
 
 async function rulesOf(release: Release): Promise<ReleasedRules> {
   const load = (path: string) => import(release.root + pathIn(release, path));
-  const { ShardMachine } = await load("queue/machine/machine.ts");
-  const { FEATURE_LEVEL: level } = await load("queue/format/feature_level.ts");
-  const { queueSettings: fill } = await load("queue/format/settings.ts");
+  const { ShardMachine } = await load("server/queue/machine/machine.ts");
+  const { FEATURE_LEVEL: level } = await load("server/queue/format/feature_level.ts");
+  const { queueSettings: fill } = await load("server/queue/format/settings.ts");
   const laterNames = new Set(Object.keys(queueSettings())).difference(
     new Set(Object.keys(fill({}))),
   );

@@ -49,5 +49,8 @@ Deno.test("every test file is in a run, and the quick run covers every folder", 
   assertEquals(SLOW_TESTS.filter((file) => !tests.includes(file)), []);
   const folders = (files: string[]) => new Set(files.map((file) => file.split("/")[0]));
   assertEquals(folders(tests.filter(isInQuickRun)), folders(tests));
-  assert(isInQuickRun("queue/machine/model_test.ts") && isInSlowRun("queue/machine/model_test.ts"));
+  assert(
+    isInQuickRun("server/queue/machine/model_test.ts") &&
+      isInSlowRun("server/queue/machine/model_test.ts"),
+  );
 });

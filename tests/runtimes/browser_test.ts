@@ -5,8 +5,8 @@
  */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { silentLogger } from "../../broker/mod.ts";
-import { version } from "../../broker/common/version.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
+import { version } from "../../server/broker/common/version.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

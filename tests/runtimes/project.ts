@@ -5,7 +5,7 @@
  * @module
  */
 
-import { silentLogger } from "../../broker/mod.ts";
+import { silentLogger } from "../../server/broker/mod.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";

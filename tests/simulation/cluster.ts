@@ -5,18 +5,18 @@
  * @module
  */
 
-import { RaftTrace, RestartError, startNode } from "../../broker/mod.ts";
-import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../broker/mod.ts";
-import { joinCluster } from "../../broker/node/join.ts";
-import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
-import { inspectExcluded, undoRecovery } from "../../broker/recovery/undo_recovery.ts";
-import { INCIDENT_LOG_MESSAGES } from "../../broker/replication/incidents.ts";
+import { RaftTrace, RestartError, startNode } from "../../server/broker/mod.ts";
+import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../server/broker/mod.ts";
+import { joinCluster } from "../../server/broker/node/join.ts";
+import { DuplicateNodeError } from "../../server/broker/peers/duplicates.ts";
+import { inspectExcluded, undoRecovery } from "../../server/broker/recovery/undo_recovery.ts";
+import { INCIDENT_LOG_MESSAGES } from "../../server/broker/replication/incidents.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
-import type { AdminRequest } from "../../broker/common/config.ts";
-import type { StorageLimits } from "../../broker/common/config.ts";
-import type { ShardObserver } from "../../broker/common/observer.ts";
-import type { Shard } from "../../broker/shard/shard.ts";
-import { runShardThread } from "../../broker/threads/shard_thread.ts";
+import type { AdminRequest } from "../../server/broker/common/config.ts";
+import type { StorageLimits } from "../../server/broker/common/config.ts";
+import type { ShardObserver } from "../../server/broker/common/observer.ts";
+import type { Shard } from "../../server/broker/shard/shard.ts";
+import { runShardThread } from "../../server/broker/threads/shard_thread.ts";
 import {
   CorruptFileError,
   type DataDirectoryMeta,
@@ -25,7 +25,7 @@ import {
   RemovedNodeError,
 } from "../../storage/mod.ts";
 import { isJournal } from "../../storage/log/journal_recovery.ts";
-import type { Logger } from "../../broker/common/logger.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import { hashToken } from "../../lib/wire/mod.ts";
 import { type DiskCounts, SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { damage, type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
@@ -38,7 +38,7 @@ import { Random } from "./world/random.ts";
 import { TimeChecker } from "./checkers/time_checker.ts";
 import { startThread } from "./world/threads.ts";
 import { Machine, type Process, type World } from "./world/world.ts";
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../server/queue/mod.ts";
 
 /** The configuration of a simulated cluster. */
 export interface ClusterSettings {

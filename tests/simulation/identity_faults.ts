@@ -5,9 +5,9 @@
  * @module
  */
 
-import { type RunningNode, startNode } from "../../broker/mod.ts";
-import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
-import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
+import { type RunningNode, startNode } from "../../server/broker/mod.ts";
+import type { ClusterMember, NodeConfig } from "../../server/broker/common/config.ts";
+import { DuplicateNodeError } from "../../server/broker/peers/duplicates.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";

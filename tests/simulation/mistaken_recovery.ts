@@ -8,9 +8,9 @@
  * @module
  */
 
-import { recoverNode } from "../../broker/recovery/recover_node.ts";
-import { planRecovery } from "../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor, RecoveryError } from "../../broker/recovery/survivor.ts";
+import { recoverNode } from "../../server/broker/recovery/recover_node.ts";
+import { planRecovery } from "../../server/broker/recovery/recovery_plan.ts";
+import { inspectSurvivor, RecoveryError } from "../../server/broker/recovery/survivor.ts";
 import { CorruptFileError, CorruptRecordError } from "../../storage/mod.ts";
 import type { SimulatedNode } from "./cluster.ts";
 import type { Nemesis } from "./faults.ts";

@@ -9,11 +9,11 @@
  * @module
  */
 
-import type { MemberList } from "../../queue/mod.ts";
-import { nodeOf } from "../../broker/mod.ts";
-import { mayLead } from "../../broker/replication/successor.ts";
+import type { MemberList } from "../../server/queue/mod.ts";
+import { nodeOf } from "../../server/broker/mod.ts";
+import { mayLead } from "../../server/broker/replication/successor.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import type { Shard } from "../../broker/shard/shard.ts";
+import type { Shard } from "../../server/broker/shard/shard.ts";
 import type { EncodableCommand } from "../../lib/wire/mod.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import type { Random } from "./world/random.ts";

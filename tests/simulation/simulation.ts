@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { WriteLine } from "../../broker/mod.ts";
+import type { WriteLine } from "../../server/broker/mod.ts";
 import { type ClusterSettings, SHARDS_MAX, SimulatedCluster } from "./cluster.ts";
 import type { Counters } from "./world/counters.ts";
 import { Nemesis } from "./faults.ts";

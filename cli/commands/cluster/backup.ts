@@ -18,7 +18,7 @@ import { formatBytes, formatCount, formatMany, formatMs } from "../../terminal/f
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
-import { hasFeature } from "../../../queue/format/feature_level.ts";
+import { hasFeature } from "../../../server/queue/format/feature_level.ts";
 
 /** How often a backup to a file is attempted if the node that it reads from fails. */
 const attemptsMax = 3;
@@ -154,7 +154,7 @@ async function selectQueues(
 ): Promise<Omit<BackupJob, "timeoutMs">> {
   if (patterns.length === 0) return { queues: patterns };
   const { queueSelector, unmatchedPatterns } = await import(
-    "../../../broker/backup/queue_selection.ts"
+    "../../../server/broker/backup/queue_selection.ts"
   );
   const entries = await coreOf(client).queues.list({}, { withTopics: true });
   const all = entries.filter(({ state }) => state !== "deleting");

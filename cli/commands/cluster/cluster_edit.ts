@@ -4,7 +4,7 @@
  * @module
  */
 
-import { SHARDS_MAX } from "../../../broker/common/config.ts";
+import { SHARDS_MAX } from "../../../server/broker/common/config.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { integerFlag } from "../../flags/flags.ts";

@@ -5,15 +5,15 @@
  */
 
 import type { Client } from "../../../mod.ts";
-import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
-import { JOIN_TIMEOUT_MS } from "../../../broker/common/member_rules.ts";
+import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
+import { JOIN_TIMEOUT_MS } from "../../../server/broker/common/member_rules.ts";
 import {
   drainBlocker,
   removalBlocker,
   unknownNodeProblem,
-} from "../../../broker/requests/member_requests.ts";
+} from "../../../server/broker/requests/member_requests.ts";
 import { leaderOf, type NodeView } from "../../../lib/health/cluster_health.ts";
-import type { ListedNode, MemberList } from "../../../queue/mod.ts";
+import type { ListedNode, MemberList } from "../../../server/queue/mod.ts";
 import {
   DEFAULT_PORT,
   formatAddress,

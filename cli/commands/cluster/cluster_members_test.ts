@@ -4,7 +4,7 @@ import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
 import { coreOf } from "../../../client/client.ts";
 import type { NodeView } from "../../../lib/health/cluster_health.ts";
-import { FEATURE_LEVEL } from "../../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../../server/queue/mod.ts";
 import { freePorts } from "../../local_cluster/ports.ts";
 import { drainLine, MemberChanges } from "../../messages/member_changes.ts";
 import type { Output } from "../../terminal/terminal.ts";

@@ -5,10 +5,10 @@
  */
 
 import { resolve } from "node:path";
-import type { ClusterMember } from "../../../broker/common/config.ts";
-import type { RecoveryPlan } from "../../../broker/recovery/recovery_plan.ts";
-import type { ExcludedNode } from "../../../broker/recovery/undo_recovery.ts";
-import type { Survivor } from "../../../broker/recovery/survivor.ts";
+import type { ClusterMember } from "../../../server/broker/common/config.ts";
+import type { RecoveryPlan } from "../../../server/broker/recovery/recovery_plan.ts";
+import type { ExcludedNode } from "../../../server/broker/recovery/undo_recovery.ts";
+import type { Survivor } from "../../../server/broker/recovery/survivor.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { defineCommand } from "../../flags/command.ts";
@@ -180,7 +180,7 @@ async function undoInDirectories(
 ): Promise<CommandOutput> {
   const { denoNodeRuntime, openDataView } = await import("../../node/lazy_imports.ts");
   const { inspectExcluded, undoRecovery } = await import(
-    "../../../broker/recovery/undo_recovery.ts"
+    "../../../server/broker/recovery/undo_recovery.ts"
   );
   const nodes = paths.map((path) => {
     using view = openDataView(resolve(path));

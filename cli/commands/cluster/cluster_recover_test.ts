@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { cpSync } from "node:fs";
-import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
+import { each, Machines, publish, take } from "../../../server/broker/recovery/_testing.ts";
 import type { Client } from "../../../mod.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Client, ClusterNode, NodeStatus } from "../../../mod.ts";
-import { lastAdminExpiryMs } from "../../../queue/tables/access.ts";
+import { lastAdminExpiryMs } from "../../../server/queue/tables/access.ts";
 import { adminLockoutWarning } from "../../messages/access_warnings.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
-import { startNode } from "../../../broker/mod.ts";
+import { startNode } from "../../../server/broker/mod.ts";
 import { allocateAddresses } from "../../../tests/loopback.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";

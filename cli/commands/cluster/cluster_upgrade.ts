@@ -4,9 +4,9 @@
  * @module
  */
 
-import { version } from "../../../broker/common/version.ts";
+import { version } from "../../../server/broker/common/version.ts";
 import type { Client } from "../../../mod.ts";
-import { LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../../server/queue/format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { healthOf } from "../../../lib/health/cluster_health.ts";
 import {
@@ -26,7 +26,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
+import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
 import { coreOf } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";

@@ -12,7 +12,7 @@
  */
 
 import type { Client } from "../../../mod.ts";
-import { peerToken } from "../../../broker/common/peer_login.ts";
+import { peerToken } from "../../../server/broker/common/peer_login.ts";
 import { isForbidden } from "../../../client/internal.ts";
 import { type ClientFlagValues, withClient } from "../../messages/cluster_client.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

@@ -6,8 +6,8 @@
  */
 
 import { userInfo } from "node:os";
-import { type AuditOutcome, logAudit } from "../../../broker/common/audit_entry.ts";
-import type { LogFields } from "../../../broker/common/logger.ts";
+import { type AuditOutcome, logAudit } from "../../../server/broker/common/audit_entry.ts";
+import type { LogFields } from "../../../server/broker/common/logger.ts";
 import { StderrLogger } from "../../node/stderr_logger.ts";
 import { safeLine } from "../../terminal/safe_text.ts";
 

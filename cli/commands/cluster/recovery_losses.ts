@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { RecoveryPlan } from "../../../broker/recovery/recovery_plan.ts";
-import type { Corruption, LostMessages } from "../../../broker/recovery/surviving_shard.ts";
-import type { Survivor } from "../../../broker/recovery/survivor.ts";
+import type { RecoveryPlan } from "../../../server/broker/recovery/recovery_plan.ts";
+import type { Corruption, LostMessages } from "../../../server/broker/recovery/surviving_shard.ts";
+import type { Survivor } from "../../../server/broker/recovery/survivor.ts";
 import { skipCommand } from "../../../lib/health/halted_shards.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";

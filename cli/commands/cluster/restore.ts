@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Restorer } from "../../../broker/restore/restoration.ts";
-import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
+import type { Restorer } from "../../../server/broker/restore/restoration.ts";
+import type { RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
 import { coreOf, hasCode, Restoration } from "../../../client/internal.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
@@ -31,8 +31,8 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../../server/queue/format/feature_level.ts";
+import { topicNameOf } from "../../../server/queue/format/topic.ts";
 
 type Users = Restorer["users"];
 

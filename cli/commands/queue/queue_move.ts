@@ -5,7 +5,7 @@
  */
 
 import type { Client, MovedPartition } from "../../../mod.ts";
-import { SHARDS_MAX } from "../../../broker/common/config.ts";
+import { SHARDS_MAX } from "../../../server/broker/common/config.ts";
 import { isMoving } from "../../../client/internal.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ScheduleTimes } from "../../../broker/time/schedule_times.ts";
+import { ScheduleTimes } from "../../../server/broker/time/schedule_times.ts";
 import { scheduleJson } from "../../../http/common/json_forms.ts";
 import type { Client, Queue, ScheduleInfo } from "../../../mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
-import { queueSettings } from "../../../queue/format/settings.ts";
-import { Policies } from "../../../queue/policies/policies.ts";
+import { queueSettings } from "../../../server/queue/format/settings.ts";
+import { Policies } from "../../../server/queue/policies/policies.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { convertRabbitMq } from "./mod.ts";
 

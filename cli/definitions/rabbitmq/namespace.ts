@@ -8,10 +8,10 @@
  */
 
 import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
-import { queueNameProblem } from "../../../queue/format/queue_name.ts";
-import { isReplyQueue } from "../../../queue/format/reply_queue.ts";
-import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../queue/format/topic.ts";
-import { overlaps } from "../../../queue/routing/glob.ts";
+import { queueNameProblem } from "../../../server/queue/format/queue_name.ts";
+import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
+import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../server/queue/format/topic.ts";
+import { overlaps } from "../../../server/queue/routing/glob.ts";
 import { quoted } from "./fields.ts";
 
 export type ResourceKind = "queue" | "exchange";

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
-import { FEATURE_LEVEL } from "../../../queue/format/feature_level.ts";
-import { AccessTable, userProblem, type Verb, VERBS } from "../../../queue/tables/access.ts";
+import { FEATURE_LEVEL } from "../../../server/queue/format/feature_level.ts";
+import { AccessTable, userProblem, type Verb, VERBS } from "../../../server/queue/tables/access.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { convertRabbitMq } from "./mod.ts";
 
@@ -50,7 +50,7 @@ Deno.test("a user can do nothing that RabbitMQ forbids, and every loss is listed
         const [c, w, r] = [test(configure), test(write), test(read)];
         const anyKey = (exchange: string, kind: "write" | "read") =>
           restricted?.exchange !== exchange || ["", "z", "ab"].every(test(restricted[kind]));
-        // FlowMQ's rules: `broker/clients/permissions.ts`.
+        // FlowMQ's rules: `server/broker/clients/permissions.ts`.
         const onQueue = (name: string, ...verbs: Verb[]) =>
           verbs.some((verb) => table.allows("app", verb, host.toNative(name)));
         const onTopic = (name: string, ...verbs: Verb[]) =>

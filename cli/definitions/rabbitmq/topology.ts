@@ -14,11 +14,15 @@ import {
 } from "../../../amqp/topology/exchange_declaration.ts";
 import { isKnownArgument } from "../../../amqp/topology/queue_declaration.ts";
 import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
-import type { GivenSettings } from "../../../queue/format/settings.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
-import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../queue/format/topic.ts";
-import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
-import { isLocalForward } from "../../../queue/routing/dead_letter_route.ts";
+import type { GivenSettings } from "../../../server/queue/format/settings.ts";
+import type { Tags } from "../../../server/queue/format/tags.ts";
+import {
+  subscriptionKey,
+  subscriptionProblem,
+  topicTarget,
+} from "../../../server/queue/format/topic.ts";
+import { type EntryKind, withoutReservedTags } from "../../../server/queue/ports/reserved_tags.ts";
+import { isLocalForward } from "../../../server/queue/routing/dead_letter_route.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import type {
   Consequence,

@@ -5,7 +5,7 @@
  */
 
 import type { HttpRequest } from "../../common/host.ts";
-import type { Logger } from "../../../broker/mod.ts";
+import type { Logger } from "../../../server/broker/mod.ts";
 import { inPortTerms, type PortTerms } from "../../../lib/text/policy_terms.ts";
 import type { ErrorName } from "../../../lib/wire/format/error_codes.ts";
 import { describeProblem } from "../../common/problem.ts";

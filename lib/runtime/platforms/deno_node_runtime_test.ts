@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import "../../../tests/load_libc.ts";
-import { acceptAll } from "../../../broker/listeners/accept.ts";
+import { acceptAll } from "../../../server/broker/listeners/accept.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
-import { silentLogger } from "../../../broker/common/logger.ts";
+import { silentLogger } from "../../../server/broker/common/logger.ts";
 
 /** Connects and resets the connection at once, as health checks do. Deno's own sockets cannot do that. */
 function knock(port: number): void {

@@ -35,9 +35,12 @@
  * @module
  */
 
-import { COMMANDS } from "../../../queue/format/command_table.ts";
-import type { SettleAndPublishCommand, TransferCommand } from "../../../queue/format/commands.ts";
-import { isReplyQueue } from "../../../queue/format/reply_queue.ts";
+import { COMMANDS } from "../../../server/queue/format/command_table.ts";
+import type {
+  SettleAndPublishCommand,
+  TransferCommand,
+} from "../../../server/queue/format/commands.ts";
+import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
 import {
   emptyBytes,
   readU16,

@@ -1,5 +1,5 @@
 /**
- * Users, tokens and permissions. `queue/tables/access.ts` defines what each permission allows.
+ * Users, tokens and permissions. `server/queue/tables/access.ts` defines what each permission allows.
  *
  * Tokens are identified by their hash. The plaintext appears only in a client's hello and, for SQS
  * access keys, in the requests to and state of shard 0, because a hash cannot verify their
@@ -13,7 +13,7 @@ import type {
   StoredUser,
   TokenRecord,
   UserRecord,
-} from "../../../queue/format/users.ts";
+} from "../../../server/queue/format/users.ts";
 import { boolean, type Reader, record, text, uint } from "../format/readers.ts";
 
 const newToken = { hash: text, "label?": text, createdAtMs: uint, "endsAtMs?": uint } as const;

@@ -10,7 +10,7 @@ import type {
   JobMemoryPool,
   QuotaUse,
   Verdict,
-} from "../../../queue/format/resources.ts";
+} from "../../../server/queue/format/resources.ts";
 import {
   amount,
   boolean,
@@ -23,7 +23,7 @@ import {
   type TypeOf,
   uint,
 } from "../format/readers.ts";
-import type { QueueMemory } from "../../../queue/format/queue_info.ts";
+import type { QueueMemory } from "../../../server/queue/format/queue_info.ts";
 import { quotaUse, resource, verdict } from "./verdicts.ts";
 
 /** The client protocol version that this build implements. */

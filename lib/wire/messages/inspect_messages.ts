@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { JobMemory, Verdict } from "../../../queue/format/resources.ts";
-import type { Cooldown } from "../../../queue/format/machine_snapshot.ts";
-import type { KeyCounts } from "../../../queue/keys/key_counts.ts";
-import type { HistoryReport } from "../../../queue/features/history.ts";
+import type { JobMemory, Verdict } from "../../../server/queue/format/resources.ts";
+import type { Cooldown } from "../../../server/queue/format/machine_snapshot.ts";
+import type { KeyCounts } from "../../../server/queue/keys/key_counts.ts";
+import type { HistoryReport } from "../../../server/queue/features/history.ts";
 import type {
   KeyWait,
   LiveState,
   MessageHappening,
   SeenState,
-} from "../../../queue/partition/message_view.ts";
+} from "../../../server/queue/partition/message_view.ts";
 import { type CorruptData, corruptData, jobMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { DeathReason } from "../../../queue/format/transfer.ts";
+import type { DeathReason } from "../../../server/queue/format/transfer.ts";
 import type {
   RedriveDetails,
   RedriveInfo,
   SkippedDeadLetters,
-} from "../../../queue/format/redrive.ts";
+} from "../../../server/queue/format/redrive.ts";
 import { boolean, type Reader, record, text, u32, uint, word } from "../format/readers.ts";
 
 /** The reasons for which a message is dead-lettered. */

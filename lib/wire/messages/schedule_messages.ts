@@ -8,7 +8,7 @@ import type {
   ScheduledMessage,
   ScheduleInfo,
   ScheduleTiming,
-} from "../../../queue/format/schedule.ts";
+} from "../../../server/queue/format/schedule.ts";
 import {
   boolean,
   bytes,

@@ -9,7 +9,7 @@ import type {
   Resource,
   ResourceOwner,
   Verdict,
-} from "../../../queue/format/resources.ts";
+} from "../../../server/queue/format/resources.ts";
 import { amount, type Reader, record, text, typed } from "../format/readers.ts";
 
 /** Accepts any string, because later versions may add resources. */

@@ -67,7 +67,7 @@ export const PeerFrameType = {
    * The hash of the token that authenticated a relayed client. Precedes the client's first frame.
    */
   relayLogin: 17,
-  /** Authenticates the sender (`peer_proof.ts` in `broker/`). */
+  /** Authenticates the sender (`peer_proof.ts` in `server/broker/`). */
   proof: 18,
   /**
    * Backpressure: whether a relayed client can accept more deliveries. Unknown to nodes at feature
@@ -114,7 +114,7 @@ const hello = {
   "uid?": text,
   /**
    * The sender's peer address and, in `seal`, its signature if the nodes share a secret
-   * (`peer_proof.ts` in `broker/`).
+   * (`peer_proof.ts` in `server/broker/`).
    */
   "peerAddress?": text,
   "seal?": bytes,
@@ -124,7 +124,7 @@ const hello = {
   "process?": uint,
   /**
    * Since 0.4.0: marks the connection as a probe by the node with this id, which only checks
-   * whether another process already runs as that node (`copy_check.ts` in `broker/`).
+   * whether another process already runs as that node (`copy_check.ts` in `server/broker/`).
    */
   "probeOf?": uint,
 } as const;
@@ -155,7 +155,7 @@ const nodeState = {
   "isMemoryLow?": boolean,
   "stateBytesMax?": uint,
   /**
-   * The highest feature level that the node accepts (`queue/format/feature_level.ts`). Not sent by
+   * The highest feature level that the node accepts (`server/queue/format/feature_level.ts`). Not sent by
    * version 0.1.0.
    */
   level: uintOr0,
@@ -184,14 +184,14 @@ const nodeState = {
   "reached?": [{ node: uint, address: text }],
   /**
    * When the node last saw its cluster working, in milliseconds since 1970 (`cluster_split.ts` in
-   * `broker/`). Since 0.4.0.
+   * `server/broker/`). Since 0.4.0.
    */
   "activeAtMs?": uint,
   /** Since 0.5.0: the shards whose replicas on this node are halted. */
   "haltedShards?": [uint],
 } as const;
 
-/** The state that a node announces (`bootstrap.ts` in `broker/`). */
+/** The state that a node announces (`bootstrap.ts` in `server/broker/`). */
 export type PeerState = TypeOf<typeof nodeState> & {
   /** The initial members and their incarnations at bootstrap, if known. */
   readonly founders?: Readonly<Record<number, string>>;

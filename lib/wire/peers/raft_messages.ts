@@ -20,7 +20,7 @@
  * ```
  *
  * Since 0.5.0, an append request may have the checksum of the entry at `previousIndex`
- * (`log_check.ts` in `broker/`). Older versions ignore it.
+ * (`log_check.ts` in `server/broker/`). Older versions ignore it.
  *
  * Kinds 11 to 14 are ignored. Version 0.1.0 may send 11 and 13 right after losing leadership, and
  * expects no response.

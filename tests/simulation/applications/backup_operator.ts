@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
+import type { RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
 import { ClusterCapture } from "../../../cli/backup/cluster_capture.ts";
 import { writeBackup } from "../../../cli/backup/write_backup.ts";
 import { CommandError } from "../../../cli/terminal/failures.ts";

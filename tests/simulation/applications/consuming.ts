@@ -12,7 +12,7 @@ import {
   FlowMQError,
   JobCanceledError,
 } from "../../../client/mod.ts";
-import { deadLetterQueueOf } from "../../../queue/mod.ts";
+import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
 import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { answerOf, runJob } from "./job_handler.ts";

@@ -10,7 +10,7 @@ import {
   FlowMQError,
   RequestTimeoutError,
 } from "../../../client/mod.ts";
-import { deadLetterQueueOf } from "../../../queue/mod.ts";
+import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
 import type { Application } from "./workload.ts";
 
 /** The queue that carries the requests. No other application uses it. */

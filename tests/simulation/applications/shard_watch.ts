@@ -6,7 +6,7 @@
  * @module
  */
 
-import { isForeign } from "../../../queue/tables/foreign_ids.ts";
+import { isForeign } from "../../../server/queue/tables/foreign_ids.ts";
 import type { ByteStream, Dialer } from "../../../lib/runtime/runtime.ts";
 import {
   frameHeaderBytes,

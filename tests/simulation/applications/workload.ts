@@ -18,7 +18,7 @@ import {
   type SomeQueueSettings,
 } from "../../../client/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
-import { deadLetterQueueOf } from "../../../queue/mod.ts";
+import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
 import { ADMIN_TOKEN, type SimulatedCluster } from "../cluster.ts";
 import { makeRequests, serveRequests } from "./request_reply.ts";
 import { consume } from "./consuming.ts";

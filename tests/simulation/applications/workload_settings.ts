@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { QueueSettings } from "../../../queue/mod.ts";
+import type { QueueSettings } from "../../../server/queue/mod.ts";
 import type { Random } from "../world/random.ts";
 
 /** A queue that applications use. */

@@ -9,17 +9,17 @@
  * @module
  */
 
-import { BackupReader } from "../../../broker/backup/backup_reader.ts";
-import { PendingCopies } from "../../../broker/backup/pending_copies.ts";
-import { Restorer } from "../../../broker/restore/restoration.ts";
-import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
-import { ScratchCluster } from "../../../broker/restore/scratch_cluster.ts";
+import { BackupReader } from "../../../server/broker/backup/backup_reader.ts";
+import { PendingCopies } from "../../../server/broker/backup/pending_copies.ts";
+import { Restorer } from "../../../server/broker/restore/restoration.ts";
+import type { RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
+import { ScratchCluster } from "../../../server/broker/restore/scratch_cluster.ts";
 import {
   declarationOf,
   hasFeature,
   type QueueInfo,
   type TransferTarget,
-} from "../../../queue/mod.ts";
+} from "../../../server/queue/mod.ts";
 import { type Entry, EntryKind } from "../../../raft/mod.ts";
 import {
   decodeCommand,
@@ -32,7 +32,7 @@ import { isAlive } from "../model/message_model.ts";
 import type { ShardModel } from "../model/queue_model.ts";
 import type { World } from "../world/world.ts";
 import type { Counts } from "./conservation.ts";
-import { queueSelector } from "../../../broker/backup/queue_selection.ts";
+import { queueSelector } from "../../../server/broker/backup/queue_selection.ts";
 
 /** The model of a shard at a mark. */
 interface Cut {

@@ -6,18 +6,22 @@
  * @module
  */
 
-import { type NodeConfig, type ShardLimits, shardLimits } from "../../../broker/common/config.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
-import { RANGE_MAX } from "../../../queue/messages/expiry_index.ts";
-import { type Command, hasFeature, type ShardMachine } from "../../../queue/mod.ts";
-import { sliceOf } from "../../../queue/structures/work.ts";
+import {
+  type NodeConfig,
+  type ShardLimits,
+  shardLimits,
+} from "../../../server/broker/common/config.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
+import { RANGE_MAX } from "../../../server/queue/messages/expiry_index.ts";
+import { type Command, hasFeature, type ShardMachine } from "../../../server/queue/mod.ts";
+import { sliceOf } from "../../../server/queue/structures/work.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../lib/wire/mod.ts";
 import type { World } from "../world/world.ts";
 
 /**
  * A snapshot is due after this many log bytes per byte of state. See
- * `broker/snapshots/snapshot_manager.ts`.
+ * `server/broker/snapshots/snapshot_manager.ts`.
  */
 const LOG_PER_STATE = 4;
 

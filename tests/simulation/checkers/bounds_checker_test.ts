@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { DEFAULT_LIMITS } from "../../../broker/common/config.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import { DEFAULT_LIMITS } from "../../../server/broker/common/config.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
 import { encodeCommand } from "../../../lib/wire/mod.ts";
 import { BoundsChecker } from "./bounds_checker.ts";

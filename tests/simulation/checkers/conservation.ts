@@ -12,7 +12,7 @@
  * @module
  */
 
-import type { PartitionStats } from "../../../queue/mod.ts";
+import type { PartitionStats } from "../../../server/queue/mod.ts";
 import { Ledger } from "./ledger.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { World } from "../world/world.ts";

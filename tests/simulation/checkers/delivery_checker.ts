@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { ReservedEffect } from "../../../queue/messages/effects.ts";
-import type { Command, CommandOf, Effects, HeldMessage, Reply } from "../../../queue/mod.ts";
+import type { ReservedEffect } from "../../../server/queue/messages/effects.ts";
+import type { Command, CommandOf, Effects, HeldMessage, Reply } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { KeyOrderChecker } from "./key_order_checker.ts";
 import {

@@ -5,13 +5,13 @@
  * As in the queue machine, a message counts as keyed only if it was published while a key setting
  * was active.
  *
- * Not checked: which key is served next (see `queue/machine/model_test.ts`), and that no key is
+ * Not checked: which key is served next (see `server/queue/machine/model_test.ts`), and that no key is
  * stuck. A stuck key would still show, because no message may remain at the end of a run.
  *
  * @module
  */
 
-import type { QueueSettings } from "../../../queue/mod.ts";
+import type { QueueSettings } from "../../../server/queue/mod.ts";
 import { RateChecker } from "./rate_checker.ts";
 
 /** The message fields that the checker reads. */

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type QueueSettings, queueSettings } from "../../../queue/mod.ts";
+import { type QueueSettings, queueSettings } from "../../../server/queue/mod.ts";
 import { KeyChecker } from "./key_checker.ts";
 
 /**

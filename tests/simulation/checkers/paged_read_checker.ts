@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { Shard } from "../../../broker/shard/shard.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { Ready } from "../../../raft/mod.ts";
 import { CorruptRecordError, isUnreadable, PagedEntry } from "../../../storage/mod.ts";
 import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";

@@ -10,9 +10,9 @@
  */
 
 import type { Entry } from "../../../raft/mod.ts";
-import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../queue/mod.ts";
-import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
-import type { Shard } from "../../../broker/mod.ts";
+import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../server/queue/mod.ts";
+import { deadLetterTargetOf } from "../../../server/queue/routing/dead_letter_route.ts";
+import type { Shard } from "../../../server/broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { BackupChecker } from "./backup_checker.ts";
 import { Conservation } from "./conservation.ts";

@@ -21,7 +21,7 @@
  */
 
 import type { Entry, Message, Ready } from "../../../raft/mod.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { RewriteSummary } from "../../../storage/mod.ts";
 import type { World } from "../world/world.ts";
 import { type DiskFaults, ShardHistory } from "./shard_history.ts";

@@ -16,7 +16,7 @@
  */
 
 import type { PartitionReport, QueueReport } from "../../../client/mod.ts";
-import { isReplyQueue, type QueueInfo } from "../../../queue/mod.ts";
+import { isReplyQueue, type QueueInfo } from "../../../server/queue/mod.ts";
 import { type Conservation, countsText } from "./conservation.ts";
 import { Ledger } from "./ledger.ts";
 import type { World } from "../world/world.ts";

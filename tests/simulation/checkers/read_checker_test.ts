@@ -3,7 +3,7 @@ import { Conservation } from "./conservation.ts";
 import { plainConsumer, plainMessage, standalonePartition } from "../model/_testing.ts";
 import { ReadChecker } from "./read_checker.ts";
 import { Violation, World } from "../world/world.ts";
-import { queueSettings } from "../../../queue/mod.ts";
+import { queueSettings } from "../../../server/queue/mod.ts";
 
 const partitionId = 7;
 

@@ -6,9 +6,9 @@
  */
 
 import type { Configuration, Entry, Message, Ready } from "../../../raft/mod.ts";
-import { liveSetOf } from "../../../broker/snapshots/live_set.ts";
-import { NODE_ID_MAX, nodeOf } from "../../../broker/mod.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import { liveSetOf } from "../../../server/broker/snapshots/live_set.ts";
+import { NODE_ID_MAX, nodeOf } from "../../../server/broker/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { digestOf } from "../world/digest.ts";
 import type { World } from "../world/world.ts";
 

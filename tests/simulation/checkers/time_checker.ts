@@ -10,7 +10,7 @@
  */
 
 import { EntryKind, type Ready } from "../../../raft/mod.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { commandTimestampMs } from "../../../lib/wire/mod.ts";
 import { EPOCH_MS, type World } from "../world/world.ts";
 

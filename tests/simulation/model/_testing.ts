@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type QueueSettings, queueSettings } from "../../../queue/mod.ts";
+import { type QueueSettings, queueSettings } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { ModelConsumer, NewMessage } from "./message_model.ts";
 import { ModelPartition } from "./partition_model.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Command, Reply } from "../../../queue/mod.ts";
+import type { Command, Reply } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { ShardHost } from "./shard_host.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { fingerprintOf, formatFingerprint } from "../../../queue/dedup/fingerprint.ts";
+import { fingerprintOf, formatFingerprint } from "../../../server/queue/dedup/fingerprint.ts";
 import { isAlive, type ModelMessage, type NewMessage } from "./message_model.ts";
 
 /**

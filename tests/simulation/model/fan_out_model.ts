@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { QueueSettings, TransferTarget } from "../../../queue/mod.ts";
+import type { QueueSettings, TransferTarget } from "../../../server/queue/mod.ts";
 import { partitionOfKey } from "../../../lib/wire/mod.ts";
 import type { ModelMessage } from "./message_model.ts";
 

@@ -11,8 +11,8 @@ import {
   type Membership,
   parseMembership,
   parseTicket,
-} from "../../../queue/format/job_batch.ts";
-import type { Command, CommandOf, Reply, Transfer } from "../../../queue/mod.ts";
+} from "../../../server/queue/format/job_batch.ts";
+import type { Command, CommandOf, Reply, Transfer } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../lib/wire/mod.ts";
 import { isAlive, type ModelMessage } from "./message_model.ts";

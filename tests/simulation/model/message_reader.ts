@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PublishDetails, QueueSettings } from "../../../queue/mod.ts";
+import type { PublishDetails, QueueSettings } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import {
   decodeCommand,
@@ -13,8 +13,8 @@ import {
   messageStart,
   publishedWith,
 } from "../../../lib/wire/mod.ts";
-import { JobBatchHeader } from "../../../queue/format/job_batch.ts";
-import { scopedKey } from "../../../queue/messages/member_keys.ts";
+import { JobBatchHeader } from "../../../server/queue/format/job_batch.ts";
+import { scopedKey } from "../../../server/queue/messages/member_keys.ts";
 import { nameOfMessage } from "./message_name.ts";
 import type { NewMessage } from "./message_model.ts";
 

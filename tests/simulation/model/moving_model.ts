@@ -11,10 +11,13 @@ import type {
   ArriveMessagesCommand,
   ArriveStateCommand,
   CommandOf,
-} from "../../../queue/format/commands.ts";
-import { translateId } from "../../../queue/tables/foreign_ids.ts";
-import type { SessionSnapshot, SnapshotPart } from "../../../queue/format/machine_snapshot.ts";
-import type { Reply } from "../../../queue/mod.ts";
+} from "../../../server/queue/format/commands.ts";
+import { translateId } from "../../../server/queue/tables/foreign_ids.ts";
+import type {
+  SessionSnapshot,
+  SnapshotPart,
+} from "../../../server/queue/format/machine_snapshot.ts";
+import type { Reply } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { AccessModel } from "./access_model.ts";
 import type { ModelPartition, PartitionHost } from "./partition_model.ts";

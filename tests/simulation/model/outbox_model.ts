@@ -14,7 +14,7 @@ import {
   DEFAULT_LIMITS,
   type Transfer,
   type TransferTarget,
-} from "../../../queue/mod.ts";
+} from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { isEphemeral } from "./fan_out_model.ts";
 import {

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import type { Transfer } from "../../../queue/mod.ts";
+import type { Transfer } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { nameOfDead } from "./message_name.ts";
 import { OutboxModel } from "./outbox_model.ts";

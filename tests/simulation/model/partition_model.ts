@@ -7,15 +7,15 @@
  * @module
  */
 
-import { CANCELLATION_BOUNDS } from "../../../queue/format/cancellation.ts";
+import { CANCELLATION_BOUNDS } from "../../../server/queue/format/cancellation.ts";
 import {
   type CommandOf,
   isDeadLetterQueue,
   type QueueSettings,
   SHARED_CONSUMER_ID,
-} from "../../../queue/mod.ts";
-import { backoffMs } from "../../../queue/messages/backoff.ts";
-import type { DeathReason } from "../../../queue/format/transfer.ts";
+} from "../../../server/queue/mod.ts";
+import { backoffMs } from "../../../server/queue/messages/backoff.ts";
+import type { DeathReason } from "../../../server/queue/format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
 import { JobRecordModel } from "./job_record_model.ts";
 import { KeyChecker } from "../checkers/key_checker.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { CommandOf, Reply } from "../../../queue/mod.ts";
+import type { CommandOf, Reply } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { ShardHost } from "./shard_host.ts";
 

@@ -26,11 +26,11 @@
  * @module
  */
 
-import { FINGERPRINT_CHARACTERS } from "../../../queue/dedup/fingerprint.ts";
+import { FINGERPRINT_CHARACTERS } from "../../../server/queue/dedup/fingerprint.ts";
 import { hashed } from "./dedup_model.ts";
 import { failsWhenFull } from "../../../lib/wire/commands/publish_batch.ts";
-import { BACKUP_HOME } from "../../../queue/tables/foreign_ids.ts";
-import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
+import { BACKUP_HOME } from "../../../server/queue/tables/foreign_ids.ts";
+import { deadLetterTargetOf } from "../../../server/queue/routing/dead_letter_route.ts";
 import { AccessModel } from "./access_model.ts";
 import { type Entry, EntryKind } from "../../../raft/mod.ts";
 import {
@@ -42,7 +42,7 @@ import {
   type Redrive,
   type Reply,
   type Transfer,
-} from "../../../queue/mod.ts";
+} from "../../../server/queue/mod.ts";
 import { commandTimestampMs, decodeCommand, publishedWith } from "../../../lib/wire/mod.ts";
 import { isEphemeral } from "./fan_out_model.ts";
 import { DeliveryChecker } from "../checkers/delivery_checker.ts";
@@ -136,7 +136,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly posted = new Map<string, number>();
   index = 0;
   nowMs = 0;
-  /** The feature level of the machine. See `queue/format/feature_level.ts`. */
+  /** The feature level of the machine. See `server/queue/format/feature_level.ts`. */
   level = 0;
   /** How far the cluster clock is ahead of log time. */
   calendarAheadMs = 0;

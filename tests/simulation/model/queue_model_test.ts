@@ -7,7 +7,7 @@ import {
   queueSettings,
   type Reply,
   ShardMachine,
-} from "../../../queue/mod.ts";
+} from "../../../server/queue/mod.ts";
 import {
   decodeCommand,
   type EncodableCommand,

@@ -9,7 +9,7 @@
  */
 
 import type { Entry } from "../../../raft/mod.ts";
-import type { Reply, Schedule, ScheduleCommand } from "../../../queue/mod.ts";
+import type { Reply, Schedule, ScheduleCommand } from "../../../server/queue/mod.ts";
 import { decodeMessage, messageEnd, messageStart } from "../../../lib/wire/mod.ts";
 import type { ShardHost } from "./shard_host.ts";
 

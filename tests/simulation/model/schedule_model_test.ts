@@ -1,5 +1,5 @@
 import { assertThrows } from "@std/assert";
-import type { Schedule } from "../../../queue/mod.ts";
+import type { Schedule } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { encodeFireSchedule } from "../../../lib/wire/mod.ts";
 import { ScheduleModel } from "./schedule_model.ts";

@@ -12,8 +12,8 @@ import {
   SettleOperation,
   SettleStatus,
   SHARED_CONSUMER_ID,
-} from "../../../queue/mod.ts";
-import { HOMES_MAX, translateId } from "../../../queue/tables/foreign_ids.ts";
+} from "../../../server/queue/mod.ts";
+import { HOMES_MAX, translateId } from "../../../server/queue/tables/foreign_ids.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { namesPublishedWith } from "./message_reader.ts";
 import type { OutboxModel } from "./outbox_model.ts";

@@ -2,19 +2,19 @@
  * Models the subscriptions of topics, and routes messages without an index.
  *
  * The model has no catalog. It takes from the machine which queues and topics exist, their partition
- * counts and the fallbacks. `queue/_model/` checks those.
+ * counts and the fallbacks. `server/queue/_model/` checks those.
  *
  * @module
  */
 
-import { naiveWalk } from "../../../queue/_model/routing_model.ts";
+import { naiveWalk } from "../../../server/queue/_model/routing_model.ts";
 import {
   ROUTING_KEY_HEADER,
   type Subscription,
   subscriptionKey,
   topicTarget,
-} from "../../../queue/format/topic.ts";
-import type { CommandOf, QueueInfo } from "../../../queue/mod.ts";
+} from "../../../server/queue/format/topic.ts";
+import type { CommandOf, QueueInfo } from "../../../server/queue/mod.ts";
 import type { ModelMessage } from "./message_model.ts";
 
 /** The machine's catalog, after the current entry. */

@@ -5,8 +5,8 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import type { Shard } from "../../../broker/shard/shard.ts";
-import { FEATURE_LEVEL } from "../../../queue/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
+import { FEATURE_LEVEL } from "../../../server/queue/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { ScenarioHarness } from "./harness.ts";
 

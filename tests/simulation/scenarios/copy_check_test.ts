@@ -1,11 +1,11 @@
 /**
- * The startup check for copied data directories (`broker/node/copy_check.ts`).
+ * The startup check for copied data directories (`server/broker/node/copy_check.ts`).
  *
  * @module
  */
 
 import { assertEquals, assertInstanceOf, assertStringIncludes } from "@std/assert";
-import { DuplicateNodeError } from "../../../broker/peers/duplicates.ts";
+import { DuplicateNodeError } from "../../../server/broker/peers/duplicates.ts";
 import { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import { DataDirectory } from "../../../storage/mod.ts";
 import { Clone } from "../identity_faults.ts";

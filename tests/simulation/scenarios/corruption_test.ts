@@ -5,10 +5,10 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { recoverNode } from "../../../broker/recovery/recover_node.ts";
-import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
-import { FEATURES } from "../../../queue/mod.ts";
+import { recoverNode } from "../../../server/broker/recovery/recover_node.ts";
+import { planRecovery } from "../../../server/broker/recovery/recovery_plan.ts";
+import { inspectSurvivor } from "../../../server/broker/recovery/survivor.ts";
+import { FEATURES } from "../../../server/queue/mod.ts";
 import { readShardRecords } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";

@@ -5,9 +5,9 @@
  */
 
 import { assert, assertEquals, assertInstanceOf, assertStringIncludes } from "@std/assert";
-import { SecondClusterError } from "../../../broker/cluster/bootstrap_guard.ts";
-import { DuplicateNodeError } from "../../../broker/peers/duplicates.ts";
-import { forkNode, planFork } from "../../../broker/recovery/fork_node.ts";
+import { SecondClusterError } from "../../../server/broker/cluster/bootstrap_guard.ts";
+import { DuplicateNodeError } from "../../../server/broker/peers/duplicates.ts";
+import { forkNode, planFork } from "../../../server/broker/recovery/fork_node.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone, swapAddresses } from "../identity_faults.ts";
 import { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";

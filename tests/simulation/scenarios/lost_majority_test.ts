@@ -9,9 +9,9 @@ import {
   inspectSurvivor,
   RecoveryError,
   type Survivor,
-} from "../../../broker/recovery/survivor.ts";
-import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
-import { recoverNode } from "../../../broker/recovery/recover_node.ts";
+} from "../../../server/broker/recovery/survivor.ts";
+import { planRecovery } from "../../../server/broker/recovery/recovery_plan.ts";
+import { recoverNode } from "../../../server/broker/recovery/recover_node.ts";
 import { newDisk } from "../../../storage/_testing.ts";
 import { shardsIn } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";

@@ -5,9 +5,9 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { JOIN_TIMEOUT_MS } from "../../../broker/common/member_rules.ts";
-import { nodeOf } from "../../../broker/mod.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import { JOIN_TIMEOUT_MS } from "../../../server/broker/common/member_rules.ts";
+import { nodeOf } from "../../../server/broker/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { EncodableCommand } from "../../../lib/wire/mod.ts";
 import { ADMIN_TOKEN, type SimulatedNode } from "../cluster.ts";
 import { Machine } from "../world/world.ts";

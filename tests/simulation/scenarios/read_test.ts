@@ -6,7 +6,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { RequestTimeoutError } from "../../../mod.ts";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /** Several times the 4,096 entries that one event loop turn applies at most. */

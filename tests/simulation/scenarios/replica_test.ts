@@ -5,11 +5,11 @@
  */
 
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
-import { NODE_ID_MAX, nodeOf } from "../../../broker/mod.ts";
-import { recoverNode } from "../../../broker/recovery/recover_node.ts";
-import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
-import { DivergedNodeError } from "../../../broker/replication/divergence.ts";
+import { NODE_ID_MAX, nodeOf } from "../../../server/broker/mod.ts";
+import { recoverNode } from "../../../server/broker/recovery/recover_node.ts";
+import { planRecovery } from "../../../server/broker/recovery/recovery_plan.ts";
+import { inspectSurvivor } from "../../../server/broker/recovery/survivor.ts";
+import { DivergedNodeError } from "../../../server/broker/replication/divergence.ts";
 import { isJoint } from "../../../raft/mod.ts";
 import { decodeFrame, encodeRaftMessage, encodeReplicaNotice } from "../../../lib/wire/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";

@@ -5,13 +5,13 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { sampleBackup } from "../../../broker/backup/_testing.ts";
-import { BackupReader } from "../../../broker/backup/backup_reader.ts";
-import { Restorer } from "../../../broker/restore/restoration.ts";
+import { sampleBackup } from "../../../server/broker/backup/_testing.ts";
+import { BackupReader } from "../../../server/broker/backup/backup_reader.ts";
+import { Restorer } from "../../../server/broker/restore/restoration.ts";
 import { runRestore } from "../../../cli/backup/run_restore.ts";
 import { coreOf } from "../../../client/client.ts";
 import { Restoration } from "../../../client/manage/restoration.ts";
-import { FEATURE_LEVEL } from "../../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../../server/queue/mod.ts";
 import { type ScenarioClient, ScenarioHarness } from "./harness.ts";
 
 /** Restores a queue with four messages in two partitions, with a fault at each request. */

@@ -7,10 +7,10 @@
  */
 
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
-import { recoverNode } from "../../../broker/recovery/recover_node.ts";
-import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
-import { DivergedNodeError } from "../../../broker/replication/divergence.ts";
+import { recoverNode } from "../../../server/broker/recovery/recover_node.ts";
+import { planRecovery } from "../../../server/broker/recovery/recovery_plan.ts";
+import { inspectSurvivor } from "../../../server/broker/recovery/survivor.ts";
+import { DivergedNodeError } from "../../../server/broker/replication/divergence.ts";
 import type { Client } from "../../../client/mod.ts";
 import { healthOf } from "../../../lib/health/cluster_health.ts";
 import { findingsOf } from "../../../lib/health/findings.ts";

@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { NODE_ID_MAX } from "../../../broker/mod.ts";
+import { NODE_ID_MAX } from "../../../server/broker/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { backUp, replicaOf, rollBack } from "./disks.ts";
 import { ScenarioHarness } from "./harness.ts";

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "@std/assert";
-import type { Shard } from "../../../broker/shard/shard.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 Deno.test("a leader does not begin its term until it has applied all confirmed entries", async () => {

@@ -5,8 +5,8 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Shard } from "../../../broker/shard/shard.ts";
-import { FEATURE_LEVEL, FEATURES } from "../../../queue/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
+import { FEATURE_LEVEL, FEATURES } from "../../../server/queue/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /**

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { WriteLine } from "../../../broker/mod.ts";
+import type { WriteLine } from "../../../server/broker/mod.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import { type PlannedEvent, Timeline } from "./clock.ts";
 import { Counters } from "./counters.ts";

@@ -14,7 +14,7 @@ import {
   serviceOf,
 } from "../../../http/sqs/protocol/shapes.ts";
 import { type Client, connect } from "../../../mod.ts";
-import type { QueueSettings } from "../../../queue/format/settings.ts";
+import type { QueueSettings } from "../../../server/queue/format/settings.ts";
 import {
   type ClientRequest,
   encodePublishCommand,

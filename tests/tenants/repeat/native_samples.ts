@@ -5,10 +5,10 @@
  * @module
  */
 
-import { REQUESTS } from "../../../broker/dispatch/request_table.ts";
-import { requestsOf } from "../../../broker/requests/_testing.ts";
+import { REQUESTS } from "../../../server/broker/dispatch/request_table.ts";
+import { requestsOf } from "../../../server/broker/requests/_testing.ts";
 import type { MessageProperties } from "../../../mod.ts";
-import { SettleOperation } from "../../../queue/mod.ts";
+import { SettleOperation } from "../../../server/queue/mod.ts";
 import {
   type ClientRequest,
   encodeCommand,

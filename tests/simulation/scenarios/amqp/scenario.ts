@@ -6,7 +6,7 @@
 
 import { assertEquals } from "@std/assert";
 import { type Client, FlowMQError } from "../../../../client/mod.ts";
-import { isReplyQueue } from "../../../../queue/mod.ts";
+import { isReplyQueue } from "../../../../server/queue/mod.ts";
 import type { Counters } from "../../world/counters.ts";
 import type { Random } from "../../world/random.ts";
 import { AmqpStage, FAULTS } from "./amqp_stage.ts";

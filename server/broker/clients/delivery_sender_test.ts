@@ -1,0 +1,223 @@
+import { assert, assertEquals, assertStrictEquals } from "@std/assert";
+import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
+import {
+  decodeFrame,
+  encodePublishCommand,
+  PushType,
+  visitDeliveries,
+} from "../../../lib/wire/mod.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { ShardHost } from "../cluster/shard_host.ts";
+import type { Shard } from "../shard/shard.ts";
+import { ShardClients } from "../shard/shard_clients.ts";
+
+const consumer = { sessionId: 2, consumerId: 1, partitionId: 5 };
+
+/** A leader with one partition and one consumer. The test ends each turn explicitly. */
+class Rig {
+  readonly #machine = new ShardMachine({ shard: 0 });
+  readonly #clients: ShardClients;
+  readonly #link: ClientLink;
+  /** The offset and delivery count of each delivery sent since the last check. */
+  #sent: [number, number][] = [];
+  #index = 0;
+
+  /** `link` overrides parts of the default link, which accepts each frame immediately. */
+  constructor(link: Partial<ClientLink> = {}, isBound = true) {
+    const data = encodePublishCommand({ ...consumer, baseSequence: 0 }, [
+      { body: new Uint8Array(1) },
+    ]);
+    const store = {
+      borrowEntry: (index: number) => ({ index, term: 1, data }),
+      isRecent: () => true,
+    };
+    const dateOf = (ms: number) => ms;
+    const wake = () => {};
+    const shard = {
+      id: 0,
+      term: 1,
+      machine: this.#machine,
+      store,
+      dateOf,
+      wake,
+    } as unknown as Shard;
+    this.#clients = new ShardClients(shard, {} as ShardHost);
+    const settings = queueSettings({ backoffFirstMs: 0 });
+    const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
+    this.apply({ kind: "createPartition", partitionId: 5, ...identity });
+    this.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
+    const quick = { closed: false, waitingBytes: 0, send: (frame: Uint8Array) => this.#see(frame) };
+    this.#link = { ...quick, ...link } as ClientLink;
+    if (isBound) this.bind();
+  }
+
+  bind(): void {
+    this.#clients.bind(consumer.sessionId, this.#link, this.#index);
+  }
+
+  apply(command: Command, answer = () => {}): void {
+    const index = ++this.#index;
+    this.#machine.apply({ index, term: 1, timestampMs: 1_000 }, command);
+    answer();
+    this.#clients.execute(this.#machine.effects);
+  }
+
+  publish(baseSequence: number): void {
+    this.apply({ kind: "publish", ...consumer, baseSequence, count: 1, bytes: 1 });
+  }
+
+  attach(held: [offset: number, deliveryCount: number][], prefetch = 10): void {
+    const { sessionId, consumerId, partitionId } = consumer;
+    this.apply(
+      { kind: "attachConsumer", ...consumer, prefetch, drain: false },
+      () => this.#clients.deliverMissing(sessionId, consumerId, partitionId, held),
+    );
+  }
+
+  /** Acks (0) or nacks (1) the first delivery of a message. */
+  settle(operation: 0 | 1, offset: number): void {
+    this.apply({
+      kind: "settle",
+      ...consumer,
+      operation,
+      offsets: [offset],
+      deliveryCounts: [1],
+    });
+  }
+
+  respondAfterDeliveries(send: () => void): void {
+    this.#clients.deliveries.respondAfterDeliveries(this.#link, send);
+  }
+
+  endTurn(): [number, number][] {
+    this.#clients.deliveries.flush();
+    return this.#sent.splice(0);
+  }
+
+  #see(bytes: Uint8Array): void {
+    const { type, payload } = decodeFrame(bytes);
+    assertEquals(type, PushType.deliver);
+    visitDeliveries(payload, (offset, count) => this.#sent.push([offset, count]));
+  }
+}
+
+Deno.test("a delivery that crossed an attach and is settled in the same turn is not resent", () => {
+  const rig = new Rig();
+  rig.attach([]);
+  for (const sequence of [0, 1, 2]) rig.publish(sequence);
+  assertEquals(rig.endTurn(), [[0, 1], [1, 1], [2, 1]]);
+  // The client reattaches before these arrive, and settles two of them as soon as they do.
+  rig.attach([]);
+  rig.settle(0, 0);
+  rig.settle(1, 1);
+  rig.publish(3);
+  assertEquals(rig.endTurn(), [[2, 1], [1, 2], [3, 1]]);
+});
+
+Deno.test("a leader that replays its log sends no old deliveries to a client that attaches", () => {
+  const rig = new Rig({}, false);
+  rig.apply({ kind: "attachConsumer", ...consumer, prefetch: 10, drain: false });
+  rig.publish(0);
+  rig.settle(0, 0);
+  rig.bind();
+  assertEquals(rig.endTurn(), []);
+});
+
+/**
+ * A consumer that gets a large frame in each turn, over a link that the test flushes explicitly.
+ */
+function longFrames(keepsNoFrames: boolean): { next(): Uint8Array; flush(): Promise<void> } {
+  const frames: Uint8Array[] = [];
+  const { promise: flushed, resolve } = Promise.withResolvers<void>();
+  const rig = new Rig({
+    keepsNoFrames,
+    send: (frame) => frames.push(frame),
+    flushed: () => flushed,
+  });
+  rig.attach([], 10_000);
+  let sequence = 0;
+  return {
+    next() {
+      for (let i = 0; i < 50; i++) rig.publish(sequence++);
+      rig.endTurn();
+      return frames.pop()!;
+    },
+    flush() {
+      resolve();
+      return flushed;
+    },
+  };
+}
+
+function firstOffsetIn(frame: Uint8Array): number {
+  const offsets: number[] = [];
+  visitDeliveries(decodeFrame(frame).payload, (offset) => offsets.push(offset));
+  return offsets[0]!;
+}
+
+Deno.test("a large frame's buffer is reused only after the frame was sent", async () => {
+  const { next, flush } = longFrames(true);
+  // Take more frames than the pool has buffers.
+  const waiting = Array.from({ length: 12 }, next);
+  assertEquals(waiting.map(firstOffsetIn), waiting.map((_, turn) => 50 * turn));
+  await flush();
+  const later = next();
+  assertStrictEquals(later.buffer, waiting[7]!.buffer);
+  assertEquals(firstOffsetIn(later), 600);
+});
+
+Deno.test("a link that retains frames gets a new buffer for each", async () => {
+  const { next, flush } = longFrames(false);
+  const kept = next();
+  await flush();
+  assertEquals([next(), kept].map(firstOffsetIn), [50, 0]);
+});
+
+/** A consumer with a backlog, over a link that gets credit for one delivery in each turn. */
+function shortOfCredit(): { rig: Rig; turn(): Promise<number[]> } {
+  let grant = Promise.withResolvers<void>();
+  let granted = 0;
+  const rig = new Rig({
+    credit: {
+      bytesFor: (bytes) => granted-- > 0 ? bytes : 0,
+      whenAvailable: () => (grant = Promise.withResolvers()).promise,
+      reserve() {},
+    },
+  });
+  rig.attach([], 100);
+  let sequence = 0;
+  while (sequence < 3) rig.publish(sequence++);
+  rig.endTurn();
+  return {
+    rig,
+    async turn() {
+      rig.publish(sequence++);
+      granted = 1;
+      grant.resolve();
+      await grant.promise;
+      return rig.endTurn().map(([offset]) => offset);
+    },
+  };
+}
+
+Deno.test("a barrier waits for earlier deliveries only, while a consumer stays short of credit", async () => {
+  const { rig, turn } = shortOfCredit();
+  let isAnswered = false;
+  rig.respondAfterDeliveries(() => isAnswered = true);
+  assertEquals([await turn(), isAnswered], [[0], false]);
+  // Dropping a later delivery must not count as sending an earlier one.
+  rig.settle(0, 3);
+  assertEquals([await turn(), isAnswered], [[1], false]);
+  assertEquals([await turn(), isAnswered], [[2], true]);
+});
+
+Deno.test("the consumers of a connection take turns at its credit", async () => {
+  const { rig, turn } = shortOfCredit();
+  // It gets one message, and the first consumer all others.
+  rig.apply({ kind: "attachConsumer", ...consumer, consumerId: 2, prefetch: 1, drain: false });
+  const offsets: number[] = [];
+  for (let i = 0; i < 5; i++) offsets.push(...await turn());
+  const ofSecond = offsets.findIndex((offset, i) => offset > i);
+  assert(ofSecond === 1 || ofSecond === 2, `${offsets}`);
+  assertEquals(offsets.toSorted(), [0, 1, 2, 3, 4]);
+});

@@ -1,0 +1,49 @@
+import { assert, assertEquals } from "@std/assert";
+import { LogRig } from "../../../storage/_testing.ts";
+import { PagedEntry } from "../../../storage/mod.ts";
+import {
+  DeliverBuilder,
+  encodeArriveMessages,
+  PublishArena,
+  PublishBatch,
+  stampCommand,
+} from "../../../lib/wire/mod.ts";
+import type { RunningShard } from "../common/running_shard.ts";
+import { MessageCopier } from "./message_copier.ts";
+
+const COUNT = 700;
+
+/** A command with distinct messages. Every third is one of moved messages. */
+function commandAt(index: number): Uint8Array {
+  const batch = new PublishBatch(new PublishArena());
+  for (let i = 0; i < COUNT; i++) batch.add(`${index}/${i} `.repeat(20));
+  const dates = Array.from({ length: COUNT }, (_, i) => 5_000 + i);
+  const head = { partitionId: 1, revision: 1, after: 0, firstOffset: 0 };
+  const command = index % 3 === 0
+    ? encodeArriveMessages(head, batch, dates)
+    : batch.encodeCommand({ shard: 0, partitionId: 1, sessionId: 1, baseSequence: 0 }).slice();
+  stampCommand(command, 1_000 * index);
+  return command;
+}
+
+/** Copies messages out of log order into a frame. */
+function copyScattered(store: unknown): Uint8Array {
+  const machine = { checkpointsOf: () => undefined };
+  const shard = { store, machine, dateOf: (ms: number) => ms + 1 } as unknown as RunningShard;
+  const frame = new DeliverBuilder({ shard: 0, term: 1, consumerId: 1, partitionId: 1 }, 1);
+  const copier = new MessageCopier(shard, 1);
+  for (let i = 0; i < 60; i++) copier.add(frame, i, 1, 1 + i % 5, i * 233 % COUNT);
+  return frame.finish();
+}
+
+Deno.test("messages that are read in pages equal those from whole entries", async () => {
+  const entries = [1, 2, 3, 4, 5, 6].map((index) => {
+    return { index, term: index, kind: 0, data: commandAt(index) } as const;
+  });
+  const rig = new LogRig({ recentBytesMax: 0, loadedBytesMax: 20_000, readAheadBytes: 4_096 });
+  await rig.append(await rig.open(), entries);
+  const log = await rig.open();
+  const whole = { borrowEntry: (index: number) => entries[index - 1] };
+  assertEquals(copyScattered(log), copyScattered(whole));
+  assert(log.borrowEntry(1) instanceof PagedEntry);
+});

@@ -1,0 +1,204 @@
+/**
+ * Helpers that send responses and errors to clients.
+ *
+ * @module
+ */
+
+import type { NodeId } from "../../../raft/mod.ts";
+import type { Reply } from "../../queue/mod.ts";
+import {
+  encodeError,
+  encodeReply,
+  ErrorCode,
+  type ErrorName,
+  type Frame,
+  frameBytesMax,
+  legacyLimits,
+  MalformedFrameError,
+  type ServerReply,
+  type WireLimits,
+} from "../../../lib/wire/mod.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { Logger } from "../common/logger.ts";
+import type { Outcome } from "../common/running_shard.ts";
+import { type Refusal, refusalMessage } from "../common/demand.ts";
+
+/** The outcome of an applied command. */
+export type Applied = Outcome & { readonly kind: "applied" };
+
+/** The maximum number of partitions per request. */
+export const STATS_COUNT_MAX = 10_000;
+
+/** The largest frame that a client reads. */
+export function frameBytesMaxOf(link: ClientLink): number {
+  return link.readsLargeFrames ? frameBytesMax : legacyLimits.frameBytesMax;
+}
+
+/** Why a client before 0.5.0 cannot get a message or a response. */
+export function describeUnreadable(what: string, bytes: number): string {
+  return `${what} has ${bytes} bytes, but this client reads at most 16 MiB. ` +
+    "Upgrade it to FlowMQ 0.5.0 or later";
+}
+
+export function respond(link: ClientLink, frame: Frame, reply: ServerReply): void {
+  link.send(encodeResponse(link, frame, reply));
+}
+
+/** Encodes a reply, or an error if the reply is too large for a frame. */
+export function encodeResponse(link: ClientLink, frame: Frame, reply: ServerReply): Uint8Array {
+  const bytes = encodeReply(reply, frame.shard, frame.correlationId);
+  if (bytes.length <= frameBytesMaxOf(link)) return bytes;
+  const message = bytes.length <= frameBytesMax
+    ? describeUnreadable("The response", bytes.length)
+    : `The response is ${bytes.length} bytes, which exceeds the maximum frame size`;
+  const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
+  return encodeError(error, frame.shard, frame.correlationId);
+}
+
+/** Responds that the request's command was applied. */
+export function respondDone(link: ClientLink, frame: Frame, { term, index }: Applied): void {
+  respond(link, frame, { kind: "done", term, index });
+}
+
+export function rejectRequest(
+  link: ClientLink,
+  frame: Frame,
+  name: ErrorName,
+  message: string,
+  maybeApplied = false,
+): void {
+  const error = { code: ErrorCode[name], message, maybeApplied };
+  link.send(encodeError(error, frame.shard, frame.correlationId));
+}
+
+/** Closes a client's link after a malformed request or an internal error. */
+export function closeOnError(link: ClientLink, error: unknown, log: Logger): void {
+  if (error instanceof MalformedFrameError) {
+    const { code, message } = error;
+    link.send(encodeError({ code, message, maybeApplied: false }, 0, 0));
+  } else {
+    log.error("Internal error while serving a client", { client: link.name, error: String(error) });
+  }
+  link.close();
+}
+
+/**
+ * Rejects a request for a shard that this node does not have. The error is retryable, because the
+ * shard may just have been added.
+ */
+export function rejectNoShard(link: ClientLink, frame: Frame, nodeId: NodeId): void {
+  rejectRequest(
+    link,
+    frame,
+    "noLeader",
+    `Shard ${frame.shard} is not available on node ${nodeId} yet`,
+  );
+}
+
+/**
+ * Rejects a request because the node is still starting, or waiting for the other initial members.
+ */
+export function rejectStarting(
+  link: ClientLink,
+  frame: Frame,
+  nodeId: NodeId,
+  waitsFor: readonly NodeId[],
+): void {
+  const message = waitsFor.length === 0
+    ? `Node ${nodeId} is starting`
+    : `Node ${nodeId} is waiting for node ${waitsFor.join(", ")}: ` +
+      "a new cluster needs all of its initial members to bootstrap";
+  rejectRequest(link, frame, "noLeader", message);
+}
+
+export function rejectHalted(link: ClientLink, frame: Frame): void {
+  const message = `Shard ${frame.shard} is halted by a bug in FlowMQ, and needs a repair. ` +
+    "See: flowmq cluster status";
+  rejectRequest(link, frame, "shardHalted", message);
+}
+
+export function rejectTooMany(link: ClientLink, frame: Frame, count: number): void {
+  const message = `Too many partitions in one request: ${count} (the limit is ${STATS_COUNT_MAX})`;
+  rejectRequest(link, frame, "invalidArgument", message);
+}
+
+/** Rejects a batch with an oversized message. The client can resend the others. */
+export function rejectTooLarge(
+  link: ClientLink,
+  frame: Frame,
+  position: number,
+  { messageBytesMax: bytesMax }: Pick<WireLimits, "messageBytesMax">,
+): void {
+  const message = `Message ${position} of the batch is over the limit of ${bytesMax} bytes`;
+  const error = { code: ErrorCode.messageTooLarge, message, maybeApplied: false, bytesMax };
+  link.send(encodeError(error, frame.shard, frame.correlationId));
+}
+
+/** Rejects a request because the shard's proposal backlog is full. */
+export function rejectOverloaded(link: ClientLink, frame: Frame): void {
+  rejectRequest(
+    link,
+    frame,
+    "overloaded",
+    `Shard ${frame.shard} is overloaded: its write backlog is full`,
+  );
+}
+
+/** Rejects a request that admission has refused. */
+export function rejectRefused(link: ClientLink, frame: Frame, refusal: Refusal): void {
+  const { code, resource } = refusal;
+  const error = { code: ErrorCode[code], message: refusalMessage(refusal), maybeApplied: false };
+  link.send(encodeError({ ...error, resource }, frame.shard, frame.correlationId));
+}
+
+/** Rejects a request whose session is not attached over this connection. */
+export function rejectConflict(link: ClientLink, frame: Frame, sessionId: number): void {
+  const message = `Session ${sessionId} is not attached over this connection`;
+  rejectRequest(link, frame, "sessionConflict", message);
+}
+
+/**
+ * Fails a request because this node lost the leadership of shard 0. The request may have been
+ * applied.
+ */
+export function rejectCatalogMoved(link: ClientLink, frame: Frame): void {
+  rejectRequest(
+    link,
+    frame,
+    "leadershipLost",
+    "The catalog leader changed during the request",
+    true,
+  );
+}
+
+export function rejectNotLeader(link: ClientLink, frame: Frame, leader: NodeId): void {
+  if (leader === 0) {
+    return rejectRequest(link, frame, "noLeader", `Shard ${frame.shard} currently has no leader`);
+  }
+  const error = {
+    code: ErrorCode.notLeader,
+    message: `Shard ${frame.shard} is led by node ${leader}`,
+    maybeApplied: false,
+    leader,
+  };
+  link.send(encodeError(error, frame.shard, frame.correlationId));
+}
+
+/** Reports a command that was not applied, or whose outcome is unknown. */
+export function rejectOutcome(
+  link: ClientLink,
+  frame: Frame,
+  outcome: Exclude<Outcome, { kind: "applied" }>,
+): void {
+  if (outcome.kind === "notLeader") return rejectNotLeader(link, frame, outcome.leader);
+  const message = `Shard ${frame.shard} lost its leader during the request`;
+  rejectRequest(link, frame, "leadershipLost", message, true);
+}
+
+/** Reports a command that the state machine rejected. */
+export function rejectWithReply(link: ClientLink, frame: Frame, reply: Reply): void {
+  if (reply.kind !== "refused") {
+    throw new Error(`Unexpected reply ${reply.kind} to a request of type ${frame.type}`);
+  }
+  rejectRequest(link, frame, reply.reason, reply.message);
+}

@@ -1,0 +1,363 @@
+/**
+ * The node as a client of its own cluster. Its requests are routed to the shard's leader like those
+ * of any client.
+ *
+ * @module
+ */
+
+import type {
+  CommandFrom,
+  CommandOf,
+  ProducerPosition,
+  QueueInfo,
+  Reply,
+  UserChanges,
+} from "../../queue/mod.ts";
+import {
+  decodeCborMap,
+  decodeFrame,
+  decodeReply,
+  encodeCbor,
+  encodeCommand,
+  encodeFrame,
+  encodeRequest,
+  ErrorCode,
+  type Frame,
+  type PartitionCounts,
+  type RequestOf,
+} from "../../../lib/wire/mod.ts";
+import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
+import type { ClientLink, RequestRouter } from "./client_link.ts";
+import type { MemberVerdict } from "../../queue/format/job_batch.ts";
+import { type PartitionTask, taskCommand } from "../../queue/catalog/partition_task.ts";
+
+/** Frame types that only nodes use among themselves, inside relays. */
+export const InternalFrameType = {
+  /** Request: a command, to be proposed in the frame's shard. */
+  command: 90,
+  /** Request: the last use of some partitions. `{partitionIds}` in CBOR. */
+  lastUses: 91,
+  /** Reply, once the command is applied: a {@linkcode CommandResponse} in CBOR. */
+  commandReply: 190,
+  /** Reply: `{lastUses}` in CBOR, in the order of the request. See {@linkcode LastUse}. */
+  lastUsesReply: 191,
+} as const;
+
+/** Whether only a node may send a request. */
+export function isInternal({ type }: Frame): boolean {
+  return type === InternalFrameType.command || type === InternalFrameType.lastUses;
+}
+
+/**
+ * When clients last consumed from a partition, in log time; `null` if it is in use or not in the
+ * shard.
+ */
+export type LastUse = number | null;
+
+/** The result of an internal command. */
+export interface CommandResponse {
+  /** Why the state machine rejected it. */
+  readonly refused?: string;
+  /** After a transfer: the last ID that the target has accepted. */
+  readonly takenId?: number;
+  /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
+  readonly grownTo?: number;
+  /** After a transfer that was rejected because it does not fit: how many of its messages would. */
+  readonly capacity?: number;
+  /** After `deletePartition`: the partition's next offset, unless it is 0 or unknown. */
+  readonly endOffset?: number;
+  /** After `reportBatch`. */
+  readonly verdict?: MemberVerdict;
+  /** After `copyUsers`: the shard's current user revision. */
+  readonly revision?: number;
+  /** The progress of a partition that is moving into the shard. */
+  readonly arriving?: ArrivalProgress;
+  /** Whether the requesting node may bootstrap the new shards. */
+  readonly isFounder?: boolean;
+  /** For a named producer's session: its position in each partition. */
+  readonly producers?: readonly ProducerPosition[];
+}
+
+export interface TransferResponse extends Pick<CommandResponse, "grownTo" | "capacity"> {
+  readonly takenId: number;
+}
+
+/** The progress of a partition that is moving into a shard: see the `arriving` reply. */
+export type ArrivalProgress = Omit<Extract<Reply, { kind: "arriving" }>, "kind">;
+
+export function encodeCommandReply(correlationId: number, response: CommandResponse): Uint8Array {
+  return encodeFrame(InternalFrameType.commandReply, 0, correlationId, encodeCbor(response));
+}
+
+export function encodeLastUses(correlationId: number, lastUses: readonly LastUse[]): Uint8Array {
+  const payload = encodeCbor({ lastUses });
+  return encodeFrame(InternalFrameType.lastUsesReply, 0, correlationId, payload);
+}
+
+interface Waiting {
+  readonly resolve: (frame: Frame) => void;
+  readonly reject: (error: Error) => void;
+  readonly timer: TimerId;
+}
+
+/** Sends cluster-internal requests to shard leaders. */
+export interface ClusterClient {
+  /** Also routes the requests that shards forward for their clients. */
+  readonly router: RequestRouter;
+  /**
+   * Proposes a command, and waits until it is applied.
+   *
+   * @throws {Error} If it was rejected or its outcome is unknown. The same applies to the methods
+   *   below; all can be retried.
+   */
+  submit(shardId: number, command: CommandFrom<"node">): Promise<void>;
+  /** Performs a task of the catalog, and returns what `partitionDone` must report. */
+  perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">>;
+  /** Proposes a transfer in the shard of its partition. */
+  transfer(shardId: number, command: Uint8Array): Promise<TransferResponse>;
+  /** Copies part of a moving partition to its new shard. Returns the progress. */
+  arrive(shardId: number, command: Uint8Array): Promise<ArrivalProgress>;
+  /**
+   * Registers another shard's session in a shard. For a named producer, returns its position in
+   * each partition.
+   */
+  openSession(
+    shardId: number,
+    session: Omit<CommandOf<"openSession">, "kind">,
+  ): Promise<readonly ProducerPosition[] | undefined>;
+  /** Reports the counts of a partition's members to their job batch. */
+  reportBatch(
+    shardId: number,
+    report: Omit<CommandOf<"reportBatch">, "kind">,
+  ): Promise<MemberVerdict>;
+  /** Updates a shard's copy of the users. Returns its new revision. */
+  copyUsers(shardId: number, changes: UserChanges): Promise<number>;
+  /** Returns whether a node may bootstrap the new shards. */
+  bootstrapShards(query: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean>;
+  /** Returns the last use of some partitions of a shard. */
+  lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]>;
+  /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
+  findQueue(name: string): Promise<QueueInfo | undefined>;
+  /** Returns the policies that cover a queue. */
+  policiesOf(queue: string): Promise<readonly Policy[]>;
+  /** Returns whether a shard may have a job with a custom id in transit to one of the targets. */
+  searchTransit(shardId: number, targets: readonly string[], customId: string): Promise<boolean>;
+  /** Returns the counts of all partitions of a queue. */
+  queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
+}
+
+/** The timeout of a request, after which the caller retries. */
+const TIMEOUT_MS = 5_000;
+
+export class InternalClient implements ClientLink, ClusterClient {
+  readonly name = "this node";
+  readonly relayed = false;
+  readonly isNode = true;
+  readonly closed = false;
+  readonly waitingBytes = 0;
+  readonly #clock: Clock;
+  readonly #waiting = new Map<number, Waiting>();
+  #correlationId = 0;
+
+  readonly router: RequestRouter;
+
+  constructor(router: RequestRouter, clock: Clock) {
+    this.router = router;
+    this.#clock = clock;
+  }
+
+  async submit(shardId: number, command: CommandFrom<"node">): Promise<void> {
+    await this.#propose(shardId, encodeCommand(command));
+  }
+
+  async perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">> {
+    const { endOffset } = await this.#propose(task.shard, encodeCommand(taskCommand(task)));
+    return endOffset === undefined ? {} : { endOffset };
+  }
+
+  async transfer(shardId: number, command: Uint8Array): Promise<TransferResponse> {
+    const { takenId, grownTo, capacity } = await this.#propose(shardId, command);
+    if (takenId === undefined) {
+      throw new Error(`Unexpected response from shard ${shardId} to a transfer`);
+    }
+    if (capacity !== undefined) return { takenId, capacity };
+    return grownTo === undefined ? { takenId } : { takenId, grownTo };
+  }
+
+  async arrive(shardId: number, command: Uint8Array): Promise<ArrivalProgress> {
+    const { arriving } = await this.#propose(shardId, command);
+    if (arriving === undefined) {
+      throw new Error(`Unexpected response from shard ${shardId} to a move`);
+    }
+    return arriving;
+  }
+
+  async openSession(
+    shardId: number,
+    session: Omit<CommandOf<"openSession">, "kind">,
+  ): Promise<readonly ProducerPosition[] | undefined> {
+    const command = encodeCommand({ kind: "openSession", ...session });
+    return (await this.#propose(shardId, command)).producers;
+  }
+
+  async reportBatch(
+    shardId: number,
+    report: Omit<CommandOf<"reportBatch">, "kind">,
+  ): Promise<MemberVerdict> {
+    const command = encodeCommand({ kind: "reportBatch", ...report });
+    const { verdict } = await this.#propose(shardId, command);
+    if (verdict === undefined) {
+      throw new Error(`Unexpected response from shard ${shardId} to reportBatch`);
+    }
+    return verdict;
+  }
+
+  async copyUsers(shardId: number, changes: UserChanges): Promise<number> {
+    const command = encodeCommand({ kind: "copyUsers", ...changes });
+    const { revision } = await this.#propose(shardId, command);
+    if (revision === undefined) {
+      throw new Error(`Unexpected response from shard ${shardId} to copyUsers`);
+    }
+    return revision;
+  }
+
+  async bootstrapShards(query: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean> {
+    const command = encodeCommand({ kind: "foundShards", ...query });
+    const { isFounder } = await this.#propose(0, command);
+    if (isFounder === undefined) throw new Error("Unexpected response from shard 0 to foundShards");
+    return isFounder;
+  }
+
+  async lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]> {
+    const query = encodeCbor({ partitionIds });
+    const { lastUses, lastUsesReply } = InternalFrameType;
+    const frame = await this.#request(shardId, (id) => encodeFrame(lastUses, shardId, id, query));
+    if (frame.type !== lastUsesReply) throw new Error(`Shard ${shardId} is not available`);
+    return decodeCborMap(frame.payload).lastUses as readonly LastUse[];
+  }
+
+  async findQueue(name: string): Promise<QueueInfo | undefined> {
+    const frame = await this.#request(0, (id) => encodeRequest({ kind: "findQueue", name }, 0, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "queueReply") return reply.queue;
+    if (reply.kind === "error" && reply.code === ErrorCode.queueNotFound) return undefined;
+    throw new Error(
+      reply.kind === "error"
+        ? reply.message
+        : `Unexpected response from the catalog: ${reply.kind}`,
+    );
+  }
+
+  async policiesOf(queue: string): Promise<readonly Policy[]> {
+    const request = { kind: "listPolicies", queue } as const;
+    const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "policyList") return reply.policies;
+    throw new Error(`The policies of queue ${JSON.stringify(queue)} are not available`);
+  }
+
+  async searchTransit(
+    shard: number,
+    targets: readonly string[],
+    customId: string,
+  ): Promise<boolean> {
+    const request = { kind: "searchTransit", targets, customId } as const;
+    const frame = await this.#request(shard, (id) => encodeRequest(request, shard, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "jobInTransit") return reply.mayBeInTransit;
+    throw new Error(`Shard ${shard} is not available`);
+  }
+
+  async queueStats({ name, partitions }: QueueInfo): Promise<readonly PartitionCounts[]> {
+    const counts: PartitionCounts[] = [];
+    for (const [shard, own] of Map.groupBy(partitions, ({ shard }) => shard)) {
+      const partitionIds = own.map(({ id }) => id);
+      const request = { kind: "queueStats", partitionIds } as const;
+      const frame = await this.#request(shard, (id) => encodeRequest(request, shard, id));
+      const reply = decodeReply(frame.type, frame.payload);
+      if (reply.kind === "queueStatsReply") counts.push(...reply.partitions);
+    }
+    if (counts.length === partitions.length) return counts;
+    throw new Error(`Some partitions of queue ${JSON.stringify(name)} are not available`);
+  }
+
+  /**
+   * Changes a user, with admin permissions.
+   *
+   * @throws {Error} If the request was rejected or its outcome is unknown.
+   */
+  async setUser(request: RequestOf<"setUser">): Promise<void> {
+    const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "userReply") return;
+    throw new Error(
+      reply.kind === "error" ? reply.message : `Unexpected response from shard 0: ${reply.kind}`,
+    );
+  }
+
+  /**
+   * Closes a session of any user.
+   *
+   * @throws {Error} If the request was rejected or its outcome is unknown.
+   */
+  async closeSession(shardId: number, sessionId: number): Promise<void> {
+    const request = { kind: "closeSession", sessionId } as const;
+    const frame = await this.#request(shardId, (id) => encodeRequest(request, shardId, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "error") throw new Error(reply.message);
+  }
+
+  async #propose(shardId: number, command: Uint8Array): Promise<CommandResponse> {
+    const frame = await this.#request(
+      shardId,
+      (id) => encodeFrame(InternalFrameType.command, shardId, id, command),
+    );
+    if (frame.type !== InternalFrameType.commandReply) {
+      throw new Error(`Shard ${shardId} is not available`);
+    }
+    const response = decodeCborMap(frame.payload) as CommandResponse;
+    if (response.refused !== undefined) throw new Error(response.refused);
+    return response;
+  }
+
+  /** Sends a request. The response may be an error frame. */
+  #request(shardId: number, encode: (correlationId: number) => Uint8Array): Promise<Frame> {
+    return new Promise((resolve, reject) => {
+      const id = this.#correlationId = this.#correlationId % 0xffff_ffff + 1;
+      const timer = this.#clock.setTimeout(
+        () => this.#fail(id, `Request to shard ${shardId} timed out`),
+        TIMEOUT_MS,
+      );
+      this.#waiting.set(id, { resolve, reject, timer });
+      this.router.request(this, decodeFrame(encode(id)));
+    });
+  }
+
+  flushed(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Receives the response to one of this client's requests. */
+  send(head: Uint8Array): void {
+    const frame = decodeFrame(head);
+    const waiting = this.#waiting.get(frame.correlationId);
+    if (waiting === undefined) return;
+    this.#waiting.delete(frame.correlationId);
+    this.#clock.clearTimeout(waiting.timer);
+    waiting.resolve(frame);
+  }
+
+  /** Fails all pending requests, because a relay broke or the node is stopping. */
+  close(): void {
+    for (const id of [...this.#waiting.keys()]) this.#fail(id, "The connection was lost");
+  }
+
+  #fail(id: number, message: string): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) return;
+    this.#waiting.delete(id);
+    this.#clock.clearTimeout(waiting.timer);
+    waiting.reject(new Error(message));
+  }
+}

@@ -1,0 +1,121 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import { ManualClock } from "../../../lib/runtime/_testing.ts";
+import { newDisk, runMicrotasks } from "../../../storage/_testing.ts";
+import { DiskFullError } from "../../../storage/mod.ts";
+import { DISK_CHECK_MS, DiskSpace } from "./disk_space.ts";
+
+/** A disk with `freeBytes` of space, monitored with a reserve of 1,000 bytes. */
+function watch(freeBytes: number, reservedBytes = 0) {
+  const { disk } = newDisk();
+  const clock = new ManualClock();
+  disk.capacityBytes = freeBytes;
+  const lines: string[] = [];
+  const line = (message: string) => void lines.push(message);
+  const log = { debug: line, info: line, warn: line, error: line };
+  let changes = 0;
+  const space = new DiskSpace({
+    files: disk,
+    path: "data",
+    reserveBytes: 1_000,
+    unwrittenBytes: () => 400,
+    tenantBytes: () => 0,
+    logBytes: () => 0,
+    snapshots: () => ({ reservedBytes, claimedBytes: 0, blockedBytes: 0 }),
+    roomChanged: () => {},
+    clock,
+    log,
+    changed: () => changes++,
+  });
+  return { disk, clock, space, lines, changes: () => changes };
+}
+
+const full = new DiskFullError("write", "data/x", undefined);
+
+Deno.test("a disk is low below the reserve, and recovers slightly above it", () => {
+  const { disk, space, lines, changes } = watch(1_000);
+  space.check();
+  assertEquals([space.isLow, space.freeBytes, changes()], [false, 1_000, 0]);
+  disk.capacityBytes = 999;
+  space.check();
+  assertEquals([space.isLow, changes()], [true, 1]);
+  disk.capacityBytes = 1_249;
+  space.check();
+  assertEquals([space.isLow, changes()], [true, 1]);
+  disk.capacityBytes = 1_250;
+  space.check();
+  assertEquals([space.isLow, changes()], [false, 2]);
+  assertEquals(lines, ["The disk is nearly full", "Disk space recovered"]);
+});
+
+Deno.test("a disk is scarce before its reserve is used up, counting pending writes", () => {
+  const { disk, space } = watch(1_999);
+  space.check();
+  assertEquals([space.isScarce(1_099), space.isScarce(1_100)], [false, true]);
+  // No periodic check follows this change, so `isScarce()` must detect it itself.
+  disk.capacityBytes = 899;
+  assertEquals([space.isScarce(0), space.isLow], [true, true]);
+});
+
+Deno.test("the usable space leaves slightly more than the reserve", () => {
+  const { space } = watch(5_000);
+  space.check();
+  assertEquals(space.writableBytes, 3_750);
+});
+
+Deno.test("a write that failed on a full disk is retried after a delay", async () => {
+  const { clock, space, lines } = watch(0);
+  let tries = 0;
+  for (const _ of [1, 2]) void space.whenFull(full).then(() => tries++);
+  await runMicrotasks();
+  assertEquals(tries, 0);
+  await clock.advance(DISK_CHECK_MS);
+  assertEquals(tries, 2);
+  assertEquals(lines, ["The disk is full: writes are paused until space is freed"]);
+});
+
+Deno.test("a stopping node does not wait for disk space", async () => {
+  const { space } = watch(0);
+  const waiting = space.whenFull(full);
+  space.close();
+  await assertRejects(() => waiting, DiskFullError);
+  await assertRejects(() => space.whenFull(full), DiskFullError);
+});
+
+Deno.test("a disk that is nearly out of inodes is low, whatever its free space", () => {
+  const { disk, space, lines } = watch(1_000_000);
+  disk.filesMax = 15;
+  space.check();
+  assertEquals(space.isLow, true);
+  disk.filesMax = 16;
+  space.check();
+  assertEquals([space.isLow, lines.length], [false, 2]);
+});
+
+Deno.test("a disk that rejects writes is low, whatever free space it reports, until a write succeeds", async () => {
+  const { clock, space } = watch(1_000_000);
+  const write = async (isOverQuota: () => boolean) => {
+    while (isOverQuota()) await space.whenFull(full);
+  };
+  let isOverQuota = true;
+  const written = write(() => isOverQuota);
+  for (let i = 0; i < 20; i++) {
+    await clock.advance(DISK_CHECK_MS);
+    space.check();
+    assertEquals(space.isLow, true);
+  }
+  isOverQuota = false;
+  await clock.advance(DISK_CHECK_MS);
+  await written;
+  await clock.advance(5 * DISK_CHECK_MS);
+  space.check();
+  assertEquals(space.isLow, false);
+});
+
+Deno.test("every threshold leaves space for the next snapshots", () => {
+  const { disk, space } = watch(15_000, 10_000);
+  space.check();
+  assertEquals([space.writableBytes, space.isLow], [3_750, false]);
+  disk.capacityBytes = 10_899;
+  space.check();
+  assertEquals([space.isLow, space.isScarce(0)], [true, true]);
+});

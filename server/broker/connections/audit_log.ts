@@ -1,0 +1,245 @@
+/**
+ * Logs the administrative requests of the clients that are connected to this thread. Relayed requests and those of the
+ * internal client do not pass through here, so an action is logged once, by the node that has the caller's address.
+ *
+ * Each audited request is served over a link of its own. Its reply is therefore identified without
+ * the correlation ID, which a client could reuse to forge the outcome. The reply also reaches the
+ * log if the client disconnects.
+ *
+ * @module
+ */
+
+import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
+import { soon } from "../../../lib/runtime/soon.ts";
+import {
+  type ClientRequest,
+  decodeFrame,
+  decodeReply,
+  decodeRequest,
+  encodeError,
+  ErrorCode,
+  type Frame,
+  MalformedFrameError,
+  RequestType,
+  type ServerReply,
+} from "../../../lib/wire/mod.ts";
+import {
+  isNoAction,
+  outcomeOf,
+  replyDetails,
+  requestDetails,
+  targetOf,
+} from "../clients/audited_request.ts";
+import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
+import { logAudit } from "../common/audit_entry.ts";
+import type { Logger } from "../common/logger.ts";
+
+export interface AuditHost {
+  /** The requests to log. */
+  readonly kinds: readonly ClientRequest["kind"][];
+  readonly router: RequestRouter;
+  readonly clock: Clock;
+  readonly log: Logger;
+  userOf(tokenHash: string | undefined): string | undefined;
+  /** The queue of a partition, if this thread has its shard or the catalog. */
+  queueOf(shard: number, partitionId: number): string | undefined;
+}
+
+/** How long to wait for the outcome of a request after its client has disconnected. */
+export const ORPHAN_MS_MAX = 5_000;
+
+/** The rate limit of denied and failed requests. Callers beyond `callersMax` share one budget. */
+export const REJECTIONS = { windowMs: 60_000, perCaller: 10, callersMax: 100 } as const;
+
+/** The link of one audited request. */
+class AuditedLink implements ClientLink {
+  readonly name: string;
+  readonly relayed = false;
+  readonly tokenHash: string | undefined;
+  readonly localAddress: string | undefined;
+  closed = false;
+  isLogged = false;
+  orphanTimer: TimerId | undefined;
+
+  constructor(
+    readonly client: ClientLink,
+    readonly user: string | null,
+    readonly request: ClientRequest,
+    readonly shard: number,
+    readonly correlationId: number,
+    private readonly onReply: (link: AuditedLink, reply: ServerReply) => void,
+  ) {
+    this.name = client.name;
+    this.tokenHash = client.tokenHash;
+    this.localAddress = client.localAddress;
+  }
+
+  get waitingBytes(): number {
+    return this.client.waitingBytes;
+  }
+
+  flushed(): Promise<void> {
+    return this.client.flushed();
+  }
+
+  /**
+   * Takes no `body` argument, because only deliveries are sent in two parts, and they are never
+   * audited.
+   */
+  send(frame: Uint8Array): void {
+    if (this.closed) return;
+    const { type, payload } = decodeFrame(frame);
+    this.onReply(this, decodeReply(type, payload));
+    this.client.send(frame);
+  }
+
+  close(): void {
+    if (!this.closed) this.client.close();
+  }
+}
+
+/** The rejected requests of one user from one host in the current window. */
+interface Rejections {
+  readonly user: string | null;
+  readonly client: string;
+  count: number;
+}
+
+/** A router for client connections that logs audited requests and passes all others through. */
+export class AuditLog implements RequestRouter {
+  readonly #host: AuditHost;
+  /** Indexed by frame type, so that a publish or an ack pays for one array read. */
+  readonly #isAudited = new Uint8Array(256);
+  /** The open links of each client. */
+  readonly #links = new Map<ClientLink, Set<AuditedLink>>();
+  readonly #rejections = new Map<string, Rejections>();
+  #windowTimer: TimerId | undefined;
+
+  constructor(host: AuditHost) {
+    this.#host = host;
+    for (const kind of host.kinds) this.#isAudited[RequestType[kind]] = 1;
+  }
+
+  request(client: ClientLink, frame: Frame): void {
+    const { router } = this.#host;
+    const request = this.#isAudited[frame.type] === 1 ? decoded(frame) : undefined;
+    if (request === undefined) return router.request(client, frame);
+    if (isCapture(request)) this.#endCapture(client, frame.shard);
+    const user = this.#host.userOf(client.tokenHash) ?? null;
+    const link = new AuditedLink(
+      client,
+      user,
+      request,
+      frame.shard,
+      frame.correlationId,
+      this.#onReply,
+    );
+    this.#links.set(client, (this.#links.get(client) ?? new Set<AuditedLink>()).add(link));
+    router.request(link, frame);
+  }
+
+  closed(client: ClientLink): void {
+    const { router, clock } = this.#host;
+    router.closed(client);
+    for (const link of this.#links.get(client) ?? []) {
+      if (isCapture(link.request)) this.#end(link);
+      else link.orphanTimer ??= clock.setTimeout(() => this.#end(link), ORPHAN_MS_MAX);
+    }
+  }
+
+  /** Logs the requests in flight as `unknown`, and the counts of suppressed lines. */
+  close(): void {
+    for (const links of this.#links.values()) for (const link of links) this.#end(link);
+    this.#endWindow();
+  }
+
+  readonly #onReply = (link: AuditedLink, reply: ServerReply): void => {
+    this.#log(link, reply);
+    if (reply.kind !== "stateCaptured") this.#end(link);
+  };
+
+  /**
+   * Closes the link of a client's previous backup capture of a shard, because a client reads only
+   * one at a time.
+   */
+  #endCapture(client: ClientLink, shard: number): void {
+    for (const link of this.#links.get(client) ?? []) {
+      if (!isCapture(link.request) || link.shard !== shard) continue;
+      const isAnswered = link.isLogged;
+      this.#end(link);
+      if (isAnswered) continue;
+      // A closed link sends nothing, and the client would wait forever.
+      const message = "A newer backup on the same connection replaced this one";
+      const error = { code: ErrorCode.overloaded, message, maybeApplied: false };
+      client.send(encodeError(error, shard, link.correlationId));
+    }
+  }
+
+  #end(link: AuditedLink): void {
+    const { router, clock } = this.#host;
+    this.#log(link, undefined);
+    link.closed = true;
+    if (link.orphanTimer !== undefined) clock.clearTimeout(link.orphanTimer);
+    const links = this.#links.get(link.client)!;
+    links.delete(link);
+    if (links.size === 0) this.#links.delete(link.client);
+    // Deferred, so that the shard or the relay that is sending the reply is not reentered.
+    soon(() => router.closed(link));
+  }
+
+  #log(link: AuditedLink, reply: ServerReply | undefined): void {
+    if (link.isLogged) return;
+    link.isLogged = true;
+    const { user, name: client, request, shard } = link;
+    if (reply !== undefined && isNoAction(request, reply)) return;
+    const outcome = reply === undefined ? "unknown" : outcomeOf(reply);
+    if ((outcome === "denied" || outcome === "failed") && !this.#allowsRejection(link)) return;
+    const target = targetOf(request, shard, (id) => this.#host.queueOf(shard, id));
+    const entry = { user, client, action: request.kind, target, outcome };
+    logAudit(this.#host.log, entry, requestDetails(request), reply ? replyDetails(reply) : {});
+  }
+
+  /** Counts a rejected request, and returns whether it is within the rate limit. */
+  #allowsRejection({ user, name }: AuditedLink): boolean {
+    const all = this.#rejections;
+    this.#windowTimer ??= this.#host.clock.setTimeout(() => this.#endWindow(), REJECTIONS.windowMs);
+    const client = name.replace(/:\d+$/, "");
+    const own = `${user ?? ""} ${client}`;
+    const key = all.has(own) || all.size < REJECTIONS.callersMax ? own : "";
+    const caller = all.get(key) ??
+      (key === own ? { user, client, count: 0 } : { user: null, client: "others", count: 0 });
+    all.set(key, caller);
+    return ++caller.count <= REJECTIONS.perCaller;
+  }
+
+  #endWindow(): void {
+    const { clock, log } = this.#host;
+    if (this.#windowTimer !== undefined) clock.clearTimeout(this.#windowTimer);
+    this.#windowTimer = undefined;
+    for (const { user, client, count } of this.#rejections.values()) {
+      if (count <= REJECTIONS.perCaller) continue;
+      logAudit(log, { user, client, action: "suppressed", target: "cluster", outcome: "failed" }, {
+        count: count - REJECTIONS.perCaller,
+      });
+    }
+    this.#rejections.clear();
+  }
+}
+
+/**
+ * Whether a request captures state for a backup. Its link must stay open after the reply, because
+ * the shard drops the capture when that link closes.
+ */
+function isCapture({ kind }: ClientRequest): boolean {
+  return kind === "captureState";
+}
+
+/** `undefined` for a malformed request, which the router rejects. */
+function decoded({ type, payload }: Frame): ClientRequest | undefined {
+  try {
+    return decodeRequest(type, payload);
+  } catch (error) {
+    if (error instanceof MalformedFrameError) return undefined;
+    throw error;
+  }
+}

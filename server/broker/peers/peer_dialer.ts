@@ -1,0 +1,26 @@
+/**
+ * Sets up TLS and authentication for peer connections, as configured.
+ *
+ * @module
+ */
+
+import type { Dialer, NodeRuntime } from "../../../lib/runtime/runtime.ts";
+import type { NodeConfig } from "../common/config.ts";
+import { PeerProofs } from "./peer_proof.ts";
+
+/** Dials peers, with TLS and the current CA certificates if configured. */
+export function peerDialer({ peerTls }: NodeConfig, { dialer, tlsDialer }: NodeRuntime): Dialer {
+  if (peerTls === undefined) return dialer;
+  return {
+    connect(address, signal) {
+      return tlsDialer!({ caCerts: peerTls.current.caCerts }).connect(address, signal);
+    },
+  };
+}
+
+/** The peer authenticator; `undefined` without TLS or a peer secret. */
+export function peerProofs(config: NodeConfig, runtime: NodeRuntime): PeerProofs | undefined {
+  const { nodeId, peerTls, peerSecret } = config;
+  if (peerTls === undefined && peerSecret === undefined) return undefined;
+  return new PeerProofs(nodeId, peerSecret ?? "", runtime.secureRandom);
+}

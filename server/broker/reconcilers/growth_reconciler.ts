@@ -1,0 +1,193 @@
+/**
+ * When partitions are added to a queue, hands the deduplication keys of the old partitions to the
+ * new ones. It also reports to the catalog when an old partition is drained: it has no messages
+ * left from before the change.
+ *
+ * First the new partitions receive the keys in the deduplication window (`inheritTexts`). An old
+ * partition accepts no more messages with keys that have moved, so one handover suffices. The
+ * reconciler then polls the state machine for old partitions whose earlier messages are all gone,
+ * and reports them to shard 0 with `partitionDone` and the action `drain`. When the growth
+ * completes, the new partitions therefore have all keys.
+ *
+ * @module
+ */
+
+import {
+  columnsOf,
+  type DedupWindow,
+  EVERY_PLACE,
+  hasFeature,
+  type PartitionIdentity,
+  type PartitionInfo,
+} from "../../queue/mod.ts";
+import { partitionOfHash } from "../../../lib/wire/mod.ts";
+import type { LogFields } from "../common/logger.ts";
+import { Slices } from "../common/slices.ts";
+import { CostlyFailure, Reconciler } from "./reconciler.ts";
+
+/**
+ * A drained partition with its queue's revision, or (without a revision) a partition that must hand
+ * over its deduplication keys.
+ */
+interface Task {
+  readonly partitionId: number;
+  readonly revision?: number;
+}
+
+/** The shortest interval between two polls. */
+const POLL_MS = 100;
+
+/**
+ * The interval is at least this multiple of the last poll's duration, because a poll may scan many
+ * partitions and deduplication keys.
+ */
+const POLL_COST_FACTOR = 20;
+
+/** The maximum number of deduplication keys per command, and per step of a scan. */
+const KEYS_PER_COMMAND = 1_000;
+const KEYS_PER_STEP = 250;
+
+/** Each retry of a handover scans its keys again, so all retries together scan at most this many per millisecond. */
+const RETRY_KEYS_PER_MS = 25;
+
+export class GrowthReconciler extends Reconciler<Task> {
+  protected override readonly failureMessage = "Failed to add partitions to a queue; retrying";
+  /** By partition: the revision that was reported to the catalog. */
+  readonly #reported = new Map<number, number>();
+  /** By partition: the queue's former partition count at the time of the handover. */
+  readonly #handedOver = new Map<number, number>();
+  /** When the last retry of a handover is due. */
+  #retriesUntilMs = 0;
+
+  override setLeading(leading: boolean): void {
+    this.#forget();
+    super.setLeading(leading);
+  }
+
+  protected override tasks(): readonly Task[] {
+    const { machine } = this.shard;
+    if (machine.drainingCount === 0) {
+      this.#forget();
+      return [];
+    }
+    if (this.isCheckScheduled) return [];
+    const { clock } = this.host;
+    const beganMs = clock.monotonic();
+    const pendingHandover = new Set(
+      machine.draining().filter((one) => this.#needsHandover(one)).map(({ id }) => id),
+    );
+    const drained = machine.drained(this.#reported).filter((one) =>
+      !pendingHandover.has(one.partitionId)
+    );
+    const tookMs = clock.monotonic() - beganMs;
+    const hasMore = machine.draining().some(({ id }) => machine.partition(id)?.isDrainCheckPending);
+    this.checkIn(hasMore ? tookMs : Math.max(POLL_MS, POLL_COST_FACTOR * tookMs));
+    const handovers = [...pendingHandover].filter((id) => this.#isWithinConcurrencyShare(id));
+    return [...handovers.map((partitionId) => ({ partitionId })), ...drained];
+  }
+
+  protected override keyOf({ partitionId }: Task): number {
+    return partitionId;
+  }
+
+  protected override async execute(
+    { partitionId, revision }: Task,
+    term: AbortSignal,
+  ): Promise<void> {
+    if (revision === undefined) {
+      await this.#handOverKeys(partitionId, term);
+      // Check again at once, because the partition may already be drained.
+      return this.checkIn(0);
+    }
+    const drained = { partitionId, action: "drain", revision } as const;
+    await this.host.client.submit(0, { kind: "partitionDone", ...drained });
+    this.#reported.set(partitionId, revision);
+  }
+
+  protected override fieldsOf({ partitionId }: Task): LogFields {
+    return { partition: partitionId };
+  }
+
+  #forget(): void {
+    this.#reported.clear();
+    this.#handedOver.clear();
+    this.#retriesUntilMs = 0;
+  }
+
+  /**
+   * Whether a partition has yet to hand over its deduplication keys. Deduplication windows do not
+   * exist below feature level 2.
+   */
+  #needsHandover({ id, growingFrom }: PartitionIdentity): boolean {
+    return hasFeature(this.shard.machine.level, "deduplicationWindows") &&
+      this.#handedOver.get(id) !== growingFrom;
+  }
+
+  /**
+   * Whether an old partition has released the part of the concurrency limit that now belongs to the
+   * new partitions. They start to use it after the handover.
+   */
+  #isWithinConcurrencyShare(partitionId: number): boolean {
+    const concurrency = this.shard.machine.partition(partitionId)?.concurrency;
+    return concurrency === undefined || concurrency.leased <= concurrency.share;
+  }
+
+  /** Sends the new partitions the deduplication keys that have moved to them. */
+  async #handOverKeys(partitionId: number, term: AbortSignal): Promise<void> {
+    const partition = this.shard.machine.partition(partitionId);
+    if (partition?.identity.growingFrom === undefined) return;
+    const { queueName, number, growingFrom } = partition.identity;
+    const { texts, hashed } = partition.dedupWindows();
+    const { partitions = [] } = await this.host.client.findQueue(queueName) ?? {};
+    if (!partitions.some(({ id }) => id === partitionId)) {
+      throw new Error(`Queue ${JSON.stringify(queueName)} was deleted`);
+    }
+    const newPartitions = partitions.filter((one) => one.number >= growingFrom);
+    const shares = new Map(
+      newPartitions.map((newPartition) => [newPartition.number, [] as DedupWindow[]]),
+    );
+    const send = (newPartition: PartitionInfo, isLast: boolean, isHashed: boolean) => {
+      term.throwIfAborted();
+      return this.host.client.submit(newPartition.shard, {
+        kind: "inheritTexts",
+        partitionId: newPartition.id,
+        from: number,
+        atMs: Math.floor(this.shard.nowMs),
+        isLast,
+        ...isHashed && { isHashed },
+        texts: columnsOf(shares.get(newPartition.number)!.splice(0)),
+      });
+    };
+    const targetsOf = ({ placeHash }: DedupWindow): Iterable<number> => {
+      if (placeHash === EVERY_PLACE) return shares.keys();
+      // This key moved in an earlier growth, so another partition hands it over.
+      if (partitionOfHash(placeHash, growingFrom) !== number) return [];
+      return [partitionOfHash(placeHash, partitions.length)];
+    };
+    const { clock } = this.host;
+    const slices = new Slices(clock);
+    let seen = 0;
+    const sendAll = async (windows: Iterable<DedupWindow>, isLast: boolean, isHashed: boolean) => {
+      for (const one of windows) {
+        if (++seen % KEYS_PER_STEP === 0) await slices.step();
+        for (const target of targetsOf(one)) {
+          if (shares.get(target)?.push(one) === KEYS_PER_COMMAND) {
+            await send(newPartitions.find((other) => other.number === target)!, false, isHashed);
+          }
+        }
+      }
+      const pending = newPartitions.filter((one) => isLast || shares.get(one.number)!.length > 0);
+      await Promise.all(pending.map((newPartition) => send(newPartition, isLast, isHashed)));
+    };
+    try {
+      await sendAll(texts, hashed === undefined, false);
+      if (hashed !== undefined) await sendAll(hashed, true, true);
+    } catch (error) {
+      if (seen < KEYS_PER_STEP) throw error;
+      const nowMs = clock.monotonic();
+      this.#retriesUntilMs = Math.max(nowMs, this.#retriesUntilMs) + seen / RETRY_KEYS_PER_MS;
+      throw new CostlyFailure(error, Math.ceil(this.#retriesUntilMs - nowMs));
+    }
+    this.#handedOver.set(partitionId, growingFrom);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Serves the requests about users and their tokens, on the leader of shard 0.
+ *
+ * @module
+ */
+
+import { newerFieldsProblem } from "../../queue/tables/access.ts";
+import { hashToken, type RequestOf } from "../../../lib/wire/mod.ts";
+import type { accessRequests } from "../../../lib/wire/messages/access_messages.ts";
+import { rejectCatalogMoved } from "../clients/responses.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+
+export const accessDeclarations: Declarations<keyof typeof accessRequests> = {
+  whoAmI: { permission: ["login"], servedBy: "node" },
+  setUser: { permission: ["cluster", "admin"], isAudited: true, serve: setUser },
+  setUserWithKey: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: setUserWithKey,
+  },
+  setUserWithPassword: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: setUser,
+  },
+  setUserWithLimits: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: setUserWithKey,
+  },
+  removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: changeUsers },
+  listUsers: { permission: ["cluster", "admin"], serve: listUsers },
+};
+
+function setUser(
+  call: ShardCall,
+  request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword" | "setUserWithLimits">,
+): void {
+  if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
+  call.propose({ ...request, kind: "setUser" }, ({ reply }) => {
+    if (reply.kind !== "user") return call.rejectWithReply(reply);
+    whenCopied(call, () => call.respond({ kind: "userReply", user: reply.user }));
+  });
+}
+
+function setUserWithKey(
+  call: ShardCall,
+  request: RequestOf<"setUserWithKey" | "setUserWithLimits">,
+): void {
+  const { hash, secret } = request.addToken ?? {};
+  if (secret !== undefined && hashToken(secret) !== hash) {
+    return call.reject("invalidArgument", "The access key's hash does not match its secret");
+  }
+  setUser(call, request);
+}
+
+export function changeUsers(
+  call: ShardCall,
+  request: RequestOf<"removeUser" | "restoreUsers">,
+): void {
+  // An older replica would ignore these fields and accept the users, so they must not reach the log.
+  const problem = ("users" in request ? request.users : [])
+    .map((user) => newerFieldsProblem(user, call.shard.machine.level)).find(Boolean);
+  if (problem !== undefined) return call.reject("invalidArgument", problem);
+  call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
+}
+
+function listUsers(call: ShardCall): void {
+  if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
+  call.read(() => call.respond({ kind: "userList", users: call.shard.machine.access.list() }));
+}
+
+/**
+ * Rejects a user request until the configured first admin exists. Otherwise the client would see a
+ * cluster without users, and be prompted to create the first one.
+ */
+function rejectUntilAdmin(call: ShardCall): void {
+  const message =
+    "The first admin is created once all nodes are up and running FlowMQ 0.2.0 or later";
+  call.reject("overloaded", message);
+}
+
+/** Continues once every shard has the current users. */
+function whenCopied(call: ShardCall, next: () => void): void {
+  // User changes are accepted only in shard 0, so this reconciler exists.
+  call.shard.reconcilers.userCopies!.whenCopied((isCopied) => {
+    if (isCopied) next();
+    else rejectCatalogMoved(call.link, call.frame);
+  });
+}

@@ -1,0 +1,85 @@
+/**
+ * The declaration of a request in the broker: who may make it, and how it is served. Its number,
+ * fields and required feature (`needs`) are in its row in `lib/wire/messages/`, which the client shares.
+ * That row decides which members the compiler requires here.
+ *
+ * @module
+ */
+
+import type {
+  ClientRequest,
+  Frame,
+  messageDeclarations,
+  RequestOf,
+} from "../../../lib/wire/mod.ts";
+import type { Permission } from "../clients/permissions.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { ServingHost, ShardCall } from "./shard_call.ts";
+
+type Kind = ClientRequest["kind"];
+
+/** Requests about the node itself. `server/broker/node/node_requests.ts` has a `case` for each. */
+export type NodeKind =
+  | "hello"
+  | "ping"
+  | "whoAmI"
+  | "metadata"
+  | "nodeStatus"
+  | "listConnections"
+  | "closeConnection";
+
+/** Requests with a binary payload, which goes into the log unchanged, as the command. */
+export type PackedKind = Extract<ClientRequest, { command: Uint8Array }>["kind"];
+
+/**
+ * The response while the shard is below the feature level that a request needs. Clients depend on
+ * it, so it never changes after a release. Use `"unknown"` for a new request.
+ */
+export type BelowLevel =
+  /** `unknownRequest`, as from an older node, or `overloaded` if the level is about to be raised. */
+  | "unknown"
+  /** `overloaded`, which clients retry. */
+  | "overloaded"
+  /** `overloaded`, after the handler's own checks: from `ShardCall.propose`, or else the handler. */
+  | "atProposal"
+  /** The normal response: the request writes nothing that an older node could not apply. */
+  | "served";
+
+/** Every member that a declaration can have. {@linkcode Declaration} selects the required ones. */
+export interface Members<Request = ClientRequest> {
+  readonly permission: Permission<Request>;
+  /** For a write: whether it is an administrative action, which the audit log records. */
+  readonly isAudited: boolean;
+  readonly belowLevel: BelowLevel;
+  /** For a read of one partition: it is served in a quarantine too, which rejects all others. */
+  readonly readsQuarantined?: true;
+  /** A check that precedes the feature check. Returns whether it rejected the request. */
+  precheck?(call: ShardCall, request: Request): boolean;
+  /** Runs on the shard's leader. */
+  serve(call: ShardCall, request: Request): void;
+  /** Runs on the leader without a `ShardCall`, which would be an allocation on the hot path. */
+  serveFrame(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void;
+  /** Runs on the replica of the node that receives the request, at any feature level. */
+  serveReplica(link: ClientLink, frame: Frame, shard: Shard, request: Request): void;
+  readonly servedBy: "node";
+}
+
+type WireRows = typeof messageDeclarations.requests;
+type Note<K extends Kind> = K extends keyof WireRows
+  ? WireRows[K] extends readonly [unknown, unknown, unknown, ...infer Notes] ? Notes[number] : never
+  : never;
+type With<K extends Kind, Name extends keyof Members> = Pick<Members<RequestOf<K>>, Name>;
+
+type OnLeader<K extends Kind> =
+  & With<K, "precheck" | "serve" | "readsQuarantined">
+  & ([Exclude<Note<K>, "reads">] extends [never] ? unknown : With<K, "belowLevel">);
+
+export type Declaration<K extends Kind> =
+  & With<K, "permission">
+  & ("reads" extends Note<K> ? unknown : With<K, "isAudited">)
+  & (K extends NodeKind ? With<K, "servedBy">
+    : K extends PackedKind ? With<K, "serveFrame">
+    : OnLeader<K> | With<K, "serveReplica">);
+
+export type Declarations<Kinds extends Kind> = { readonly [K in Kinds]: Declaration<K> };

@@ -1,0 +1,246 @@
+/**
+ * Serves the status of jobs, waits for them, and stores their progress, checkpoints and cooldowns.
+ *
+ * @module
+ */
+
+import {
+  type FoundJob,
+  isPendingJob,
+  type LocatedJob,
+  type PartitionView,
+  type StoredResult,
+} from "../../queue/mod.ts";
+import {
+  COMMAND_BOUNDS,
+  decodeUtf8,
+  keyBytesMax,
+  type RequestOf,
+  utf8Length,
+} from "../../../lib/wire/mod.ts";
+import type { jobRequests } from "../../../lib/wire/messages/job_messages.ts";
+import type { Entry } from "../../../raft/mod.ts";
+import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
+import type { Applied } from "../clients/responses.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
+
+export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
+  findJob: {
+    permission: ["partition", "publish", "consume"],
+    readsQuarantined: true,
+    belowLevel: "served",
+    serve: findJob,
+  },
+  findCustomJob: {
+    permission: ["partition", "publish", "consume"],
+    readsQuarantined: true,
+    belowLevel: "unknown",
+    serve: findJob,
+  },
+  reportProgress: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: reportProgress,
+  },
+  saveCheckpoint: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: saveCheckpoint,
+  },
+  setCooldown: {
+    permission: ["partition", "consume", "manage"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: setCooldown,
+  },
+  liftCooldowns: {
+    permission: ["partition", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: (call, request) =>
+      call.propose(request, ({ reply }) => {
+        if (reply.kind === "cooldownsLifted") call.respond(reply);
+        else call.rejectWithReply(reply);
+      }),
+  },
+  findJobInTransit: {
+    permission: ["queue", "publish", "consume"],
+    belowLevel: "unknown",
+    serve: findInTransit,
+  },
+  searchTransit: { permission: ["cluster", "admin"], belowLevel: "served", serve: findInTransit },
+};
+
+function findInTransit(
+  call: ShardCall,
+  request: RequestOf<"findJobInTransit" | "searchTransit">,
+): void {
+  const { machine, reconcilers: { jobsInTransit } } = call.shard;
+  if (request.kind === "findJobInTransit" && machine.catalog === undefined) {
+    return call.reject("invalidArgument", "Wrong shard: only shard 0 finds jobs in transit");
+  }
+  call.read(() => {
+    const search = request.kind === "searchTransit"
+      ? jobsInTransit.search(request.targets, request.customId)
+      : jobsInTransit.find(request.queue, request.customId);
+    // Not awaited: a response's memory would stay reserved while other shards need it for theirs.
+    search.then(
+      (mayBeInTransit) => call.respond({ kind: "jobInTransit", mayBeInTransit }),
+      (error) =>
+        call.reject("overloaded", `Cannot search the jobs in transit: ${messageOf(error)}`),
+    );
+  });
+}
+
+function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
+  const { link, shard } = call;
+  const { partitionId, waitMs = 0 } = request;
+  const find = (): LocatedJob | undefined => {
+    const partition = shard.machine.partition(partitionId);
+    return request.kind === "findJob"
+      ? partition?.job(request.offset, request.home)
+      : partition?.customJob(request.customId);
+  };
+  call.read(() => {
+    const job = find();
+    const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;
+    if (!mustWait || waitMs === 0 || link.closed) return respond(call, partitionId, job);
+    const { jobWaiters } = shard.clients;
+    const demand = call.waitIn(jobWaiters, "waits for jobs", partitionId);
+    if (!call.admit(demand)) return;
+    const wake = (isLeader: boolean): void => {
+      if (!isLeader) return call.rejectNotLeader();
+      const denial = call.denial();
+      if (denial !== undefined) return call.reject(denial.name, denial.message);
+      const ended = find();
+      if (ended?.storedResult === undefined || ended.storedResult.length < CHARGED_BYTES_MIN) {
+        return call.readLog(() => respond(call, partitionId, ended));
+      }
+      call.whenResponseFits(() => {
+        // Meanwhile, the result may have expired, or a newer job may have taken the custom id.
+        const { storedResult } =
+          shard.machine.partition(partitionId)?.messageStatus(ended.offset) ?? {};
+        respond(call, partitionId, storedResult ? { ...ended, storedResult } : find());
+      });
+    };
+    const release = shard.admission.hold(demand);
+    jobWaiters.add({ link, partitionId, offset: job.offset, wake, release }, waitMs);
+  });
+}
+
+function respond(call: ShardCall, partitionId: number, job: LocatedJob | undefined): void {
+  const { shard } = call;
+  if (job === undefined) {
+    return shard.machine.locationOf(partitionId) === undefined
+      ? call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`)
+      : call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
+  }
+  call.respond({ kind: "jobFound", ...new JobReader(shard, partitionId).read(job) });
+}
+
+/** A response reads about this much of the log at most, because reads block the shard. */
+const READ_BYTES_MAX = 8 << 20;
+
+/** Prepares jobs for one response: reads their results, and converts their log times to dates. */
+export class JobReader {
+  readonly #shard: Pick<Shard, "entry" | "dateOf">;
+  readonly #partition: PartitionView | undefined;
+  #entry: Entry | undefined;
+  #readBytes = 0;
+
+  constructor(shard: Pick<Shard, "entry" | "dateOf" | "machine">, partitionId: number) {
+    this.#shard = shard;
+    this.#partition = shard.machine.partition(partitionId);
+  }
+
+  /** Whether a page of jobs should end. */
+  get isExhausted(): boolean {
+    return this.#readBytes >= READ_BYTES_MAX;
+  }
+
+  read({ storedResult, ...job }: LocatedJob): FoundJob {
+    const { state, offset, dueAtMs, finishedAtMs } = job;
+    const startMs = state === "running" ? this.#partition?.leaseStartOf(offset) : undefined;
+    const customId = state === "unknown" ? undefined : this.#partition?.results?.customIdOf(offset);
+    return {
+      ...job,
+      ...(startMs === undefined ? {} : { startedAtMs: this.#shard.dateOf(startMs) }),
+      ...(customId === undefined ? {} : { customId }),
+      ...(storedResult && { result: this.#resultAt(storedResult) }),
+      ...(dueAtMs === undefined ? {} : { dueAtMs: this.#shard.dateOf(dueAtMs) }),
+      ...(finishedAtMs === undefined ? {} : { finishedAtMs: this.#shard.dateOf(finishedAtMs) }),
+    };
+  }
+
+  #resultAt({ entryIndex, position, length }: StoredResult): Uint8Array {
+    if (this.#entry?.index !== entryIndex) {
+      this.#entry = this.#shard.entry(entryIndex);
+      this.#readBytes += this.#entry.data.length;
+    }
+    return this.#entry.data.subarray(position, position + length);
+  }
+}
+
+function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {
+  if (!request.values.every(isProgress)) {
+    const message = `Progress must be JSON of up to ${COMMAND_BOUNDS.progressBytesMax} bytes`;
+    return call.reject("invalidArgument", message);
+  }
+  const { machine, reconcilers: { throttles } } = call.shard;
+  const { partitionId } = request;
+  const demand = machine.throttles.has(partitionId) && throttles.recordDemand(partitionId);
+  if (demand && !call.admit(demand)) return;
+  call.propose(request, (applied) => respondWithStatuses(call, applied));
+}
+
+function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
+  const { partitionId, value, value: { length: bytes } } = request;
+  if (rejectCheckpoint(call, value)) return;
+  // Small ones pass on a full disk, as acks do, so that the jobs that would free it can finish.
+  const isSmall = bytes <= COMMAND_BOUNDS.progressBytesMax;
+  if (!isSmall && !call.admit({ source: "result", partitionId, bytes })) return;
+  call.propose(request, (applied) => respondWithStatuses(call, applied));
+}
+
+/** Rejects a request whose checkpoint is invalid, and returns whether it did. */
+export function rejectCheckpoint(call: ShardCall, value: Uint8Array): boolean {
+  const { checkpointBytesMax } = COMMAND_BOUNDS;
+  if (value.length <= checkpointBytesMax && isJson(value)) return false;
+  call.reject("invalidArgument", `A checkpoint must be JSON of up to ${checkpointBytesMax} bytes`);
+  return true;
+}
+
+function respondWithStatuses(call: ShardCall, { reply, term, index }: Applied): void {
+  if (reply.kind !== "settled") return call.rejectWithReply(reply);
+  call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });
+}
+
+function setCooldown(call: ShardCall, request: RequestOf<"setCooldown">): void {
+  if (utf8Length(request.key ?? "") > keyBytesMax) {
+    return call.reject("invalidArgument", `A key can have at most ${keyBytesMax} bytes`);
+  }
+  call.propose(request, ({ reply }) => {
+    if (reply.kind !== "cooldown") return call.rejectWithReply(reply);
+    call.respond({ kind: "cooldownSet", untilMs: call.shard.dateOf(reply.untilMs) });
+  });
+}
+
+function isProgress(text: string): boolean {
+  return utf8Length(text) <= COMMAND_BOUNDS.progressBytesMax && isJson(text);
+}
+
+function isJson(text: string | Uint8Array): boolean {
+  try {
+    JSON.parse(typeof text === "string" ? text : decodeUtf8(text));
+    return true;
+  } catch {
+    return false;
+  }
+}

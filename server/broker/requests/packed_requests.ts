@@ -1,0 +1,280 @@
+/**
+ * Serves publishes and settles, the hot path. Their payload is validated in place and proposed
+ * unchanged. The features that they need depend on that payload, so the handlers check them.
+ *
+ * @module
+ */
+
+import { type Feature, FEATURES, hasFeature, type Reply, ROW_BYTES } from "../../queue/mod.ts";
+import {
+  checkPublishCommand,
+  checkSettleAndPublish,
+  checkSettleCommand,
+  commandPartitionId,
+  decodeSettle,
+  decodeSettleAndPublish,
+  encodePublished,
+  encodeSettle,
+  encodeSettled,
+  failsWhenFull,
+  type Frame,
+  hasBatchMembers,
+  hasDebounce,
+  hasDedupWindows,
+  hasHighPriority,
+  hasResults,
+  isReturn,
+  publishCount,
+  publishDetails,
+  publishedWith,
+  publishesWithResults,
+  publishSessionId,
+  type SettleCommand,
+  SettleOperation,
+  type WireLimits,
+} from "../../../lib/wire/mod.ts";
+import {
+  rejectOutcome,
+  rejectOverloaded,
+  rejectRequest,
+  rejectWithReply,
+} from "../clients/responses.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { Declarations, PackedKind } from "./declaration.ts";
+import { limitsAtLevel, rejectOversized } from "./large_messages.ts";
+import { featureLevelMessage, refuse, rejectUnsupported, type ServingHost } from "./shard_call.ts";
+import type { Demand } from "../common/demand.ts";
+
+export const packedDeclarations: Declarations<PackedKind> = {
+  publish: { permission: ["partition", "publish"], isAudited: false, serveFrame: publish },
+  settle: { permission: ["partition", "consume"], isAudited: false, serveFrame: settle },
+  settleAndPublish: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    serveFrame: settleAndPublish,
+  },
+};
+
+function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
+  const partitionId = commandPartitionId(frame.payload);
+  const limits = limitsFor(shard, partitionId, limitsAtLevel(shard, host.limits));
+  const tooLarge = checkPublishCommand(frame.payload, limits);
+  if (tooLarge >= 0) {
+    shard.counters.publishRejected("messageTooLarge");
+    return rejectOversized(link, frame, shard, tooLarge, limits);
+  }
+  const feature = missingForPublish(frame.payload, shard.machine.level);
+  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
+  const demand: Demand = {
+    source: "publish",
+    partitionId,
+    count: publishCount(frame.payload),
+    bytes: frame.payload.length,
+    hasOptions: publishDetails(frame.payload)?.hasOptions ?? false,
+    command: frame.payload,
+  };
+  if (!admit(link, frame, shard, demand)) return advanceLogTime(shard, partitionId);
+  const startMs = shard.coarseMs;
+  const release = shard.admission.hold(demand);
+  shard.propose(frame.payload, (outcome) => {
+    release();
+    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    const { reply } = outcome;
+    if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
+    shard.counters.publishLatency.observe(shard.coarseMs - startMs);
+    const { firstOffset, count, term, index, duplicate, repeats } = reply;
+    if (!duplicate && repeats?.at(-1)?.refusal === "queueFull") {
+      shard.counters.publishRejected("queueFull");
+    }
+    const publishedAtMs = shard.dateOf(reply.publishedAtMs);
+    // The fields are listed, because spreading `reply` would cost more than everything else here.
+    const published = {
+      partitionId,
+      count,
+      firstOffset,
+      term,
+      index,
+      duplicate,
+      publishedAtMs,
+      repeats,
+    };
+    link.send(encodePublished(published, frame.shard, frame.correlationId));
+  });
+}
+
+/** A refused demand is kept, so this closure must not share a scope with the frame. */
+
+const LOG_TIME_LAG_MS = 1_000;
+
+/** Rate limits refill in log time, which does not advance while a shard rejects every request. */
+function advanceLogTime(shard: Shard, partitionId: number): void {
+  const { memory, timestampMs } = shard.machine;
+  if (memory.isReclaimable(partitionId) && shard.nowMs - timestampMs >= LOG_TIME_LAG_MS) {
+    shard.proposeOwn({ kind: "tick" });
+  }
+}
+
+/** The first feature that a publish uses and the level lacks. */
+function missingForPublish(command: Uint8Array, level: number): Feature | undefined {
+  if (!hasFeature(level, "debounce") && hasDebounce(command)) return "debounce";
+  if (!hasFeature(level, "deduplicationWindows") && hasDedupWindows(command)) {
+    return "deduplicationWindows";
+  }
+  if (!hasFeature(level, "jobBatches") && hasBatchMembers(command)) return "jobBatches";
+  if (!hasFeature(level, "failWhenFull") && failsWhenFull(command)) return "failWhenFull";
+  if (!hasFeature(level, "highPriorities") && hasHighPriority(command)) return "highPriorities";
+  return undefined;
+}
+
+/** Rejects a publish of debounced messages if its queue cannot debounce. Returns whether it did. */
+function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  // Fan-out copies leave at once and cannot be replaced.
+  const identity = shard.machine.identity(commandPartitionId(frame.payload));
+  if (identity === undefined) return false;
+  if (identity.settings.feeds.length === 0 && !shard.machine.catalog?.topics.owns(identity)) {
+    return false;
+  }
+  const message = `Cannot debounce in queue "${identity.queueName}", because it fans out: ` +
+    "publish the debounced message to each target queue instead";
+  rejectRequest(link, frame, "debounceUnsupported", message);
+  return true;
+}
+
+function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Reply): void {
+  if (reply.kind === "refused") shard.counters.publishRejected(reply.reason);
+  rejectWithReply(link, frame, reply);
+}
+
+/** The message size limits of a partition. The queue's limit may be lower than the node's. */
+function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits): WireLimits {
+  const { messageBytesMax = 0 } = machine.identity(partitionId)?.settings ?? {};
+  const isSmaller = messageBytesMax > 0 && messageBytesMax < limits.messageBytesMax;
+  return isSmaller ? { ...limits, messageBytesMax } : limits;
+}
+
+function settle(link: ClientLink, frame: Frame, shard: Shard): void {
+  if (shard.full) return rejectOverloaded(link, frame);
+  checkSettleCommand(frame.payload);
+  if (!hasFeature(shard.machine.level, "jobRecords") && hasResults(frame.payload)) {
+    return rejectUnsupported(link, frame, shard, "jobRecords");
+  }
+  if (hasResults(frame.payload) && rejectResults(link, frame, shard, decodeSettle)) return;
+  if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
+    // Older versions support neither sessionless leases nor releasing a message without a failed
+    // attempt.
+    if (publishSessionId(frame.payload) === 0) {
+      return rejectRequest(
+        link,
+        frame,
+        "overloaded",
+        featureLevelMessage(FEATURES.sessionlessLeases, shard),
+      );
+    }
+    if (isReturn(frame.payload)) return rejectUnsupported(link, frame, shard, "sessionlessLeases");
+  }
+  proposeSettle(link, frame, shard);
+}
+
+function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
+  const limits = limitsAtLevel(shard, host.limits);
+  const tooLarge = checkSettleAndPublish(frame.payload, limits);
+  if (tooLarge >= 0) return rejectOversized(link, frame, shard, tooLarge, limits);
+  const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
+  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  const hasAnyResult = publishesWithResults(frame.payload);
+  if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
+  const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;
+  const targets = () => decodeSettleAndPublish(frame.payload).targets;
+  const demand = { source: "forward", memoryBytes, targets, command: frame.payload } as const;
+  if (admit(link, frame, shard, demand)) proposeSettle(link, frame, shard, shard.transit);
+  else shard.transit.noteAck(frame.payload);
+}
+
+/** A result of this size takes about as much of the log as an ack without one. */
+const SMALL_RESULT_BYTES = 128;
+
+/**
+ * Rejects acks whose results must wait for disk space, and returns whether it did. Their leases are
+ * extended, so that a finished job does not run again while its consumer retries.
+ */
+function rejectResults(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  decode: (command: Uint8Array) => Omit<SettleCommand, "kind" | "operation">,
+): boolean {
+  const { admission, machine } = shard;
+  const partitionId = commandPartitionId(frame.payload);
+  const refusal = admission.preview({ source: "result", partitionId });
+  const partition = refusal && machine.partition(partitionId);
+  if (!refusal || !partition?.results || !hasFeature(machine.level, "storedResults")) return false;
+  const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
+  const { published, bytesPublished } = partition.stats();
+  const freedBytes = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
+  if (results.reduce((sum, { length }) => sum + length, 0) <= results.length * freedBytes) {
+    return false;
+  }
+  const leases = {
+    kind: "settle",
+    sessionId,
+    consumerId,
+    partitionId,
+    offsets,
+    deliveryCounts,
+  } as const;
+  shard.propose(encodeSettle({ ...leases, operation: SettleOperation.extend }));
+  refuse(link, frame, shard, {
+    ...refusal,
+    problem:
+      `The disks cannot store the results of queue "${partition.identity.queueName}". ${refusal.problem}`,
+    fix: "Free disk space, or lower its resultTtlMs or maxResults",
+  });
+  return true;
+}
+
+/** The first feature that an ack with messages uses and the level lacks. */
+function missingForSettleAndPublish(command: Uint8Array, level: number): Feature | undefined {
+  if (!hasFeature(level, "jobBatches") && hasBatchMembers(publishedWith(command))) {
+    return "jobBatches";
+  }
+  if (!hasFeature(level, "sessionlessAckPublish") && publishSessionId(command) === 0) {
+    return "sessionlessAckPublish";
+  }
+  if (!hasFeature(level, "highPriorities") && hasHighPriority(publishedWith(command))) {
+    return "highPriorities";
+  }
+  if (!hasFeature(level, "jobRecords") && publishesWithResults(command)) return "jobRecords";
+  return undefined;
+}
+
+/** Returns whether new messages are admitted, and otherwise rejects them. */
+function admit(link: ClientLink, frame: Frame, shard: Shard, demand: Demand): boolean {
+  const refusal = shard.admission.admit(demand);
+  if (refusal === undefined) return true;
+  // An ack that waits for its target has an alert of its own.
+  if (demand.source === "publish" || refusal.resource !== "transit") {
+    shard.counters.publishRejected(refusal.resource === "memory" ? "memoryFull" : refusal.code);
+  }
+  refuse(link, frame, shard, refusal);
+  return false;
+}
+
+/** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */
+function proposeSettle(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  transit?: Shard["transit"],
+): void {
+  shard.propose(frame.payload, (outcome) => {
+    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    transit?.noteAck(frame.payload);
+    const { reply, term, index } = outcome;
+    if (reply.kind !== "settled") return rejectWithReply(link, frame, reply);
+    const partitionId = commandPartitionId(frame.payload);
+    const settled = { partitionId, term, index, statuses: reply.statuses };
+    link.send(encodeSettled(settled, frame.shard, frame.correlationId));
+  });
+}

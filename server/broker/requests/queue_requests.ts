@@ -1,0 +1,222 @@
+/**
+ * Serves the requests about queues, which are in the catalog, on the leader of shard 0.
+ *
+ * @module
+ */
+
+import {
+  type CommandOf,
+  FEATURES,
+  hasFeature,
+  levelOfSettings,
+  type QueueSettings,
+  queueSettings,
+  queueSettingsProblem,
+} from "../../queue/mod.ts";
+import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
+import { VERBS } from "../../queue/tables/access.ts";
+import type { RequestOf } from "../../../lib/wire/mod.ts";
+import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
+import { rejectCatalogMoved } from "../clients/responses.ts";
+import { protectReservedTags } from "../clients/tag_edits.ts";
+import { queuePage, reportedQueue } from "../inspection/queue_page.ts";
+import type { Declarations } from "./declaration.ts";
+import type { PartitionKind } from "./partition_requests.ts";
+import { featureLevelMessage, placementOf, type ShardCall } from "./shard_call.ts";
+import { chosenSettings, recordUse } from "./unchanged_queue.ts";
+
+export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests, PartitionKind>> = {
+  createQueue: { permission: ["queue", "manage"], isAudited: true, serve: createQueue },
+  createTemporaryQueue: {
+    permission: ["queue", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: createTemporaryQueue,
+  },
+  editQueue: { permission: ["queue", "manage"], isAudited: true, serve: editQueue },
+  moveQueue: { permission: ["queue", "manage"], isAudited: true, serve: moveQueue },
+  cancelMove: { permission: ["queue", "manage"], isAudited: true, serve: cancelMove },
+  deleteQueue: { permission: ["queue", "manage"], isAudited: true, serve: deleteQueue },
+  findQueue: { permission: ["queue", ...VERBS], serve: findQueue },
+  listQueues: { permission: ["login"], serve: listQueues },
+};
+
+function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
+  const { autoCreate } = call.host;
+  const { name, acceptExisting } = request;
+  // An implicit creation on first use is recognized by `acceptExisting` without settings, or by the
+  // lack of the `manage` permission.
+  const isFirstUse = acceptExisting && Object.keys(request.settings).length === 0 ||
+    !call.canManage(name);
+  if (isFirstUse && !autoCreate) return readQueue(call, name);
+  if (rejectInvalidSettings(call, request.settings)) return;
+  const { implied: _, ...command } = request;
+  proposeCreation(call, { ...command, settings: queueSettings(request.settings) }, request);
+}
+
+function createTemporaryQueue(
+  call: ShardCall,
+  request: RequestOf<"createTemporaryQueue">,
+): void {
+  const { name, settings: given, sessionId: owner, portTags } = request;
+  if (rejectInvalidSettings(call, given)) return;
+  proposeCreation(call, {
+    kind: "createQueue",
+    name,
+    settings: queueSettings(given),
+    owner,
+    acceptExisting: false,
+    ...(portTags && { portTags }),
+  }, request);
+}
+
+function proposeCreation(
+  call: ShardCall,
+  command: Omit<CommandOf<"createQueue">, "shardCount">,
+  request: RequestOf<"createQueue" | "createTemporaryQueue">,
+): void {
+  const { name } = command;
+  const chosen = hasFeature(call.shard.machine.level, "policies") ? chosenSettings(request) : [];
+  const { catalog } = call.shard.machine;
+  if (request.settings.maxResults && catalog !== undefined && catalog.find(name) === undefined) {
+    const supplied = catalog.policies.completed(name, queueSettings({}));
+    if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
+  }
+  const creation = { ...command, ...(chosen.length > 0 && { chosen }) };
+  call.propose({ ...creation, ...placementOf(call) }, ({ reply }) => {
+    const created = reply.kind === "queue" && reply.created;
+    whenReady(call, name, () => respondWithQueue(call, name, created));
+  });
+}
+
+/** Responds when all partitions have the new settings. */
+function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
+  if (rejectInvalidSettings(call, request.settings) || rejectQuarantined(call, request.name)) {
+    return;
+  }
+  const { name } = request;
+  const current = call.shard.machine.catalog?.find(name)?.settings;
+  if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
+  protectReservedTags(call, { kind: "queue", name }, request.settings, (settings) => {
+    call.propose({ ...request, settings, ...placementOf(call) }, () => {
+      call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
+        if (isUpToDate) respondWithQueue(call, name, false);
+        else rejectCatalogMoved(call.link, call.frame);
+      });
+    });
+  });
+}
+
+/** Responds once the catalog records the move. The partitions then move one by one, while in use. */
+function moveQueue(call: ShardCall, request: RequestOf<"moveQueue">): void {
+  if (rejectQuarantined(call, request.name)) return;
+  call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
+    respondWithQueue(call, request.name, false);
+  });
+}
+
+/**
+ * Responds once the catalog records the cancellation. Partitions that are already closed for their
+ * cutover still finish moving.
+ */
+function cancelMove(call: ShardCall, request: RequestOf<"cancelMove">): void {
+  call.propose(request, () => respondWithQueue(call, request.name, false));
+}
+
+function deleteQueue(call: ShardCall, request: RequestOf<"deleteQueue">): void {
+  if (rejectQuarantined(call, request.name)) return;
+  call.propose(request, (done) => whenReady(call, request.name, () => call.respondDone(done)));
+}
+
+function findQueue(call: ShardCall, { name, use }: RequestOf<"findQueue">): void {
+  if (!use || recordUse(call, name)) readQueue(call, name);
+}
+
+function listQueues(call: ShardCall, { after, withTopics }: RequestOf<"listQueues">): void {
+  call.read(() => {
+    const queues = call.shard.machine.catalog?.list() ?? [];
+    const page = queuePage(queues, after, (name) => call.canSee(name), withTopics);
+    call.respond({ kind: "queueList", ...page });
+  });
+}
+
+/** Rejects a change that would stop halfway at a quarantined partition, or bypass a paused command. Returns whether it did. */
+export function rejectQuarantined(call: ShardCall, name: string): boolean {
+  const { partitions = [] } = call.shard.machine.catalog?.find(name) ?? {};
+  const isAffected = partitions.some(({ shard, id }) =>
+    call.host.outages?.isQuarantined(shard, id)
+  );
+  if (isAffected) call.rejectWithReply(quarantinedQueueReply(name));
+  return isAffected;
+}
+
+/** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */
+function rejectInvalidSettings(call: ShardCall, settings: Partial<QueueSettings>): boolean {
+  const problem = queueSettingsProblem(settings);
+  if (problem !== undefined) {
+    call.reject("settingsInvalid", problem);
+    return true;
+  }
+  const level = levelOfSettings(settings);
+  if (call.shard.machine.level >= level) return false;
+  // A deferred upgrade lasts until an operator finalizes it, so retries would only time out.
+  // Settings of earlier levels keep the retryable error that they were released with.
+  const { hasBegunTerm, clusterFacts } = call.shard;
+  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm && clusterFacts.isUpgradeHeld &&
+    !clusterFacts.includes(level);
+  const name = isDeferred ? "settingsInvalid" : "overloaded";
+  call.reject(name, featureLevelMessage(level, call.shard));
+  return true;
+}
+
+function readQueue(call: ShardCall, name: string): void {
+  call.read(() => whenReady(call, name, () => respondWithQueue(call, name, false)));
+}
+
+/** Continues once the queue is neither being created nor being deleted. */
+function whenReady(call: ShardCall, name: string, next: () => void): void {
+  const { catalog } = call.shard.reconcilers;
+  // Only shard 0 has the catalog.
+  if (catalog === undefined) return next();
+  if (call.shard.machine.catalog!.find(name)?.restoration !== undefined) {
+    // A restore may take hours, so the client must retry.
+    const message = `Queue ${JSON.stringify(name)} is being restored from a backup`;
+    return call.reject("overloaded", message);
+  }
+  catalog.whenReady(name, (isReady) => {
+    if (isReady) next();
+    else rejectCatalogMoved(call.link, call.frame);
+  });
+}
+
+function respondWithQueue(call: ShardCall, name: string, created: boolean): void {
+  const queue = call.shard.machine.catalog?.find(name);
+  if (queue === undefined) {
+    return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
+  }
+  const isOwnerDisconnected = queue.owner !== undefined &&
+    call.shard.clients.bindings.link(queue.owner) === undefined;
+  call.respond({
+    kind: "queueReply",
+    queue: reportedQueue(queue),
+    created,
+    ...(isOwnerDisconnected && { isOwnerDisconnected }),
+  });
+}
+
+/** Rejects a new `maxResults` for a queue that keeps no records. A policy may give it an unused one. */
+function rejectUnusedMaxResults(
+  call: ShardCall,
+  current: QueueSettings,
+  { maxResults = 0, resultTtlMs = current.resultTtlMs }: Partial<
+    Pick<QueueSettings, "maxResults" | "resultTtlMs">
+  >,
+): boolean {
+  if (maxResults === 0 || maxResults === current.maxResults || resultTtlMs > 0) return false;
+  call.reject(
+    "settingsInvalid",
+    `Setting maxResults of ${maxResults} has no effect, because the queue keeps no job records. ` +
+      "Also set resultTtlMs (--result-ttl)",
+  );
+  return true;
+}

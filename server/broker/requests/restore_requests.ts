@@ -1,0 +1,248 @@
+/**
+ * Serves `flowmq restore`, which restores queues from a backup one partition at a time.
+ *
+ * @module
+ */
+
+import {
+  type ArriveStateCommand,
+  type DryRunResult,
+  FEATURES,
+  hasFeature,
+  laneKey,
+  RestoreDryRun,
+  type ShardMachine,
+} from "../../queue/mod.ts";
+import {
+  checkArriveMessages,
+  commandPartitionId,
+  decodeCommand,
+  type RequestOf,
+} from "../../../lib/wire/mod.ts";
+import {
+  RESTORE_NAMES_MAX,
+  type restoreRequests,
+  type UsedIds,
+} from "../../../lib/wire/messages/restore_messages.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
+import { firstIds } from "../restore/first_ids.ts";
+import { batchLinksOf } from "../restore/running_batches.ts";
+import { changeUsers } from "./access_requests.ts";
+import { rejectCheckpoint } from "./job_requests.ts";
+import type { Declarations } from "./declaration.ts";
+import { rejectQuarantined } from "./queue_requests.ts";
+import {
+  featureLevelMessage,
+  placementOf,
+  rejectUnsupported,
+  type ShardCall,
+} from "./shard_call.ts";
+
+const RESTORES_LISTED_MAX = 100;
+const LANES_LISTED_MAX = 1_000;
+
+export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
+  restoreQueue: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: restoreQueue,
+  },
+  // Of a restore's steps, the repeated ones are not audited.
+  restorePartition: {
+    permission: ["cluster", "admin"],
+    isAudited: false,
+    belowLevel: "atProposal",
+    serve: restorePartition,
+  },
+  endRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
+  },
+  stageQueue: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: restoreQueue,
+  },
+  commitRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
+  },
+  abortRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose(request),
+  },
+  renewRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: false,
+    belowLevel: "served",
+    serve: renewRestoration,
+  },
+  listRestorations: {
+    permission: ["cluster", "admin"],
+    belowLevel: "served",
+    serve: listRestorations,
+  },
+  countInTransit: {
+    permission: ["cluster", "admin"],
+    belowLevel: "served",
+    serve: countInTransit,
+  },
+  restoreUsers: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: changeUsers,
+  },
+};
+
+function renewRestoration(
+  call: ShardCall,
+  { restoration }: RequestOf<"renewRestoration">,
+): void {
+  const { reconcilers, machine, term } = call.shard;
+  reconcilers.restores?.renew(restoration);
+  call.respond({ kind: "done", term, index: machine.appliedIndex });
+}
+
+function listRestorations(call: ShardCall): void {
+  call.read(() => {
+    const { machine: { catalog, level }, reconcilers } = call.shard;
+    const open = [...catalog?.restorations ?? []].slice(0, RESTORES_LISTED_MAX);
+    const restorations = open.map(([restoration, { queues, isLeased }]) => ({
+      restoration,
+      queues: queues.values().take(RESTORE_NAMES_MAX).map(({ info }) => info.name).toArray(),
+      ...(isLeased && { idleMs: reconcilers.restores!.idleMs(restoration) }),
+    }));
+    call.respond({ kind: "restorationList", level, restorations });
+  });
+}
+
+function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTransit">): void {
+  call.read(() => {
+    const { machine } = call.shard;
+    const rest = [
+      ...machine.outbox.lanes.map(({ target, transfers }) => ({
+        key: laneKey(target),
+        lane: { ...target, count: transfers.size },
+      })),
+      ...machine.pendingCopies().map(({ source, target, count }) => ({
+        key: `${laneKey(target)} ${source.id}`,
+        lane: { source: source.queueName, ...target, count },
+      })),
+    ].filter(({ key }) => key > after).sort((a, b) => a.key < b.key ? -1 : 1);
+    const page = rest.slice(0, LANES_LISTED_MAX);
+    const next = rest.length > page.length && { next: page.at(-1)!.key };
+    const batchLinks = after === "" ? batchLinksOf(machine).slice(0, LANES_LISTED_MAX) : [];
+    call.respond({
+      kind: "transitCounts",
+      lanes: page.map(({ lane }) => lane),
+      ...batchLinks.length > 0 && { batchLinks },
+      ...next,
+    });
+  });
+}
+
+function restoreQueue(
+  call: ShardCall,
+  { usedIds, ...request }: RequestOf<"restoreQueue" | "stageQueue"> & {
+    readonly usedIds?: UsedIds;
+  },
+): void {
+  if (rejectQuarantined(call, request.name)) return;
+  const { shard } = call;
+  const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
+  call.propose({ ...request, ...ids, ...placementOf(call) }, ({ reply }) => {
+    if (reply.kind !== "queue") return call.rejectWithReply(reply);
+    call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
+  });
+}
+
+/** Proposes restored data, using the same commands as a partition move. */
+function restorePartition(
+  call: ShardCall,
+  { arrival }: RequestOf<"restorePartition">,
+): void {
+  const { link, frame, shard } = call;
+  const command = decodeCommand(arrival);
+  if (
+    command.kind !== "arriveMessages" && command.kind !== "arriveResults" &&
+    command.kind !== "arriveCheckpoint" && command.kind !== "arriveState"
+  ) {
+    return call.reject(
+      "invalidArgument",
+      `Command ${command.kind} is not valid in a partition restore`,
+    );
+  }
+  if (!hasFeature(shard.machine.level, "restores")) {
+    return call.reject("overloaded", featureLevelMessage(FEATURES.restores, shard));
+  }
+  if (command.kind === "arriveResults" && !hasFeature(shard.machine.level, "storedResults")) {
+    return rejectUnsupported(link, frame, shard, "storedResults");
+  }
+  if (command.kind === "arriveCheckpoint") {
+    if (!hasFeature(shard.machine.level, "checkpoints")) {
+      return rejectUnsupported(link, frame, shard, "checkpoints");
+    }
+    if (rejectCheckpoint(call, command.value)) return;
+  }
+  if (shard.full) return rejectOverloaded(link, frame);
+  // The dry run needs the restore commands that earlier leaders committed, and a new leader has
+  // applied them only once its term has begun.
+  if (!shard.hasBegunTerm) {
+    return call.reject("overloaded", "The shard's new leader is not ready yet");
+  }
+  if (command.kind === "arriveMessages") checkArriveMessages(arrival);
+  const result = command.kind === "arriveState" ? dryRun(link, shard.machine, command) : "fits";
+  if (result === "behind") {
+    return call.reject("overloaded", "Earlier parts of this partition have not arrived yet");
+  }
+  if (result !== "fits") {
+    return call.reject("invalidArgument", `Cannot restore this partition: ${result.problem}`);
+  }
+  shard.propose(arrival, (outcome) => {
+    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    const { reply } = outcome;
+    if (reply.kind !== "arriving") return call.rejectWithReply(reply);
+    // The size of a part in memory is known only now. The client aborts the restore, which frees it.
+    if (!call.admit({ source: "arrival" })) return;
+    if (reply.isThere) shard.flow.arrived(shard.machine, commandPartitionId(arrival));
+    const { copiedTo, parts, isThere } = reply;
+    call.respond({ kind: "arrivingReply", copiedTo, parts, isThere });
+  });
+}
+
+/**
+ * By client and partition: the dry run of a restore in progress. Dropped with the client's
+ * connection.
+ */
+const dryRuns = new WeakMap<ClientLink, Map<number, RestoreDryRun>>();
+
+/**
+ * Validates a client's `arriveState` command (a piece of the partition's saved state) in a dry run,
+ * because an invalid one in the log would fail on every replica.
+ */
+function dryRun(
+  link: ClientLink,
+  machine: ShardMachine,
+  command: ArriveStateCommand,
+): DryRunResult {
+  const { partitionId } = command;
+  // The partition is already restored, so this is a retry after a lost response to the last
+  // command.
+  if (machine.identity(partitionId) !== undefined) return "fits";
+  const own = dryRuns.getOrInsertComputed(link, () => new Map());
+  const rehearsal = own.get(partitionId) ?? new RestoreDryRun(machine, partitionId);
+  own.set(partitionId, rehearsal);
+  const result = rehearsal.try(command);
+  if (command.isLast || typeof result === "object") own.delete(partitionId);
+  return result;
+}

@@ -1,0 +1,96 @@
+/**
+ * Serves create and edit requests that would change nothing, for clients without the `manage`
+ * permission.
+ *
+ * Applications declare their queues at startup (the client's `ensureQueue()`). A user who may use a
+ * queue but not manage it gets the same responses as a manager, as long as nothing has to change.
+ *
+ * @module
+ */
+
+import { requestedSettings } from "../../queue/ports/reserved_tags.ts";
+import {
+  isReplyQueue,
+  queueSettings,
+  queueSettingsProblem,
+  settingsConflict,
+} from "../../queue/mod.ts";
+import type { ClientRequest, RequestOf } from "../../../lib/wire/mod.ts";
+import { rejectCatalogMoved } from "../clients/responses.ts";
+import type { Denial } from "../clients/permissions.ts";
+import { reportedQueue } from "../inspection/queue_page.ts";
+import type { ShardCall } from "./shard_call.ts";
+
+/** A request that declares a queue's settings. */
+export type QueueRequest = RequestOf<"createQueue" | "editQueue">;
+
+export function isForQueue(request: ClientRequest): request is QueueRequest {
+  return request.kind === "createQueue" ||
+    request.kind === "editQueue" && request.paused === undefined;
+}
+
+/** The names of the settings that the client chose for a new queue. Policies supply only others. */
+export function chosenSettings(
+  { name, settings, implied = [] }: RequestOf<"createQueue" | "createTemporaryQueue">,
+): string[] {
+  // The settings of a reply queue are fixed by the client library, so a limit must lower them.
+  if (isReplyQueue(name)) return [];
+  return Object.entries(settings)
+    .filter(([name, value]) => value !== undefined && !implied.includes(name)).map(([name]) =>
+      name
+    );
+}
+
+/**
+ * Restarts the idle timer for a `findQueue` with `use`. Rejects the request and returns `false`
+ * if the queue has just expired: the client must retry, and find it deleted.
+ */
+export function recordUse(call: ShardCall, name: string): boolean {
+  const { link, shard: { authorizer, reconcilers: { unusedQueues } } } = call;
+  // Monitoring does not keep a queue alive.
+  const mayUse = USING_VERBS.some((verb) => authorizer.allows(link, verb, name));
+  if (!mayUse || unusedQueues === undefined || unusedQueues.use(name)) return true;
+  call.reject("queueDeleting", `Queue ${JSON.stringify(name)} is being deleted`);
+  return false;
+}
+
+const USING_VERBS = ["publish", "consume", "manage"] as const;
+
+/**
+ * Responds to a client that may not manage the queue.
+ *
+ * @param call A `findQueue` call, which the client must be permitted to make.
+ * @param denial The error to return if the request would change anything.
+ */
+export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, denial: Denial): void {
+  const { name, settings } = request;
+  const isCreation = request.kind === "createQueue";
+  const deny = () => call.reject(denial.name, denial.message);
+  const { catalog: reconciler } = call.shard.reconcilers;
+  // Only shard 0 has the catalog.
+  if (reconciler === undefined) return deny();
+  const problem = queueSettingsProblem(settings);
+  if (problem !== undefined) return call.reject("settingsInvalid", problem);
+  call.read(() => {
+    reconciler.whenUpToDate(name, (isUpToDate) => {
+      if (!isUpToDate) return rejectCatalogMoved(call.link, call.frame);
+      const { catalog, level } = call.shard.machine;
+      const queue = catalog!.find(name);
+      if (queue === undefined) {
+        if (isCreation) return deny();
+        return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
+      }
+      const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
+      const wanted = isCreation
+        ? catalog!.policies.tolerated(queue, queueSettings(given), chosenSettings(request))
+        : { ...queue.settings, ...given };
+      const difference = isCreation && request.acceptExisting
+        ? undefined
+        : settingsConflict(queue, wanted);
+      if (difference === undefined) {
+        call.respond({ kind: "queueReply", queue: reportedQueue(queue), created: false });
+      } else if (isCreation) call.reject("queueExists", difference);
+      else deny();
+    });
+  });
+}

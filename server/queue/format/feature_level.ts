@@ -1,0 +1,270 @@
+/**
+ * The feature level of a shard: which rules its machine follows, and what may be in its log and snapshots.
+ *
+ * During a rolling upgrade, all replicas must apply the same log identically. A rule that an older
+ * version lacks therefore takes effect only at a `raiseLevel` command, which a leader proposes once
+ * all nodes support the level. Code checks features by name; only this file has the numbers.
+ *
+ * @module
+ */
+
+/** The version that introduced each level. Only the last can be unreleased: see CHANGELOG.md. */
+export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
+
+/** The highest level that this version understands. */
+export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
+
+/** The level that each feature needs. A released entry never changes. */
+export const FEATURES = {
+  /** `raiseLevel`, and the level in snapshots. */
+  storedLevel: 1,
+  /** Messages with a delivery date, and schedules, follow the wall clock (`cluster_clock.ts`). */
+  calendar: 1,
+  /** Poison candidates are delivered alone (`lifecycle.ts`). */
+  poisonCandidates: 1,
+  /** Leases and sessions that are due together expire in batches (`dueAtOnce` in `limits.ts`). */
+  boundedExpiry: 1,
+  /** Users and permissions (`access.ts`). */
+  users: 1,
+  /** More shards than the cluster began with (`shard_count.ts`). */
+  addedShards: 1,
+  /** Queues move to other shards (`moving_queues.ts`). */
+  queueMoves: 1,
+  /** The logs of several shards share one sync through a journal (`storage/log/journal.ts`). */
+  sharedSyncs: 1,
+  /** An idle shard sends no heartbeats (`raft_clock.ts`). */
+  quiescence: 1,
+
+  /**
+   * Schedules can be replaced, can delay and deduplicate, and continue after the wall clock is set
+   * back.
+   */
+  scheduleUpdates: 2,
+  /** Sessionless leases (`receive`), and releases that do not count as a failure. */
+  sessionlessLeases: 2,
+  /** Deduplication windows (`dedup_windows.ts`). */
+  deduplicationWindows: 2,
+  /**
+   * A partition that is frozen for a move releases its undelivered poison candidates
+   * (`Partition.close`).
+   */
+  withdrawnPoisonCandidates: 2,
+  /** Fan-out (`copies.ts`). */
+  fanOut: 2,
+  /** Several queues use one dead-letter queue. */
+  sharedDeadLetterQueues: 2,
+  /** A request that is dead-lettered gets a reply (`outbox_reconciler.ts`). */
+  replies: 2,
+  /** Tags of queues. */
+  tags: 2,
+  /** A default delay for the messages of a queue. */
+  queueDelays: 2,
+  /** A rate limit for a whole queue. */
+  queueRates: 2,
+  /** Queues that are deleted when unused. */
+  queueExpiry: 2,
+  /** A queue's own limit on the size of messages. */
+  queueMessageSizes: 2,
+  /** Fractional rate limits. */
+  fractionalRates: 2,
+  /** A purge can include leased messages. */
+  leasedPurges: 2,
+  /**
+   * Nodes join and leave (`member_table.ts`), and the finalization of an upgrade can be deferred.
+   */
+  members: 2,
+  /** Backups, and queues and users that are restored from them (`restore_commands.ts`). */
+  restores: 2,
+  /** Keys for the SQS API, with their secrets (`users.ts`). */
+  accessKeys: 2,
+  /** Redrives that the cluster runs (`redrive_commands.ts`). */
+  redrives: 2,
+
+  /** A growing queue keeps the longest deduplication window (`deduplicator.ts`). */
+  longestDeduplicationWindow: 3,
+  /** Redrives select by id, reason and limit, run concurrently, and can be awaited (`redrive_commands.ts`). */
+  selectiveRedrives: 3,
+  /** A failed join blocks no other membership change (`member_table.ts`). */
+  failedJoins: 3,
+  /** A restore replaces queues atomically (`restore_index.ts`). */
+  atomicRestores: 3,
+  /** The time of the last backup is stored. */
+  backupTimes: 3,
+  /** The state records the last index of recent Raft terms (`term_history.ts`). */
+  termHistory: 3,
+  /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
+  idempotencyDigests: 3,
+  /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */
+  keyRouting: 3,
+  /** A queue that receives dead letters can have a dead-letter queue of its own (`queue_links.ts`). */
+  deadLetterChains: 3,
+  /** A rate limit allows no burst, unless `rateBurst` is set (`key_limits.ts`). */
+  strictRates: 3,
+  /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */
+  retroactiveSettings: 3,
+  /** Consecutive settles share a log entry (`server/broker/replication/settle_group.ts`). */
+  settleGroups: 3,
+  /** A delayed message can be made ready by its id (`promoteMessage`). */
+  promotions: 3,
+  /** A job can be canceled in any state (`cancelJob`). */
+  cancellations: 3,
+  /** A dead letter has the stack trace of its last error (`lifecycle.ts`). */
+  errorStacks: 3,
+  /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
+  directReplies: 3,
+  /**
+   * A dead letter waits in its partition while the outbox is full (`parked_messages.ts`), and one
+   * that expired while waiting keeps its delivery count.
+   */
+  parkedDeadLetters: 3,
+  /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
+  largeTransfers: 3,
+  /** Priorities from 10 to 15. */
+  highPriorities: 3,
+  /** A queue caps the priority of arriving messages (`maxPriority`). */
+  priorityCaps: 3,
+  /** A publish stores the messages that fit into a queue, and rejects the others (`admission.ts`). */
+  failWhenFull: 3,
+  /** Job batches (`job_batch_commands.ts`). */
+  jobBatches: 3,
+  /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
+  queueConcurrency: 3,
+  /** Temporary queues, `autoDelete`, and conditional deletion (`owned_queues.ts`, `retirePartition`). */
+  queueLifetimes: 3,
+  /** Size limits that count only ready messages (`partition_limits.ts`). */
+  readyLimits: 3,
+  /** Job records, results and progress (`job_table.ts`). */
+  jobRecords: 3,
+  /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
+  debounce: 3,
+  /** Paused, stopped, exclusive and single active consumers (`server/queue/messages/consumer.ts`). */
+  consumerControl: 3,
+  /** The ack of a sessionless lease can publish messages (`outbox_commands.ts`). */
+  sessionlessAckPublish: 3,
+  /** Topics and subscriptions (`topic.ts`). */
+  topics: 3,
+  /** Dead letters go to a topic or an ordinary queue, or are discarded (`dead_letter_route.ts`). */
+  deadLetterRoutes: 3,
+
+  /** Users can have the `cancel` permission (`access.ts`). */
+  cancelPermission: 4,
+  /** The deduplication keys of batch members are scoped to their batch (`member_keys.ts`). */
+  memberKeys: 4,
+  /** Deduplication windows store fingerprints, and have no fixed budget (`hashed_windows.ts`). */
+  windowFingerprints: 4,
+  /** A publisher can end its deduplication windows early (`shortenWindows`). */
+  shortenedWindows: 4,
+  /** A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`). */
+  rejectedMembers: 4,
+  /** The members of a batch can be listed (`member_lists.ts`, `member_places.ts`). */
+  memberLists: 4,
+  /** A recreated, restored or recovered queue skips the offsets of earlier jobs (`offset_floors.ts`). */
+  uniqueIds: 4,
+  /** A restore keeps the times at which jobs ended (`RecordsPause`). */
+  restoredJobTimes: 4,
+  /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
+  customJobIds: 4,
+  /** Results stay in the log, acks never wait for memory, and partitions have shares (`job_budget.ts`). */
+  storedResults: 4,
+  /** A move copies job records while the partition is still in use (`copied_records.ts`). */
+  copiedRecords: 4,
+  /** Job records are limited by count (`maxResults`). */
+  resultCounts: 4,
+  /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */
+  portSettings: 4,
+  /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
+  drainedTopicDeletion: 4,
+  /** AMQP exchanges can delay messages, whose TTL then starts when they are due (`exchange_delay.ts`). */
+  delayedExchanges: 4,
+  /** Messages above 8 MiB, and the frames and log entries that hold them (`lib/wire/format/limits.ts`). */
+  largeMessages: 4,
+  /** Default settings and limits by name pattern (`policies.ts`). */
+  policies: 4,
+  /** Schedules can be read with their messages (`exportSchedules`). */
+  scheduleExports: 4,
+  /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
+  consumersWithoutIsolation: 4,
+  /** Every target queue has an equal share of the outbox (`outbox.ts`). */
+  transitShares: 4,
+  /** Transfers record their size, and those shares also limit bytes (`outbox.ts`). */
+  transitBytes: 4,
+  /** A transfer of several messages is stored only if all fit (`outbox_commands.ts`). */
+  exactTransfers: 4,
+  /** A purge removes the messages in transit to its queue (`outbox_commands.ts`). */
+  transitPurges: 4,
+  /** A topic has a setting for the bytes that its waiting copies retain (`topic.ts`). */
+  topicByteLimits: 4,
+  /** The deduplication keys of ended messages are freed as a backlog drains (`dedup_key_table.ts`). */
+  drainedKeySweeps: 4,
+  /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
+  segmentIndexes: 4,
+  /** A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`). */
+  skippedPublishes: 4,
+  /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */
+  replicaChecks: 4,
+  /** Large changes of settings and releases of leases run in slices (`bulk_change.ts`). */
+  bulkChanges: 4,
+  /** Users can have a password (`users.ts`), and the `login` permission (`access.ts`). */
+  passwords: 4,
+  /** Permissions can be confined to one virtual host, as in `publish:local=*` (`access.ts`). */
+  localPermissions: 4,
+  /** `deadLetterForward` can be confined to one virtual host (`dead_letter_route.ts`). */
+  localForwards: 4,
+  /** Users can have the `backup` permission (`access.ts`). */
+  backupPermission: 4,
+  /** A queue can be protected from deletion (`deletion_protection.ts`). */
+  deletionProtection: 4,
+
+  /** A restore into a cluster with queues skips offsets only for the restored names (`offset_floors.ts`). */
+  restoredNameFloors: 5,
+  /** A user can have limits on connections, channels and consumers (`users.ts`). */
+  userLimits: 5,
+  /** A partition that a command has deleted sends none of its waiting copies or dead letters. */
+  finalDeletions: 5,
+  /** An admin can remove named producers (`removeProducers`). */
+  producerRemoval: 5,
+  /** A `uniqueDigest` can match by prefix, so a retry may change its options (`http/api/idempotency.ts`). */
+  digestPrefixes: 5,
+  /** Policies state quotas and maximums for memory and disk space (`queue_info.ts`). */
+  policyQuotas: 5,
+  /** The leader throttles a partition that is short of memory, and job tables have no pools (`Throttle`). */
+  throttles: 5,
+  /** The limits on histories, member lists and batch sources apply to each partition, not to a shard. */
+  partitionCaps: 5,
+  /** The tables of a partition that are not paged have a size limit (`partitionRows` in `limits.ts`). */
+  boundedRows: 5,
+  /** A window that merges those of several message keys goes to every added partition (`EVERY_PLACE`). */
+  mergedWindows: 5,
+  /** A repair can freeze partitions and pause commands (`quarantine.ts`). */
+  quarantine: 5,
+  /** New partitions are not placed in halted shards (`catalog.ts`). */
+  avoidedShards: 5,
+  /** A snapshot has a second copy on disk (`snapshot_files.ts`). */
+  snapshotCopies: 5,
+  /** `maxReadyBytes` counts only the body of an AMQP message (`countsOnlyBodies`). */
+  bodyLimits: 5,
+  /** A key or a partition can be paused until a time (`cooldowns.ts`). */
+  cooldowns: 5,
+  /** A running job can save a checkpoint for its next delivery (`checkpoints.ts`). */
+  checkpoints: 5,
+  /** Every shard reports whether a job with a custom id is in transit (`jobs_in_transit.ts`). */
+  transitLookups: 5,
+  /** The completion job of a batch is found by its custom id (`job_batch_commands.ts`). */
+  completionIds: 5,
+  /** A queue can take the keys of AMQP messages from their headers (`keyHeader`, `uniqueHeader`). */
+  keyHeaders: 5,
+  /** A large purge writes its job records in slices (`purged_jobs.ts`). */
+  slicedPurges: 5,
+  /** The leader divides a large replay into several commands (`partition_requests.ts`). */
+  slicedReplays: 5,
+  /** A snapshot states how many deduplication windows follow (`hashed_windows.ts`). */
+  windowCounts: 5,
+} as const;
+
+export type Feature = keyof typeof FEATURES;
+
+/** Whether a feature is enabled at a level. */
+export function hasFeature(level: number, feature: Feature): boolean {
+  // The lookup is slow, because V8 keeps so large an object in a hash table.
+  return level >= FEATURE_LEVEL || level >= FEATURES[feature];
+}

@@ -1,0 +1,140 @@
+/**
+ * Redrives: the cluster moves dead letters back to their queues. See `server/queue/machine/redrive_commands.ts`.
+ *
+ * @module
+ */
+
+import type { DeathReason } from "./transfer.ts";
+
+/** The state of a redrive. `failed` means that the target queue was deleted. */
+export type RedriveState = "running" | "done" | "cancelled" | "failed";
+
+/** A redrive of the dead letters in one partition. All times are in log time. */
+export interface Redrive {
+  readonly partitionId: number;
+  /** Chosen by the client, so that a retry starts no second redrive. */
+  readonly id: string;
+  /** The target queue. By default, each message returns to its source queue. */
+  readonly to?: string;
+  /** Selects only dead letters from this source queue. */
+  readonly diedIn?: string;
+  /** The rate limit; unlimited if absent. */
+  readonly ratePerSecond?: number;
+  /**
+   * The user who started it, who needs publish permission on each target queue; absent without
+   * authentication.
+   */
+  readonly user?: string;
+  readonly state: RedriveState;
+  readonly startedAtMs: number;
+  readonly endedAtMs?: number;
+  /** Why it failed. */
+  readonly reason?: string;
+  /** The number of waiting dead letters at the start, capped by `limit` and the number of `ids`. */
+  readonly total: number;
+  readonly moved: number;
+  /** The number of dead letters that were skipped. */
+  readonly left: number;
+  /** All lower offsets are processed. */
+  readonly nextOffset: number;
+  /** Dead letters from this offset on arrived after the start, and are excluded. */
+  readonly endOffset: number;
+  /** The rate limit allows no move before this time. */
+  readonly restsUntilMs?: number;
+
+  // The fields below need the feature `selectiveRedrives`.
+
+  /** Selects only messages that were dead-lettered for this reason. */
+  readonly deathReason?: DeathReason;
+  /**
+   * Selects only these messages, by original id or id in the dead-letter queue. An id is removed
+   * once it is found.
+   */
+  readonly ids?: readonly string[];
+  /** The maximum number of messages to move. */
+  readonly limit?: number;
+  /**
+   * With a limit, the partition is scanned once per priority, from the highest down. This is the
+   * priority being scanned.
+   */
+  readonly priority?: number;
+  /**
+   * A caller awaits the result, so the redrive skips messages that their queue would reject instead
+   * of waiting, and records them in `skipped`.
+   */
+  readonly awaited?: boolean;
+  /** The dead letters counted in `left`, up to the limits in `COMMAND_BOUNDS`. */
+  readonly skipped?: readonly SkippedDeadLetters[];
+}
+
+/** Why a dead letter stays in the dead-letter queue. */
+export interface SkipCause {
+  readonly cause: "noOrigin" | "leased" | "denied" | "queueNotFound" | "queueFull" | "tooLarge";
+  /** The target queue; absent for `noOrigin` and `leased`. */
+  readonly queue?: string;
+  /** For `tooLarge`: the size of the message. */
+  readonly bytes?: number;
+  /** For `queueFull` and `tooLarge`: the limits that apply. */
+  readonly maxMessages?: number;
+  readonly maxBytes?: number;
+}
+
+/** Dead letters that stay for the same cause. */
+export interface SkippedDeadLetters extends SkipCause {
+  readonly offsets: readonly number[];
+}
+
+/**
+ * The details of an awaited redrive, which its caller gets in addition to the
+ * {@linkcode RedriveInfo}.
+ */
+export interface RedriveDetails {
+  /** A progress counter, which grows as the redrive scans the partition. */
+  readonly scanned: number;
+  /** The ids that were not found. Empty while the redrive is running. */
+  readonly missingIds: readonly string[];
+  /** Empty while the redrive is running. */
+  readonly skipped: readonly SkippedDeadLetters[];
+}
+
+/** Dead letters that go to one queue. */
+export interface DeadLetterBatch {
+  readonly queue: string;
+  /** Ascending. */
+  readonly offsets: readonly number[];
+  /** The target partition number of each. */
+  readonly partitions: readonly number[];
+}
+
+/** A redrive, as reported to clients. All times are wall-clock times. */
+export interface RedriveInfo {
+  /** The id, which is used to cancel the redrive. */
+  readonly id: string;
+  /** The current state. `failed` means that the queue `to` was deleted. */
+  readonly state: RedriveState;
+  /** The target queue; absent if each message returns to its source queue. */
+  readonly to?: string;
+  /** Only messages from this source queue are moved. For shared dead-letter queues. */
+  readonly diedIn?: string;
+  /** The rate limit, in messages per second. */
+  readonly ratePerSecond?: number;
+  /** Only messages that were dead-lettered for this reason are moved. */
+  readonly deathReason?: DeathReason;
+  /** The maximum number of messages to move. */
+  readonly limit?: number;
+  /**
+   * An upper bound for `moved`: the dead letters that were waiting at the start, including those of other queues or with
+   * other reasons, but no more than the limit or the number of ids.
+   */
+  readonly total: number;
+  /** The number of messages moved so far. */
+  readonly moved: number;
+  /** The number of messages skipped because they could not be moved or were leased. */
+  readonly left: number;
+  /** The start time, in milliseconds since the epoch. */
+  readonly startedAtMs: number;
+  /** The end time, in milliseconds since the epoch. */
+  readonly endedAtMs?: number;
+  /** Why the redrive failed. */
+  readonly reason?: string;
+}
