@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { silentLogger } from "../server/broker/mod.ts";
-import { serveHttp } from "../http/mod.ts";
+import { serveHttp } from "../server/ports/http/mod.ts";
 import { isInstalled, runProgram } from "../packaging/run_program.ts";
 import { formatAddress } from "../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../lib/runtime/platforms/deno_node_runtime.ts";

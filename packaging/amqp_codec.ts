@@ -230,7 +230,7 @@ export function writeMethod(writer: ByteWriter, method: Method): void {
 if (import.meta.main) {
   const files = generate(await Deno.readTextFile(Deno.args[0] ?? SPECIFICATION));
   for (const [name, text] of Object.entries(files)) {
-    const path = `${repositoryRoot}amqp/codec/${name}`;
+    const path = `${repositoryRoot}server/ports/amqp/codec/${name}`;
     await Deno.writeTextFile(path, text);
     await runProgram(Deno.execPath(), ["fmt", "--quiet", path]);
   }

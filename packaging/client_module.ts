@@ -1,5 +1,5 @@
 /**
- * Builds the client module that nodes serve (`http/module/versions.ts`). Prints it as JSON, or
+ * Builds the client module that nodes serve (`server/ports/http/module/versions.ts`). Prints it as JSON, or
  * saves it as released with `--keep`.
  *
  * Run it without a lock file. Its tools are imported through variables, so that users who only run
@@ -10,7 +10,7 @@
 
 import { version } from "../server/broker/common/version.ts";
 import { exists } from "../cli/terminal/paths.ts";
-import type { ClientModule, ClientModules } from "../http/module/versions.ts";
+import type { ClientModule, ClientModules } from "../server/ports/http/module/versions.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";
@@ -46,7 +46,7 @@ export async function makeClientModule(): Promise<ClientModule> {
       "--platform=deno",
       // Minifying also removes package names and local paths.
       "--minify",
-      "http/module/client.ts",
+      "server/ports/http/module/client.ts",
     ]),
     bundleTypes(),
   ]);

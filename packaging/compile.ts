@@ -60,7 +60,7 @@ function runScript(path: string, ...args: string[]): Promise<string> {
 
 /**
  * The scripts that generate the embedded artifacts, keyed by the placeholder that each artifact
- * replaces. See `http/common/embedded_artifact.ts`.
+ * replaces. See `server/ports/http/common/embedded_artifact.ts`.
  */
 const PARTS: Readonly<Record<string, string>> = {
   $ClientModules$: "packaging/client_module.ts",

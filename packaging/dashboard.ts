@@ -1,15 +1,15 @@
 /**
- * Builds the dashboard's files from `dashboard/` for `http/dashboard/files.ts`, and prints them as
+ * Builds the dashboard's files from `server/ports/dashboard/` for `server/ports/http/dashboard/files.ts`, and prints them as
  * JSON.
  *
  * @module
  */
 
-import type { DashboardFiles } from "../http/dashboard/files.ts";
+import type { DashboardFiles } from "../server/ports/http/dashboard/files.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { runProgram } from "./run_program.ts";
 
-const source = `${repositoryRoot}dashboard`;
+const source = `${repositoryRoot}server/ports/dashboard`;
 
 async function dashboardFiles(): Promise<DashboardFiles> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-dashboard-" });

@@ -30,7 +30,7 @@ const native = /^cbor-extract@/;
  */
 export async function licenses(...others: string[]): Promise<string> {
   const packages = new Map<string, Package>();
-  for (const program of ["main.ts", "dashboard/main.tsx", ...others]) {
+  for (const program of ["main.ts", "server/ports/dashboard/main.tsx", ...others]) {
     const lock = others.includes(program) ? ["--no-lock"] : [];
     const { modules, npmPackages }: Info = JSON.parse(
       await runProgram(Deno.execPath(), ["info", "--json", ...lock, program]),
@@ -51,7 +51,7 @@ export async function licenses(...others: string[]): Promise<string> {
 
 /** The license of the specification from which the AMQP codec is generated. */
 async function amqpNotice(): Promise<string> {
-  const source = await Deno.readTextFile(`${repositoryRoot}amqp/codec/methods.ts`);
+  const source = await Deno.readTextFile(`${repositoryRoot}server/ports/amqp/codec/methods.ts`);
   const [, notice] = /this notice:\n(.*?) \* @module/s.exec(source)!;
   return `The AMQP 0-9-1 specification\n${notice!.replaceAll(/^ \* ?/gm, "").trimEnd()}\n`;
 }

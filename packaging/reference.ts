@@ -5,9 +5,12 @@
  * @module
  */
 
-import { TABLE_DEPTH_MAX } from "../amqp/codec/field_table.ts";
-import { amqpLimits, defaultTimeouts as amqpTimeouts } from "../amqp/connection/limits.ts";
-import { CONSUMERS_MAX as AMQP_CONSUMERS_MAX } from "../amqp/consume/channel_consumers.ts";
+import { TABLE_DEPTH_MAX } from "../server/ports/amqp/codec/field_table.ts";
+import {
+  amqpLimits,
+  defaultTimeouts as amqpTimeouts,
+} from "../server/ports/amqp/connection/limits.ts";
+import { CONSUMERS_MAX as AMQP_CONSUMERS_MAX } from "../server/ports/amqp/consume/channel_consumers.ts";
 import {
   CLIENTS_MAX,
   MESSAGE_BYTES_MAX,
@@ -26,7 +29,7 @@ import { settingFlags } from "../cli/messages/queue_settings.ts";
 import { exitCodeMeanings } from "../cli/terminal/exit_codes.ts";
 import { formatCount, formatMany } from "../cli/terminal/format.ts";
 import { clientLimits } from "../client/common/options.ts";
-import { httpLimits } from "../http/common/limits.ts";
+import { httpLimits } from "../server/ports/http/common/limits.ts";
 import { FEEDS_MAX } from "../server/queue/format/feeds.ts";
 import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../server/queue/format/limits.ts";
 import {

@@ -8,11 +8,8 @@ import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 
 const folders = [
-  "amqp",
   "cli",
   "client",
-  "dashboard",
-  "http",
   "lib",
   "packaging",
   "raft",

@@ -323,8 +323,8 @@ function loadedBy(...paths: string[]): Set<string> {
 }
 
 Deno.test("an HTTP port without requests loads neither the client nor a handler", () => {
-  const unused = /^client\/client\.ts$|(^|ports\/)http\/(api|sqs|health|dashboard)\/mod\.ts$/;
-  assertEquals([...loadedBy("http/mod.ts")].filter((path) => unused.test(path)), []);
+  const unused = /^client\/client\.ts$|^server\/ports\/http\/(api|sqs|health|dashboard)\/mod\.ts$/;
+  assertEquals([...loadedBy("server/ports/http/mod.ts")].filter((path) => unused.test(path)), []);
 });
 
 Deno.test("a node loads no other command, unused port, client or Node.js module", () => {
@@ -336,9 +336,9 @@ Deno.test("a node loads no other command, unused port, client or Node.js module"
   assert(loaded.has("server/broker/node/node.ts") && loaded.has("cli/commands/serve.ts"));
   const unused = [
     /^node:/,
-    /^(amqp|dashboard|testing|tests)\//,
+    /^(server\/ports\/(amqp|dashboard)|testing|tests)\//,
     // The systemd watchdog shares the readiness checks.
-    /^http\/(?!health\/readiness\.ts$)/,
+    /^server\/ports\/http\/(?!health\/readiness\.ts$)/,
     /^cli\/(backup|bench|demo|local_cluster|messages|top|workers)\//,
     /^cli\/commands\/(?!serve\.ts$)/,
     /^client\/(client\.ts$|(cluster|consume|publish|worker)\/)/,
@@ -349,7 +349,7 @@ Deno.test("a node loads no other command, unused port, client or Node.js module"
 Deno.test("the program starts without loading the broker", () => {
   const loaded = loadedBy("main.ts", "cli/commands/mod.ts");
   const parts = [
-    "amqp/codec/frames.ts",
+    "server/ports/amqp/codec/frames.ts",
     "server/broker/node/node.ts",
     "server/queue/machine/machine.ts",
     "raft/core.ts",

@@ -43,7 +43,9 @@ Deno.test("documents and comments name only files that exist", () => {
 });
 
 Deno.test("the table of shared resources names only metrics that exist", () => {
-  const sources = [...filesIn("http/health/")].filter((path) => !path.endsWith("_test.ts"))
+  const sources = [...filesIn("server/ports/http/health/")].filter((path) =>
+    !path.endsWith("_test.ts")
+  )
     .map((path) => Deno.readTextFileSync(repositoryRoot + path)).join("");
   const metrics = proseOf("docs/design/shared-resources.md").split("\n")
     .flatMap((row) => row.split("|")[4]?.match(/(?<=`)\w+(?=`)/g) ?? []);

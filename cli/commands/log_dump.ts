@@ -7,7 +7,7 @@
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";
-import { bodyOf } from "../../http/common/json_forms.ts";
+import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { textFlag } from "../flags/flags.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Machines } from "../../server/broker/recovery/_testing.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
-import { Overviews } from "../../http/common/overview.ts";
+import { Overviews } from "../../server/ports/http/common/overview.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";

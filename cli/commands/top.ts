@@ -5,8 +5,8 @@
  */
 
 import type { Client } from "../../mod.ts";
-import { Overviews } from "../../http/common/overview.ts";
-import type { LiveClusterStats } from "../../http/common/shapes.ts";
+import { Overviews } from "../../server/ports/http/common/overview.ts";
+import type { LiveClusterStats } from "../../server/ports/http/common/shapes.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { drawCluster, drawPage } from "../top/draw_top.ts";
 import { Top } from "../top/top.ts";

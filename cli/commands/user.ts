@@ -5,7 +5,7 @@
  */
 
 import { tokenHashOf } from "../../client/internal.ts";
-import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
+import { tokenId, tokenJson, userJson } from "../../server/ports/http/common/json_forms.ts";
 import {
   hasLimits,
   IMPORTED_ADMIN,

@@ -19,8 +19,8 @@ import {
   type Shape,
   text,
   uint,
-} from "../../http/common/json_schema.ts";
-import { settingShape } from "../../http/common/shapes.ts";
+} from "../../server/ports/http/common/json_schema.ts";
+import { settingShape } from "../../server/ports/http/common/shapes.ts";
 import { SETTING_DESCRIPTIONS } from "../../server/queue/format/setting_descriptions.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../server/queue/format/settings.ts";
 import {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { VirtualHost } from "../../amqp/common/virtual_host.ts";
+import { VirtualHost } from "../../server/ports/amqp/common/virtual_host.ts";
 import type { Policy } from "../../server/queue/format/queue_info.ts";
 import { sourceQueueOf } from "../../server/queue/format/queue_name.ts";
 import { LOCAL_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";

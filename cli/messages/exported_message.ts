@@ -4,7 +4,7 @@
  * @module
  */
 
-import { bodyOf } from "../../http/common/json_forms.ts";
+import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import type { MessageOptions, MessageProperties, PeekedMessage } from "../../mod.ts";
 
 /** The message fields that an export uses. */

@@ -15,7 +15,7 @@ import {
   ignoredFieldNote,
   publishedMessage,
   type SourceMessage,
-} from "../../http/common/published_message.ts";
+} from "../../server/ports/http/common/published_message.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { readText } from "../terminal/text_input.ts";
 import { checkMutuallyExclusive } from "../flags/common_arguments.ts";

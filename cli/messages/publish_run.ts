@@ -17,7 +17,7 @@ import type { MessageSource, ReadMessage } from "./message_source.ts";
 import { OutageMonitor } from "./outage_monitor.ts";
 import { ProgressLine } from "../terminal/progress.ts";
 import { type PublishFailure, PublishWindow } from "./publish_window.ts";
-import type { SourceMessage } from "../../http/common/published_message.ts";
+import type { SourceMessage } from "../../server/ports/http/common/published_message.ts";
 import { Stoppable } from "../terminal/stoppable.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted, interruptGrace } from "../terminal/waiting.ts";

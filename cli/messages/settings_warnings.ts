@@ -4,7 +4,7 @@
  * @module
  */
 
-import { deduplicationWarning } from "../../http/sqs/queues/fifo.ts";
+import { deduplicationWarning } from "../../server/ports/http/sqs/queues/fifo.ts";
 import {
   type Client,
   type QueueInfo,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FieldTable, ReplyCode } from "../../amqp/codec/mod.ts";
+import { type FieldTable, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Clock, Dialer } from "../../lib/runtime/runtime.ts";
 import type { BrokerUrl } from "./broker_url.ts";

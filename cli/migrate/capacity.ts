@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QueueLimit } from "../../amqp/common/shovel.ts";
+import type { QueueLimit } from "../../server/ports/amqp/common/shovel.ts";
 import type { MovedQueue, QueueState } from "./dialect.ts";
 import { storedBytesOf } from "./flowmq_dialect.ts";
 import type { Delivery } from "./link.ts";

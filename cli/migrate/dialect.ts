@@ -4,8 +4,8 @@
  * @module
  */
 
-import { EMPTY_TABLE, type MethodOf, ReplyCode } from "../../amqp/codec/mod.ts";
-import type { QueueStatus } from "../../amqp/common/shovel.ts";
+import { EMPTY_TABLE, type MethodOf, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
+import type { QueueStatus } from "../../server/ports/amqp/common/shovel.ts";
 import { BrokerError, type Delivery, type Link } from "./link.ts";
 
 /** A queue to move. It has the same name and virtual host in both brokers. */

@@ -1,12 +1,16 @@
 /**
  * FlowMQ as one end of a move. Its login for this command keeps the route of each message, and
- * reports each queue's status (`amqp/common/shovel.ts`).
+ * reports each queue's status (`server/ports/amqp/common/shovel.ts`).
  *
  * @module
  */
 
-import { LIST_QUEUE, type QueueStatus, STATUS_QUEUE } from "../../amqp/common/shovel.ts";
-import { MessageEncoder } from "../../amqp/messages/mod.ts";
+import {
+  LIST_QUEUE,
+  type QueueStatus,
+  STATUS_QUEUE,
+} from "../../server/ports/amqp/common/shovel.ts";
+import { MessageEncoder } from "../../server/ports/amqp/messages/mod.ts";
 import { encodeHeaders } from "../../lib/wire/mod.ts";
 import { declare, type Dialect, type MovedQueue } from "./dialect.ts";
 import type { Delivery, Link } from "./link.ts";

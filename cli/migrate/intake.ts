@@ -9,7 +9,7 @@
  * @module
  */
 
-import { EMPTY_TABLE } from "../../amqp/codec/mod.ts";
+import { EMPTY_TABLE } from "../../server/ports/amqp/codec/mod.ts";
 import { declare, type MovedQueue } from "./dialect.ts";
 import type { Delivery, Link } from "./link.ts";
 

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { propertyOf } from "../../amqp/codec/mod.ts";
+import { propertyOf } from "../../server/ports/amqp/codec/mod.ts";
 import type { Broker } from "./broker.ts";
 import type { MovedQueue } from "./dialect.ts";
 import { BrokerError, type Delivery } from "./link.ts";

@@ -20,7 +20,7 @@ import {
   PROTOCOL_HEADER,
   readMethod,
   ReplyCode,
-} from "../../amqp/codec/mod.ts";
+} from "../../server/ports/amqp/codec/mod.ts";
 import type { ByteStream, Clock } from "../../lib/runtime/runtime.ts";
 import { soon } from "../../lib/runtime/soon.ts";
 import { repeat, withTimeout } from "../../lib/runtime/waiting.ts";

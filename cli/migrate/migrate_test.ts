@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { MIGRATION_LOGIN } from "../../amqp/common/shovel.ts";
+import { MIGRATION_LOGIN } from "../../server/ports/amqp/common/shovel.ts";
 import { connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { propertyOf, ReplyCode } from "../../amqp/codec/mod.ts";
+import { propertyOf, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { formatMany } from "../terminal/format.ts";
 import type { Broker } from "./broker.ts";

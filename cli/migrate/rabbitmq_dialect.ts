@@ -14,8 +14,8 @@ import {
   ReplyCode,
   SHORT_STRING_BYTES_MAX,
   splitTable,
-} from "../../amqp/codec/mod.ts";
-import type { QueueLimit } from "../../amqp/common/shovel.ts";
+} from "../../server/ports/amqp/codec/mod.ts";
+import type { QueueLimit } from "../../server/ports/amqp/common/shovel.ts";
 import { hashToken, utf8Length } from "../../lib/wire/mod.ts";
 import { declare, type Dialect, type MovedQueue } from "./dialect.ts";
 import { BrokerError, type Delivery, type Link } from "./link.ts";

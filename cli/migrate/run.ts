@@ -4,8 +4,8 @@
  * @module
  */
 
-import { EMPTY_TABLE, ReplyCode } from "../../amqp/codec/mod.ts";
-import { MIGRATION_LOGIN } from "../../amqp/common/shovel.ts";
+import { EMPTY_TABLE, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
+import { MIGRATION_LOGIN } from "../../server/ports/amqp/common/shovel.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { forEachConcurrently, repeat } from "../../lib/runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";

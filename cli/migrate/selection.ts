@@ -4,7 +4,7 @@
  * @module
  */
 
-import { VirtualHost } from "../../amqp/common/virtual_host.ts";
+import { VirtualHost } from "../../server/ports/amqp/common/virtual_host.ts";
 import { matches } from "../../server/queue/routing/glob.ts";
 import type { ListedQueue } from "../definitions/rabbitmq/mod.ts";
 import { UsageError } from "../terminal/failures.ts";

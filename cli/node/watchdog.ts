@@ -6,7 +6,7 @@
  */
 
 import type { RunningNode } from "../../server/broker/mod.ts";
-import { allChecksPass, liveness } from "../../http/health/readiness.ts";
+import { allChecksPass, liveness } from "../../server/ports/http/health/readiness.ts";
 import { sleep } from "../terminal/waiting.ts";
 
 export interface Watchdog {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AmqpMeasures, AmqpServer } from "../../amqp/mod.ts";
+import type { AmqpMeasures, AmqpServer } from "../../server/ports/amqp/mod.ts";
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import type { Logger, RunningNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
@@ -42,7 +42,7 @@ export class AmqpPort {
   async open(node: RunningNode): Promise<void> {
     const { listen, listenPlaintext } = this.#settings;
     if (listen === undefined && listenPlaintext === undefined) return;
-    const { serveAmqp } = await import("../../amqp/mod.ts");
+    const { serveAmqp } = await import("../../server/ports/amqp/mod.ts");
     const { tls, messageBytesMax, log } = this.#config;
     this.#server = serveAmqp(node, this.#runtime, { ...this.#settings, messageBytesMax, log });
     const { address, plaintextAddress } = this.#server;

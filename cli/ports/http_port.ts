@@ -6,7 +6,7 @@
 
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import type { Logger, RunningNode } from "../../server/broker/mod.ts";
-import type { HttpOptions, HttpServer } from "../../http/mod.ts";
+import type { HttpOptions, HttpServer } from "../../server/ports/http/mod.ts";
 import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -91,7 +91,7 @@ export class HttpPort {
   }
 
   async #serve(node: RunningNode, listen: Address): Promise<void> {
-    const { serveHttp } = await import("../../http/mod.ts");
+    const { serveHttp } = await import("../../server/ports/http/mod.ts");
     if (this.#closed.signal.aborted) return;
     const { tls, messageBytesMax, log, advertise, cluster } = this.#config;
     const { origins, bufferBytes, hasAccessLog, measureAmqp } = this.#settings;

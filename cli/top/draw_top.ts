@@ -5,8 +5,12 @@
  * @module
  */
 
-import type { Overview } from "../../http/common/overview.ts";
-import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "../../http/common/shapes.ts";
+import type { Overview } from "../../server/ports/http/common/overview.ts";
+import type {
+  LiveClusterStats,
+  LiveNodeStats,
+  LiveQueueStats,
+} from "../../server/ports/http/common/shapes.ts";
 import {
   formatBytes,
   formatCount,

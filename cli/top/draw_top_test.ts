@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Overview } from "../../http/common/overview.ts";
-import type { LiveNodeStats, LiveQueueStats } from "../../http/common/shapes.ts";
+import type { Overview } from "../../server/ports/http/common/overview.ts";
+import type { LiveNodeStats, LiveQueueStats } from "../../server/ports/http/common/shapes.ts";
 import { visibleLength } from "../terminal/format.ts";
 import { renderColors } from "../terminal/safe_text.ts";
 import { paintFor } from "../terminal/terminal.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Overview } from "../../http/common/overview.ts";
-import type { LiveQueueStats } from "../../http/common/shapes.ts";
+import type { Overview } from "../../server/ports/http/common/overview.ts";
+import type { LiveQueueStats } from "../../server/ports/http/common/shapes.ts";
 
 /** The sortable columns, from left to right. */
 export const COLUMNS = [

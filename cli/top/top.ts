@@ -7,7 +7,7 @@
 
 import { type Client, ErrorCode } from "../../mod.ts";
 import { hasCode } from "../../client/internal.ts";
-import { type Overview, Overviews } from "../../http/common/overview.ts";
+import { type Overview, Overviews } from "../../server/ports/http/common/overview.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { Key, Screen, ScreenEvents } from "../terminal/screen.ts";
 import type { Paint } from "../terminal/terminal.ts";

@@ -5,7 +5,7 @@
  */
 
 import { UnrecoverableError } from "../../mod.ts";
-import { bodyOf } from "../../http/common/json_forms.ts";
+import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import { formatCount } from "../terminal/format.ts";
 import { concat } from "../terminal/std.ts";
 

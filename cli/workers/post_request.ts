@@ -5,8 +5,8 @@
  */
 
 import type { Delivery } from "../../mod.ts";
-import { deliveryHeaders, jobHeaders } from "../../http/api/message_headers.ts";
-import { httpLimits } from "../../http/common/limits.ts";
+import { deliveryHeaders, jobHeaders } from "../../server/ports/http/api/message_headers.ts";
+import { httpLimits } from "../../server/ports/http/common/limits.ts";
 import { version } from "../../server/broker/common/version.ts";
 import { RequestHeader } from "../../lib/wire/mod.ts";
 import type { Endpoint } from "./endpoint.ts";

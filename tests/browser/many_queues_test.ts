@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
-import type { LiveQueueStats, WatchEvent } from "../../http/common/shapes.ts";
+import type { LiveQueueStats, WatchEvent } from "../../server/ports/http/common/shapes.ts";
 import { until } from "../waiting.ts";
 import { TestBrowser } from "./browser.ts";
 import { startDashboardCluster } from "./dashboard_cluster.ts";

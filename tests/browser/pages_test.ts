@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Page } from "npm:playwright-core@1.66.1";
-import { Overviews } from "../../http/common/overview.ts";
-import type { WatchEvent } from "../../http/common/shapes.ts";
+import { Overviews } from "../../server/ports/http/common/overview.ts";
+import type { WatchEvent } from "../../server/ports/http/common/shapes.ts";
 import type { ClusterNode } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { seriousFindings } from "./accessibility.ts";

@@ -5,7 +5,7 @@
  */
 
 import * as amqplib from "npm:amqplib@2.4.4";
-import { type AmqpOptions, type AmqpServer, serveAmqp } from "../../amqp/mod.ts";
+import { type AmqpOptions, type AmqpServer, serveAmqp } from "../../server/ports/amqp/mod.ts";
 import { type NodeConfig, silentLogger } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { TestCluster } from "./test_cluster.ts";

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { CopySender } from "../../amqp/publish/copy_sender.ts";
+import { CopySender } from "../../server/ports/amqp/publish/copy_sender.ts";
 import { QueueCache } from "../../client/cluster/queue_cache.ts";
 import type { Client } from "../../mod.ts";
 import { until, within } from "../waiting.ts";

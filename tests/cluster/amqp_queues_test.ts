@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { amqpErrorOf } from "../../amqp/common/errors.ts";
+import { amqpErrorOf } from "../../server/ports/amqp/common/errors.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";

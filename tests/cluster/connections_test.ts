@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { type LogFields, type Logger, silentLogger } from "../../server/broker/common/logger.ts";
-import { serveHttp } from "../../http/mod.ts";
+import { serveHttp } from "../../server/ports/http/mod.ts";
 import { type Client, connect, type ConnectionInfo, ErrorCode, FlowMQError } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { localDialer } from "../../lib/runtime/local_streams.ts";

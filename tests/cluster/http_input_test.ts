@@ -9,7 +9,7 @@ import {
 } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { silentLogger } from "../../server/broker/mod.ts";
-import { LineResults } from "../../http/common/line_results.ts";
+import { LineResults } from "../../server/ports/http/common/line_results.ts";
 import { until, within } from "../waiting.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 

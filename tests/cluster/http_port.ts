@@ -5,7 +5,7 @@
  */
 
 import type { NodeConfig } from "../../server/broker/mod.ts";
-import { type HttpOptions, type HttpServer, serveHttp } from "../../http/mod.ts";
+import { type HttpOptions, type HttpServer, serveHttp } from "../../server/ports/http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { healthOf } from "../../lib/health/cluster_health.ts";
 import { findingsOf } from "../../lib/health/findings.ts";
-import { nodeMetrics } from "../../http/health/metrics.ts";
+import { nodeMetrics } from "../../server/ports/http/health/metrics.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
-import { Overviews } from "../../http/common/overview.ts";
+import { Overviews } from "../../server/ports/http/common/overview.ts";
 
 Deno.test("a queue that collects routed dead letters does not need attention", async () => {
   await using cluster = await TestCluster.start(1);

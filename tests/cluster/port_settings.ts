@@ -9,7 +9,7 @@ import { Buffer } from "node:buffer";
 import * as amqplib from "npm:amqplib@2.4.4";
 import { type NodeConfig, silentLogger } from "../../server/broker/mod.ts";
 import { coreOf } from "../../client/internal.ts";
-import { serveHttp } from "../../http/mod.ts";
+import { serveHttp } from "../../server/ports/http/mod.ts";
 import type { Client } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { until } from "../waiting.ts";

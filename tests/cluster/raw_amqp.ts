@@ -16,7 +16,7 @@ import {
   NO_PROPERTIES,
   PROTOCOL_HEADER,
   readMethod,
-} from "../../amqp/codec/mod.ts";
+} from "../../server/ports/amqp/codec/mod.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { within } from "../waiting.ts";
 

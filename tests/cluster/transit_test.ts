@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { InternalClient } from "../../server/broker/cluster/internal_client.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
-import { nodeMetrics } from "../../http/health/metrics.ts";
+import { nodeMetrics } from "../../server/ports/http/health/metrics.ts";
 import { type Client, connect, type Queue } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";

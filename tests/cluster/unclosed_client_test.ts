@@ -6,7 +6,7 @@
 
 import { assertEquals } from "@std/assert";
 import { silentLogger } from "../../server/broker/mod.ts";
-import { serveHttp } from "../../http/mod.ts";
+import { serveHttp } from "../../server/ports/http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { connect } from "../../mod.ts";

@@ -11,7 +11,7 @@ import {
 } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { coreOf } from "../../client/internal.ts";
-import { Overviews } from "../../http/common/overview.ts";
+import { Overviews } from "../../server/ports/http/common/overview.ts";
 import { ErrorCode, FlowMQError } from "../../mod.ts";
 import { fillMemory } from "../fill_memory.ts";
 import { until } from "../waiting.ts";

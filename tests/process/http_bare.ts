@@ -10,12 +10,12 @@ import { testLedger } from "../../server/broker/listeners/_testing.ts";
 import { BufferPool } from "../../server/broker/listeners/buffer_pool.ts";
 import { ConnectionRegistry } from "../../server/broker/listeners/connection_registry.ts";
 import { Port } from "../../server/broker/listeners/port.ts";
-import { json } from "../../http/api/operation.ts";
-import { readBytes } from "../../http/common/body.ts";
-import { defaultTimeouts, httpLimits } from "../../http/common/limits.ts";
-import type { Transport } from "../../http/transport/exchange.ts";
-import { Http1Connection } from "../../http/transport/http1.ts";
-import { MemoryLimit } from "../../http/transport/memory.ts";
+import { json } from "../../server/ports/http/api/operation.ts";
+import { readBytes } from "../../server/ports/http/common/body.ts";
+import { defaultTimeouts, httpLimits } from "../../server/ports/http/common/limits.ts";
+import type { Transport } from "../../server/ports/http/transport/exchange.ts";
+import { Http1Connection } from "../../server/ports/http/transport/http1.ts";
+import { MemoryLimit } from "../../server/ports/http/transport/memory.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { Scheduler } from "../../lib/runtime/scheduler.ts";
 

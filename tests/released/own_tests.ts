@@ -28,15 +28,15 @@ const { root, version } = latestRelease;
  * The released commands cannot read a current node's backups; `programs_test.ts` covers them.
  */
 const PROGRAM_MODULES: readonly string[] = [
-  "amqp/mod.ts",
+  "server/ports/amqp/mod.ts",
   "server/broker/mod.ts",
   "server/broker/node/node.ts",
   "cli/run.ts",
   "cli/terminal/memory_terminal.ts",
   "cli/terminal/stepped_clock.ts",
   // The tests of HTTP input spy on this class.
-  "http/common/line_results.ts",
-  "http/mod.ts",
+  "server/ports/http/common/line_results.ts",
+  "server/ports/http/mod.ts",
   "lib/runtime/memory/disk.ts",
   "lib/runtime/platforms/deno_node_runtime.ts",
 ];

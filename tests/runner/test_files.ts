@@ -25,7 +25,7 @@ export const SLOW_TESTS: readonly string[] = [
   // These start compilers, servers or the program from its sources.
   "cli/process_test.ts",
   "deploy/deploy_test.ts",
-  "http/module/mod_test.ts",
+  "server/ports/http/module/mod_test.ts",
   "tests/allow_net_test.ts",
   "tests/cluster/examples_test.ts",
   "tests/cluster/url_import_test.ts",
@@ -43,7 +43,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/upgrade_test.ts",
   // These fill memory, disks or buffers.
   "server/broker/snapshots/machine_codec_test.ts",
-  "http/transport/transport_test.ts",
+  "server/ports/http/transport/transport_test.ts",
   "tests/cluster/admission_test.ts",
   "tests/cluster/disk_shares_test.ts",
   "tests/cluster/memory_limit_test.ts",

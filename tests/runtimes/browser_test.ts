@@ -7,7 +7,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { silentLogger } from "../../server/broker/mod.ts";
 import { version } from "../../server/broker/common/version.ts";
-import { serveHttp } from "../../http/mod.ts";
+import { serveHttp } from "../../server/ports/http/mod.ts";
 import { connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";

@@ -6,7 +6,7 @@
  */
 
 import { silentLogger } from "../../server/broker/mod.ts";
-import { serveHttp } from "../../http/mod.ts";
+import { serveHttp } from "../../server/ports/http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { npmPackage } from "../install/npm_package.ts";

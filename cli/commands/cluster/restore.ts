@@ -23,7 +23,7 @@ import {
 import { policyWarnings } from "../../backup/policy_warnings.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
-import { tokenId } from "../../../http/common/json_forms.ts";
+import { tokenId } from "../../../server/ports/http/common/json_forms.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";

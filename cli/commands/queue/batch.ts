@@ -12,8 +12,8 @@ import {
   FlowMQError,
   RequestTimeoutError,
 } from "../../../mod.ts";
-import { jobJson } from "../../../http/common/job_json.ts";
-import { withTimestamps } from "../../../http/common/json_schema.ts";
+import { jobJson } from "../../../server/ports/http/common/job_json.ts";
+import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
 import { cancelsMembers, isFinished, parseTicket } from "../../../server/queue/format/job_batch.ts";
 import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";

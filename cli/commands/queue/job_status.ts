@@ -5,7 +5,7 @@
  */
 
 import { coreOf, failureOf, finishedJob, jobStatus, jobTarget } from "../../../client/internal.ts";
-import { jobJson } from "../../../http/common/job_json.ts";
+import { jobJson } from "../../../server/ports/http/common/job_json.ts";
 import { type JobStatus, parseMessageId, RequestTimeoutError } from "../../../mod.ts";
 import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { historyEventJson } from "../../../http/common/json_forms.ts";
+import { historyEventJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { MessageHappening, MessageHistoryReport } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";

@@ -34,8 +34,11 @@ import {
   timeFlag,
 } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
-import { checkJoinable } from "../../../http/common/batch_ticket.ts";
-import { withProperties, withRoutingKey } from "../../../http/common/published_message.ts";
+import { checkJoinable } from "../../../server/ports/http/common/batch_ticket.ts";
+import {
+  withProperties,
+  withRoutingKey,
+} from "../../../server/ports/http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";

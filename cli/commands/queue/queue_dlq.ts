@@ -26,8 +26,11 @@ import {
   redriveFailure,
 } from "../../../client/internal.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../../../server/queue/format/queue_name.ts";
-import { deadLetterInfoJson, deadLetterJson } from "../../../http/common/json_forms.ts";
-import { withTimestamps } from "../../../http/common/json_schema.ts";
+import {
+  deadLetterInfoJson,
+  deadLetterJson,
+} from "../../../server/ports/http/common/json_forms.ts";
+import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../server/queue/format/limits.ts";
 import { DEATH_REASONS, ErrorCode } from "../../../lib/wire/mod.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";

@@ -7,7 +7,7 @@
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { checkMutuallyExclusive, queueArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
-import { withTimestamps } from "../../../http/common/json_schema.ts";
+import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
 import type { Cooldown } from "../../../mod.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";

@@ -18,7 +18,7 @@ import {
 } from "../../flags/flags.ts";
 import { formatCount, formatMs } from "../../terminal/format.ts";
 import { bodyPreview, formatState } from "../../messages/message_report.ts";
-import { messageJson } from "../../../http/common/json_forms.ts";
+import { messageJson } from "../../../server/ports/http/common/json_forms.ts";
 
 const newline = Uint8Array.of(10);
 const pageSizeMax = 1_000;

@@ -5,7 +5,7 @@
  */
 
 import { ScheduleTimes } from "../../../server/broker/time/schedule_times.ts";
-import { scheduleJson } from "../../../http/common/json_forms.ts";
+import { scheduleJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { Client, Queue, ScheduleInfo } from "../../../mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { ReceivedMessage } from "../../../mod.ts";
-import { bodyOf } from "../../../http/common/json_forms.ts";
+import { bodyOf } from "../../../server/ports/http/common/json_forms.ts";
 import { jsonLine } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { deliveryJson } from "../../../http/common/json_forms.ts";
+import { deliveryJson } from "../../../server/ports/http/common/json_forms.ts";
 import {
   type Client,
   type Delivery,

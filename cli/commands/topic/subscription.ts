@@ -4,7 +4,7 @@
  * @module
  */
 
-import { routeJson } from "../../../http/common/json_forms.ts";
+import { routeJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { SubscriptionFilter } from "../../../mod.ts";
 import {
   describeFilter,

@@ -5,9 +5,13 @@
  * @module
  */
 
-import { AmqpError, type FieldTable, type FieldValue } from "../../../amqp/codec/mod.ts";
-import { TABLE_DEPTH_MAX } from "../../../amqp/codec/field_table.ts";
-import { declarationOf } from "../../../amqp/topology/queue_declaration.ts";
+import {
+  AmqpError,
+  type FieldTable,
+  type FieldValue,
+} from "../../../server/ports/amqp/codec/mod.ts";
+import { TABLE_DEPTH_MAX } from "../../../server/ports/amqp/codec/field_table.ts";
+import { declarationOf } from "../../../server/ports/amqp/topology/queue_declaration.ts";
 import type { Tags } from "../../../server/queue/format/tags.ts";
 import type { JsonObject } from "./fields.ts";
 import { isJsonObject } from "../../../lib/runtime/realms.ts";

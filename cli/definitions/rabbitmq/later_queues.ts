@@ -13,7 +13,7 @@
  * @module
  */
 
-import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
+import { impliedSettings, settingsOf } from "../../../server/ports/amqp/topology/queue_settings.ts";
 import type { QueueSettings } from "../../../server/queue/format/settings.ts";
 import { overlaps } from "../../../server/queue/routing/glob.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";

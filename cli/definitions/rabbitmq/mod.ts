@@ -5,7 +5,7 @@
  * @module
  */
 
-import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
+import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
 import type { Definitions, PolicyDefinition, ReadDefinitions } from "../model.ts";
 import { type Entry, readExportFile } from "./export_file.ts";
 import { Findings, quoted } from "./fields.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
+import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
 import { queueNameProblem } from "../../../server/queue/format/queue_name.ts";
 import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
 import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../server/queue/format/topic.ts";

@@ -10,12 +10,12 @@
  *   dead letters or unrouted messages.
  * - `monitor` needs configure or read. It lets a user declare what already exists.
  *
- * `amqp/connection/password_rules.ts` enforces the rules that no verb expresses.
+ * `server/ports/amqp/connection/password_rules.ts` enforces the rules that no verb expresses.
  *
  * @module
  */
 
-import { BUILT_IN_NAMES } from "../../../amqp/topology/exchange_declaration.ts";
+import { BUILT_IN_NAMES } from "../../../server/ports/amqp/topology/exchange_declaration.ts";
 import { matches, matchesLocally } from "../../../server/queue/routing/glob.ts";
 import type { RabbitPermission, RabbitTopicPermission } from "./export_file.ts";
 import { quoted } from "./fields.ts";

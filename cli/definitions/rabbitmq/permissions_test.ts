@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
+import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
 import { FEATURE_LEVEL } from "../../../server/queue/format/feature_level.ts";
 import { AccessTable, userProblem, type Verb, VERBS } from "../../../server/queue/tables/access.ts";
 import { anyName, anyRegex } from "./_testing.ts";

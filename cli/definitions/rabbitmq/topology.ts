@@ -4,16 +4,16 @@
  * @module
  */
 
-import { bindingFilter } from "../../../amqp/topology/binding_filter.ts";
+import { bindingFilter } from "../../../server/ports/amqp/topology/binding_filter.ts";
 import {
   BUILT_IN_NAMES,
   builtInDeclaration,
   declarationOf,
   type ExchangeDeclaration,
   tagsOf,
-} from "../../../amqp/topology/exchange_declaration.ts";
-import { isKnownArgument } from "../../../amqp/topology/queue_declaration.ts";
-import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
+} from "../../../server/ports/amqp/topology/exchange_declaration.ts";
+import { isKnownArgument } from "../../../server/ports/amqp/topology/queue_declaration.ts";
+import { impliedSettings, settingsOf } from "../../../server/ports/amqp/topology/queue_settings.ts";
 import type { GivenSettings } from "../../../server/queue/format/settings.ts";
 import type { Tags } from "../../../server/queue/format/tags.ts";
 import {

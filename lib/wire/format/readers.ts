@@ -1,6 +1,6 @@
 /**
  * The schema language of the protocol and the HTTP API. A shape reads like a type. Its TypeScript type, its validator
- * and its JSON Schema (`http/common/json_schema.ts`) are all derived from it:
+ * and its JSON Schema (`server/ports/http/common/json_schema.ts`) are all derived from it:
  *
  * ```ts ignore
  * const person = { name: text, "born?": uint, friends: [text] };

@@ -10,7 +10,7 @@ import {
 import { flowmq, withDirectory } from "../../../cli/_testing.ts";
 import { LoggedMessages } from "../../../cli/node/logged_messages.ts";
 import { coreOf } from "../../../client/internal.ts";
-import { Overviews } from "../../../http/common/overview.ts";
+import { Overviews } from "../../ports/http/common/overview.ts";
 import { type Client, FlowMQError } from "../../../mod.ts";
 import {
   plantCommandBug,

@@ -7,7 +7,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { allChecksPass, readiness } from "../../../http/health/readiness.ts";
+import { allChecksPass, readiness } from "../../ports/http/health/readiness.ts";
 import { FlowMQError } from "../../../mod.ts";
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../../tests/cluster/planted_bug.ts";

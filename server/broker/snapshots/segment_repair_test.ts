@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq, withDirectory } from "../../../cli/_testing.ts";
 import { type Client, FlowMQError, type NodeStatus } from "../../../client/mod.ts";
-import { Overviews } from "../../../http/common/overview.ts";
+import { Overviews } from "../../ports/http/common/overview.ts";
 import { denoFileSystem } from "../../../lib/runtime/platforms/deno_file_system.ts";
 import { decodeRecords, encodeRecords, readShardRecords } from "../../../storage/mod.ts";
 import { plantCommandBug } from "../../../tests/cluster/planted_bug.ts";

@@ -92,7 +92,7 @@ export const FEATURES = {
   backupTimes: 3,
   /** The state records the last index of recent Raft terms (`term_history.ts`). */
   termHistory: 3,
-  /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
+  /** The digest of an `Idempotency-Key` covers more than the message's body (`server/ports/http/api/idempotency.ts`). */
   idempotencyDigests: 3,
   /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */
   keyRouting: 3,
@@ -223,7 +223,7 @@ export const FEATURES = {
   finalDeletions: 5,
   /** An admin can remove named producers (`removeProducers`). */
   producerRemoval: 5,
-  /** A `uniqueDigest` can match by prefix, so a retry may change its options (`http/api/idempotency.ts`). */
+  /** A `uniqueDigest` can match by prefix, so a retry may change its options (`server/ports/http/api/idempotency.ts`). */
   digestPrefixes: 5,
   /** Policies state quotas and maximums for memory and disk space (`queue_info.ts`). */
   policyQuotas: 5,

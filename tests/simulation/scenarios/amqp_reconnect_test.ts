@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { MethodOf } from "../../../amqp/codec/mod.ts";
+import type { MethodOf } from "../../../server/ports/amqp/codec/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { type AmqpClient, Disconnected } from "./amqp/amqp_client.ts";
 import { AmqpStage } from "./amqp/amqp_stage.ts";

@@ -4,8 +4,12 @@
  * @module
  */
 
-import { encodeProperties, type MethodKind, type MethodOf } from "../../../amqp/codec/mod.ts";
-import { METHOD_IDS } from "../../../amqp/codec/methods.ts";
+import {
+  encodeProperties,
+  type MethodKind,
+  type MethodOf,
+} from "../../../server/ports/amqp/codec/mod.ts";
+import { METHOD_IDS } from "../../../server/ports/amqp/codec/methods.ts";
 import { framesOf, publishTo } from "../../cluster/raw_amqp.ts";
 import { type Caller, DAY_MS, LARGE_BODY, type Sample, type Step } from "./application.ts";
 import type { AmqpChannel } from "./ports.ts";

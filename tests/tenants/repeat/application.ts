@@ -12,7 +12,7 @@ import {
   type InputOf,
   type OutputOf,
   serviceOf,
-} from "../../../http/sqs/protocol/shapes.ts";
+} from "../../../server/ports/http/sqs/protocol/shapes.ts";
 import { type Client, connect } from "../../../mod.ts";
 import type { QueueSettings } from "../../../server/queue/format/settings.ts";
 import {

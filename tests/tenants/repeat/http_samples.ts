@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Api } from "../../../http/api/mod.ts";
+import type { Api } from "../../../server/ports/http/api/mod.ts";
 import { connect } from "../../../mod.ts";
 import { type Caller, DAY_MS, KILOBYTE, type Sample } from "./application.ts";
 import {

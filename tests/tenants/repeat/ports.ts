@@ -10,7 +10,7 @@ import {
   type MethodKind,
   type MethodOf,
   ReplyCode,
-} from "../../../amqp/codec/mod.ts";
+} from "../../../server/ports/amqp/codec/mod.ts";
 import {
   type ClientRequest,
   decodeReply,

@@ -1,8 +1,8 @@
 /** The compiler checks that all other operations have a sample. */
 
 import { assertEquals } from "@std/assert";
-import { HANDLERS } from "../../../http/handler.ts";
-import { ENDPOINTS } from "../../../http/health/mod.ts";
+import { HANDLERS } from "../../../server/ports/http/handler.ts";
+import { ENDPOINTS } from "../../../server/ports/http/health/mod.ts";
 import { HTTP_SAMPLES } from "./http_samples.ts";
 
 Deno.test("test:repeat has a sample for every HTTP handler and health endpoint", () => {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ActionName } from "../../../http/sqs/protocol/shapes.ts";
+import type { ActionName } from "../../../server/ports/http/sqs/protocol/shapes.ts";
 import { type Application, type Caller, KILOBYTE, type Step } from "./application.ts";
 import { newDeadLetterQueue } from "./native_samples.ts";
 

@@ -17,7 +17,7 @@ import {
   type MethodOf,
   PROTOCOL_HEADER,
   readMethod,
-} from "../../../../amqp/codec/mod.ts";
+} from "../../../../server/ports/amqp/codec/mod.ts";
 import type { ByteStream } from "../../../../lib/runtime/runtime.ts";
 import { CLOSE, framesOf, publishTo } from "../../../cluster/raw_amqp.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type AmqpServer, serveAmqp } from "../../../../amqp/mod.ts";
+import { type AmqpServer, serveAmqp } from "../../../../server/ports/amqp/mod.ts";
 import type { SimulatedNode } from "../../cluster.ts";
 import type { Random } from "../../world/random.ts";
 import { Machine, type World } from "../../world/world.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { FieldTable } from "../../../../amqp/codec/mod.ts";
+import type { FieldTable } from "../../../../server/ports/amqp/codec/mod.ts";
 import type { Random } from "../../world/random.ts";
 import type { AmqpClient, AmqpMessage } from "./amqp_client.ts";
 import type { AmqpStage, Link } from "./amqp_stage.ts";

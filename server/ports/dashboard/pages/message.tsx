@@ -1,0 +1,497 @@
+/**
+ * The message page: its state, why it is waiting, its job, its content and its history.
+ *
+ * @module
+ */
+
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef } from "preact/hooks";
+import { isFinished } from "../../../queue/format/job_batch.ts";
+import { JOB_ID_HEADER } from "../../../queue/format/job_record.ts";
+import { isPendingJob } from "../../../queue/format/job_status.ts";
+import { isDeadLetterQueue, sourceQueueOf } from "../../../queue/format/queue_name.ts";
+import { endpoint, fetchJson } from "../api/request.ts";
+import type { HistoryEventJson, Message, MessageHistory } from "../../http/common/shapes.ts";
+import { BodyView } from "../components/body_view.tsx";
+import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
+import { DropWarning } from "../components/drop_warning.tsx";
+import {
+  Card,
+  ErrorMessage,
+  type Fact,
+  Facts,
+  StateBadge,
+  type Tone,
+} from "../components/common.tsx";
+import { ExplanationLine } from "../components/explanation.tsx";
+import { type Resource, useResource } from "../state/resource.ts";
+import { deadLetterCountOf, deadLetterQueueNameOf } from "../state/dead_letter_counts.ts";
+import { useSearch } from "../state/dead_letter_search.ts";
+import { notify } from "../state/notices.ts";
+import { change } from "../state/queue_actions.ts";
+import { live } from "../state/live.ts";
+import { applyToDeadLetters, type DeadLetterAction } from "../state/redrive.ts";
+import { goTo, messageLink, type Place, queueLink } from "../state/route.ts";
+import { hasPermission, mayCancel } from "../state/session.ts";
+import { reasonTitle } from "../format/errors.ts";
+import { type BatchRole, batchRoleOf, visibleHeaders } from "../format/jobs.ts";
+import { ago, count, formatDuration, formatTime } from "../format/numbers.ts";
+import { BatchLink, useBatch } from "./batches.tsx";
+import { CancelJob, JobCard, ResultCard, useJob } from "./job.tsx";
+
+/**
+ * For each history event: a color, the text before the client's name, and an optional explanation.
+ */
+const EVENT_LABELS: {
+  readonly [H in HistoryEventJson["what"]]: readonly [mood: Tone, words: string, means?: string];
+} = {
+  published: ["calm", "Published by"],
+  leased: ["busy", "Delivered to"],
+  acked: ["good", "Acked by"],
+  nacked: ["warn", "Nacked by"],
+  rejected: ["bad", "Rejected by"],
+  returned: ["calm", "Released by"],
+  leaseExpired: ["warn", "Lease expired at"],
+  sessionTimedOut: ["warn", "Lost the connection to"],
+  dead: ["bad", "Dead-lettered by"],
+  expired: ["bad", "Expired by"],
+  dropped: ["bad", "Dropped by", "the queue was full"],
+  removed: ["bad", "Deleted by"],
+  canceled: ["bad", "Canceled by"],
+  replaced: ["calm", "Replaced by"],
+  purged: ["bad", "Purged by"],
+  replayed: ["calm", "Replayed by", "a copy was added to the queue"],
+};
+
+/**
+ * The refresh interval in milliseconds. A message can change without any change in its queue's
+ * counts.
+ */
+const REFRESH_MS = 5_000;
+
+export function MessagePage({ queue, partition, offset }: Place) {
+  const id = `${queue}/${partition}/${offset}`;
+  const place = { queue, partition, offset };
+  // A publisher may read the job, but not the message.
+  const mayRead = hasPermission("consume", queue);
+  const job = useJob(place);
+  const status = job.value;
+  const found = useResource(
+    mayRead ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}", place) : undefined,
+    {},
+    { everyMs: REFRESH_MS },
+  );
+  const why = useResource(
+    mayRead
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/explanation", place)
+      : undefined,
+    {},
+    { stamp: found.value?.state, everyMs: REFRESH_MS },
+  );
+  const history = useResource(
+    mayRead
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", place)
+      : undefined,
+    {},
+    { stamp: found.value?.state, everyMs: REFRESH_MS },
+  );
+  const { state, message } = found.value ?? {};
+  const { value: info } = useResource(endpoint("GET /v1/queues/{queue}", { queue }));
+  const reload = async (): Promise<void> => {
+    await Promise.all([found.reload(), why.reload(), history.reload()]);
+  };
+  // The job is polled more often than the message. Keep the two from contradicting each other.
+  useEffect(() => {
+    if (state !== undefined) void reload();
+  }, [status?.state]);
+  const ownRole = message && batchRoleOf(message);
+  // A batch has the id of its completion job, so it can be found without the message's headers.
+  const mayBeCompletion = message === undefined
+    ? !mayRead || state === "gone"
+    : ownRole?.batchId === id;
+  const { value: batch } = useBatch(mayBeCompletion ? place : undefined);
+  const role: BatchRole | undefined = ownRole ?? (batch && { batchId: id, role: "completion" });
+  const holdsBatch = batch !== undefined && !isFinished(batch.state);
+  const death = message && state !== "acked" ? deadLetterHeadersOf(message) : undefined;
+  // Used as a key, so that an open confirmation closes if the queue is recreated and the id is
+  // reused.
+  const queueId = message?.queueId ?? info?.id;
+  if (message !== undefined && death !== undefined) {
+    return <DeadLetterPage key={queueId} queue={queue} message={message} death={death} />;
+  }
+  const explanations = why.value?.explanations.map((one) => (
+    <ExplanationLine
+      key={one.reason}
+      explanation={{ ...one, sentence: one.sentence.replace(`${id} `, "It ") }}
+      queue={queue}
+    />
+  ));
+  const headline = message === undefined ? status?.state ?? state : state;
+  const newestId = status?.messageId ?? id;
+  const fileName = id.replaceAll(/[^\w.-]/g, "-");
+  return (
+    <article>
+      <header class="title">
+        <h2>{id}</h2>
+        {headline !== undefined && <StateBadge state={headline} />}
+        {hasPermission("manage", queue) && message?.state === "delayed" && !holdsBatch && (
+          <RunNow queue={queue} message={message} reload={found.reload} />
+        )}
+        {mayCancel(queue) && status !== undefined && isPendingJob(status.state) && (
+          <CancelJob
+            key={`${queueId} ${newestId}`}
+            id={newestId}
+            queueId={queueId}
+            isRunning={status.state === "running"}
+            holdsBatch={holdsBatch}
+            reload={job.reload}
+          />
+        )}
+        {mayCancel(queue) && (state === "ready" || state === "delayed") && (
+          <ConfirmButton
+            key={queueId}
+            kind="danger"
+            question={`Delete ${id}?`}
+            consequences={
+              <p>The message is deleted permanently. It does not become a dead letter.</p>
+            }
+            confirmLabel="Delete the message"
+            no="Cancel"
+            run={async () => {
+              const { removal } = await fetchJson(
+                endpoint("DELETE /v1/queues/{queue}/messages/{partition}/{offset}", place),
+                { query: { queueId } },
+              );
+              goTo(queueLink(queue, "messages"));
+              return removal === "gone" ? `${id} was already gone` : `Deleted ${id}`;
+            }}
+          >
+            Delete message
+          </ConfirmButton>
+        )}
+        <a href={queueLink(queue, "messages")}>All messages</a>
+      </header>
+      <ErrorMessage error={found.error ?? why.error} />
+      {role !== undefined && <BatchLink {...role} />}
+      {state !== "gone" && !holdsBatch && explanations}
+      <JobCard
+        queue={queue}
+        job={job}
+        resultTtlMs={info?.settings.resultTtlMs}
+        originalId={message?.headers[JOB_ID_HEADER]}
+        holdsBatch={holdsBatch}
+      />
+      {state === "gone" &&
+        (status === undefined ? job.error !== undefined : status.state === "failed") && (
+        <DeadLetterLink queue={queue} id={newestId} shownError={status?.error}>
+          {status === undefined && explanations}
+        </DeadLetterLink>
+      )}
+      {status !== undefined && <ResultCard job={status} name={fileName} />}
+      {mayRead
+        ? (
+          <div class="columns">
+            {message !== undefined && (
+              <Card title="Body">
+                <BodyView message={message} name={fileName} />
+              </Card>
+            )}
+            <div>
+              {message !== undefined && <Details message={message} />}
+              <History queue={queue} history={history} />
+            </div>
+          </div>
+        )
+        : <p class="hint">Viewing the message requires the permission consume={queue}.</p>}
+    </article>
+  );
+}
+
+/** Why a message was not promoted. */
+const NOT_PROMOTED: Readonly<Record<string, string>> = {
+  ready: "is already ready",
+  leased: "is already leased by a consumer",
+  gone: "is no longer in the queue",
+  unknown: "is no longer delayed",
+};
+
+interface RunNowProps {
+  readonly queue: string;
+  readonly message: Message;
+  readonly reload: () => Promise<void>;
+  readonly isSmall?: boolean;
+}
+
+/** Ends the delay of a message. */
+export function RunNow({ queue, message, reload, isSmall }: RunNowProps) {
+  const { id, queueId, partition, offset } = message;
+  const run = async (): Promise<void> => {
+    const request = endpoint("POST /v1/queues/{queue}/messages/{partition}/{offset}:promote", {
+      queue,
+      partition,
+      offset,
+    });
+    const { promotion } = await fetchJson(request, { query: { queueId } });
+    notify(`${id} ${promotion === "promoted" ? "is ready for delivery" : NOT_PROMOTED[promotion]}`);
+    await reload();
+  };
+  return <ActionButton kind={isSmall ? "small" : "main"} run={run}>Run now</ActionButton>;
+}
+
+interface DeadLetterLinkProps {
+  readonly queue: string;
+  readonly id: string;
+  /** An error that the page already shows. */
+  readonly shownError: string | undefined;
+  readonly children: ComponentChildren;
+}
+
+/** Links to the dead letter of a message that has left its queue. Without one, it shows its children. */
+function DeadLetterLink(
+  { queue, id, shownError, children }: DeadLetterLinkProps,
+) {
+  const { queues } = live.value!;
+  const numbers = queues.get(queue)!;
+  const place = deadLetterQueueNameOf(numbers);
+  const waiting = place !== queue && hasPermission("consume", place)
+    ? deadLetterCountOf(numbers, queues)
+    : 0;
+  const search = useSearch(waiting > 0 ? queue : undefined, { message: id });
+  const { letters: [letter], scanned, isComplete, isRunning, error } = search.state.value;
+  // Search once more, because the dead letter arrives a moment after the message has left its
+  // queue.
+  const hasRetried = useRef(false);
+  useEffect(() => {
+    if (letter !== undefined || !isComplete || hasRetried.current) return;
+    hasRetried.current = true;
+    search.restartSoon();
+  }, [waiting]);
+  if (letter !== undefined) {
+    return (
+      <Card title="Dead-lettered">
+        <p>
+          <strong>{reasonTitle(letter.reason)}</strong>. It is now the dead letter{" "}
+          <a href={messageLink(letter.id)}>{letter.id}</a>.
+        </p>
+        {letter.detail !== undefined && letter.detail !== shownError && (
+          <pre class="error-detail">{letter.detail}</pre>
+        )}
+      </Card>
+    );
+  }
+  return (
+    <>
+      {children}
+      <ErrorMessage error={error} />
+      {waiting > 0 && !isComplete &&
+        (isRunning ? <p class="hint">Searching the dead letters …</p> : (
+          <p class="why">
+            {scanned > 0 && `It is not among the newest ${count(scanned)} dead letters.`}
+            <button type="button" class="small" onClick={() => search.finish()}>
+              Search the rest
+            </button>
+          </p>
+        ))}
+    </>
+  );
+}
+
+const DEAD_PREFIX = "flowmq-dead-";
+
+/** The dead-letter headers of a message. Any publisher can set them, so each may be missing or malformed. */
+interface DeadLetterHeaders {
+  readonly queue: string;
+  readonly reason: string;
+  readonly partition?: string;
+  readonly offset?: string;
+  readonly deliveries?: string;
+  readonly at?: string;
+  readonly detail?: string;
+  readonly stack?: string;
+}
+
+function deadLetterHeadersOf({ headers }: Message): DeadLetterHeaders | undefined {
+  const { queue, reason, ...others } = Object.fromEntries(
+    Object.entries(headers).filter(([name]) => name.startsWith(DEAD_PREFIX))
+      .map(([name, value]) => [name.slice(DEAD_PREFIX.length), value]),
+  );
+  return queue === undefined || reason === undefined ? undefined : { ...others, queue, reason };
+}
+
+interface DeadLetterProps {
+  /** The dead-letter queue. */
+  readonly queue: string;
+  readonly message: Message;
+  readonly death: DeadLetterHeaders;
+}
+
+/** A dead letter: the error first, then the attempts and the payload. */
+function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
+  const { id, state } = message;
+  const { queue: origin, partition = "", offset = "", deliveries, at = "", detail, stack } = death;
+  const original = /^\d+\/\d+$/.test(`${partition}/${offset}`)
+    ? `${origin}/${partition}/${offset}`
+    : undefined;
+  const mayReadHistory = original !== undefined && live.value?.queues.has(origin) === true &&
+    hasPermission("consume", origin);
+  const history = useResource(
+    mayReadHistory
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", {
+        queue: origin,
+        partition,
+        offset,
+      })
+      : undefined,
+  );
+  // The queue whose dead-letter tab lists this message.
+  const owner = live.value?.queues.get(queue)?.forDeadLetters === true
+    ? queue
+    : isDeadLetterQueue(queue)
+    ? sourceQueueOf(queue)
+    : origin;
+  const role = batchRoleOf(message);
+  const list = queueLink(owner, "dead-letters");
+  const apply = async (action: DeadLetterAction): Promise<void> => {
+    if ((await applyToDeadLetters(owner, action, [message])).length > 0) goTo(list);
+  };
+  const headers = Object.fromEntries(
+    Object.entries(message.headers).filter(([name]) => !name.startsWith(DEAD_PREFIX)),
+  );
+  return (
+    <article>
+      <header class="title">
+        <h2>Dead letter {id}</h2>
+        {state === "leased" && <StateBadge state={state} />}
+        {state !== "leased" && hasPermission("publish", origin) && (
+          <ActionButton
+            kind="main"
+            run={() => apply("retry")}
+          >
+            Retry
+          </ActionButton>
+        )}
+        {state !== "leased" && mayCancel(queue) && (
+          <ConfirmButton
+            question={`Delete ${id}?`}
+            consequences={<p>The dead letter cannot be retried or restored afterwards.</p>}
+            confirmLabel="Delete the dead letter"
+            no="Cancel"
+            kind="danger"
+            run={() => apply("delete")}
+          >
+            Delete message
+          </ConfirmButton>
+        )}
+        <a href={list}>All dead letters</a>
+      </header>
+      {hasPermission("publish", origin) && <DropWarning queue={origin} />}
+      {role !== undefined && <BatchLink {...role} />}
+      <Card title="Error">
+        <p>
+          <strong>{reasonTitle(death.reason)}</strong> in{" "}
+          {original === undefined ? origin : <a href={messageLink(original)}>{original}</a>}
+          {!Number.isNaN(Date.parse(at)) && <>, {formatTime(at)} ({ago(at)})</>}
+        </p>
+        {detail === undefined
+          ? <p class="nothing">No consumer reported an error.</p>
+          : <pre class="error-detail">{detail}</pre>}
+        {stack !== undefined && (
+          <pre class="error-stack" role="group" aria-label="Stack trace" tabIndex={0}>{stack}</pre>
+        )}
+      </Card>
+      <History
+        title={deliveries === undefined ? "Attempts" : `Attempts: ${deliveries}`}
+        queue={origin}
+        history={history}
+      />
+      <div class="columns">
+        <Card title="Payload">
+          <BodyView message={message} name={id.replaceAll(/[^\w.-]/g, "-")} />
+        </Card>
+        <Details message={{ ...message, headers }} isDead />
+      </div>
+    </article>
+  );
+}
+
+function Details({ message, isDead }: { message: Message; isDead?: boolean }) {
+  const { key, headers, options, deliveryCount, publishedAt, dueAt, lease } = message;
+  const facts: Fact[] = [
+    [isDead ? "Arrived" : "Published", `${formatTime(publishedAt)}, ${ago(publishedAt)}`],
+    ["Deliveries", isDead ? undefined : String(deliveryCount)],
+    ["Key", key],
+    ["Due", dueAt && formatTime(dueAt)],
+    ["Leased by", lease && `${lease.client || "a client"} until ${formatTime(lease.endsAt)}`],
+    ...Object.entries(options).map(([name, value]): [string, string] => [
+      name.replace(/Ms$/, ""),
+      name === "atMs"
+        ? formatTime(new Date(Number(value)).toISOString())
+        : name.endsWith("Ms")
+        ? formatDuration(Number(value))
+        : String(value),
+    ]),
+    ...visibleHeaders(headers).map((
+      [name, value],
+    ): Fact => [<code key={name}>{name}</code>, value || " "]),
+  ];
+  return (
+    <Card title="Details">
+      <Facts facts={facts} />
+    </Card>
+  );
+}
+
+const DAY_MS = 86_400_000;
+
+interface HistoryProps {
+  readonly title?: string;
+  readonly queue: string;
+  readonly history: Resource<MessageHistory>;
+}
+
+function History({ title = "History", queue, history }: HistoryProps) {
+  const { value, error, reload } = history;
+  const enableHistory = async () => {
+    const done = await change(queue, { historyMs: DAY_MS });
+    await reload();
+    return done;
+  };
+  return (
+    <Card title={title}>
+      <ErrorMessage error={error} />
+      {value?.historyMs === 0 && (
+        <p class="why">
+          {queue} keeps no history.{" "}
+          {hasPermission("manage", queue) && (
+            <ActionButton kind="small" run={enableHistory}>Keep history for one day</ActionButton>
+          )}
+        </p>
+      )}
+      {value !== undefined && value.historyMs > 0 && value.happenings.length === 0 && (
+        <p class="nothing">No events in the last {formatDuration(value.historyMs)}.</p>
+      )}
+      <ol class="timeline">
+        {value?.happenings.map((event, i) => <TimelineEvent key={i} {...event} />)}
+      </ol>
+    </Card>
+  );
+}
+
+function TimelineEvent({ what, at, client, deliveryCount, detail }: HistoryEventJson) {
+  // A newer node may send other event types.
+  const [mood, words, means] = EVENT_LABELS[what] ?? ["calm", what];
+  const actor = client === undefined ? "" : client || "an unnamed client";
+  return (
+    <li class={mood}>
+      <time dateTime={at} title={at}>{formatTime(at)}</time>
+      <p>
+        {actor === "" ? words.replace(/ (by|to|at)$/, "") : `${words} ${actor}`}
+        {means !== undefined && `: ${means}`}
+        {deliveryCount !== undefined && <small>delivery {deliveryCount}</small>}
+      </p>
+      {detail !== undefined && (
+        <blockquote>{what === "dead" ? reasonTitle(detail) : detail}</blockquote>
+      )}
+    </li>
+  );
+}

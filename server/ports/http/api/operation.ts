@@ -1,0 +1,400 @@
+/**
+ * The API is a table of operations. Each declares its route, its input and its responses. Routing, validation,
+ * `/openapi.json`, the types of its handler and the types of the dashboard's requests are derived from that.
+ *
+ * @module
+ */
+
+import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
+import { type Extent, invalidateQueue, mayLimit } from "../../../../client/internal.ts";
+import type { Client, WaitOptions } from "../../../../client/mod.ts";
+import { topicTarget } from "../../../queue/format/topic.ts";
+import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
+import type { HttpHost, HttpRequest } from "../common/host.ts";
+import {
+  annotate,
+  isList,
+  type JsonSchema,
+  jsonSchemaOf,
+  type Reader,
+  type Serializable,
+  type Shape,
+  text as string,
+  typed,
+  type TypeOf,
+} from "../common/json_schema.ts";
+import { httpLimits } from "../common/limits.ts";
+import { RequestError } from "../common/problem.ts";
+import { problem } from "../common/shapes.ts";
+import { readBytes } from "../common/body.ts";
+import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
+import { countValues } from "../../../../lib/text/lossless_json.ts";
+import { decodePathSegment } from "../../../../lib/text/path_segment.ts";
+import { decodeText } from "../common/text_decoding.ts";
+import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
+import { type Warn, Warnings } from "./warnings.ts";
+import { type HttpResponse, TextResponse } from "../common/response.ts";
+
+/** A parsed request. */
+export interface Call<Path extends string, Query, Body> {
+  readonly request: HttpRequest;
+  readonly host: HttpHost;
+  /** A client authenticated as the caller. */
+  readonly client: Client;
+  /** The path parameters. */
+  readonly path: { readonly [Name in NamesIn<Path>]: string };
+  readonly query: Query;
+  readonly body: Body;
+  /** The source of `body`, whose numbers are not rounded. Empty without a JSON body. */
+  readonly bodyText: string;
+  /** The timeout for cluster requests, and a signal that aborts when the caller disconnects. */
+  readonly wait: WaitOptions;
+  readonly warn: Warn;
+}
+
+export type NamesIn<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
+  ? Name | NamesIn<Rest>
+  : never;
+
+/** The shapes of a body, by media type. */
+export type Content = { readonly [type: string]: Shape };
+
+/** A response. Without `content`, it has no body. */
+export interface ResponseSpec {
+  readonly description: string;
+  /** Descriptions of its headers, by name. */
+  readonly headers?: { readonly [name: string]: string };
+  readonly content?: Content;
+}
+
+type ResponseSpecs = { readonly [status: number]: ResponseSpec };
+
+/** The JSON of an operation's responses; `never` if it has none. */
+type ResultOf<A> = {
+  [Status in keyof A]: A[Status] extends { content: { "application/json": infer S } } ? TypeOf<S>
+    : never;
+}[keyof A];
+
+/** A response whose body is a `T` in JSON. */
+export type JsonResponse<T> = HttpResponse & { readonly result?: T };
+
+/** An entry in the table of operations. */
+export interface Operation {
+  /** The `operationId`, which names the operation in generated clients. */
+  readonly id: string;
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+  /** An OpenAPI path template, with parameters in braces. */
+  readonly path: string;
+  readonly tag: string;
+  readonly summary: string;
+  readonly description?: string;
+  readonly query: Parameters;
+  /** Query parameters that generated clients must send. */
+  readonly required?: readonly string[];
+  /** Descriptions of the request headers that it reads, by name. */
+  readonly headers?: { readonly [name: string]: string };
+  readonly isBodyOptional?: boolean;
+  /** The request body, by content type. */
+  readonly requestBody?: Content;
+  readonly answers: ResponseSpecs;
+  run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<HttpResponse>;
+}
+
+/** An operation with its route and result types, which the dashboard's requests use. */
+interface TypedOperation<Route, Result> extends Operation {
+  readonly types?: { readonly route: Route; readonly result: Result };
+}
+
+/** The declaration of an operation. */
+interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
+  extends Omit<Operation, "method" | "path" | "query" | "answers" | "run"> {
+  readonly method: Method;
+  readonly path: Path;
+  readonly query?: Q;
+  /** Its JSON body. A request may omit the body if no field is required. */
+  readonly json?: JsonBody<B>;
+  /** The size limit of that body. @default {httpLimits.jsonBytesMax} */
+  readonly jsonBytesMax?: number;
+  /**
+   * Set for an operation that deletes data. An unexpected request body is then an error instead of a
+   * warning, if it may be meant to limit the operation. @default {"one" for DELETE}
+   */
+  readonly deletes?: Extent;
+  readonly answers: A;
+  handle(
+    call: Call<Path, ValuesOf<Q>, B>,
+  ): Promise<JsonResponse<NoInfer<Serializable<ResultOf<A>>>>>;
+}
+
+interface JsonBody<T> {
+  readonly shape: Reader<T>;
+}
+
+/** Declares a request body: an object without unknown fields, or an array. */
+export function jsonBody<const S extends Shape>(
+  shape: S,
+  keywords: JsonSchema = {},
+): JsonBody<TypeOf<S>> {
+  return {
+    shape: annotate(shape, isList(shape) ? keywords : { additionalProperties: false, ...keywords }),
+  };
+}
+
+const timeout = duration(
+  `The timeout for the cluster's response. Default: ${httpLimits.timeoutMsDefault / 1_000}s.`,
+  httpLimits.timeoutMsMax,
+);
+
+/** Declares an operation. */
+export function operation<
+  Method extends Operation["method"],
+  Path extends string,
+  A extends ResponseSpecs,
+  Q extends Parameters = Record<never, never>,
+  B = undefined,
+>(
+  { query, json, jsonBytesMax, handle: answer, deletes, ...spec }: OperationSpec<
+    Method,
+    Path,
+    Q,
+    B,
+    A
+  >,
+): TypedOperation<`${Method} ${Path}`, ResultOf<A>> {
+  const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
+  const names = [...spec.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
+  const route = `${spec.method} ${spec.path}`;
+  const extent = deletes ?? (spec.method === "DELETE" ? "one" : undefined);
+  const ignoresKey = spec.method === "POST" && spec.headers?.["Idempotency-Key"] === undefined;
+  // A POST with the tag "Messages" is ordinary message traffic. Every other write is audited, so it
+  // gets a private client that carries the caller's address.
+  const isAdministrative = spec.method !== "GET" &&
+    !(spec.method === "POST" && spec.tag === "Messages");
+  return {
+    ...spec,
+    query: parameters,
+    ...(json === undefined ? {} : { requestBody: { "application/json": json.shape } }),
+    async run(request, host, values) {
+      const warnings = new Warnings(request, host.log);
+      const { warn } = warnings;
+      const query = readQuery(request.url, parameters, warn);
+      const shared = await host.clientFor(request);
+      const text = json === undefined ? "" : decodeText(
+        await readBytes(request, jsonBytesMax ?? httpLimits.jsonBytesMax),
+        () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
+      );
+      if (text.length > 2 * FREE_VALUES) await admitValues(text, request, host);
+      const body = json === undefined ? undefined : parseBody(text, json.shape);
+      const path: Record<string, string> = {};
+      for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
+      const takesBody = json !== undefined || spec.requestBody !== undefined;
+      const ignored = takesBody ? "" : await readIgnoredBody(request);
+      if (ignored !== "") {
+        const known = Object.keys(parameters);
+        const detail = `${route} takes no request body. Its query parameters are ` +
+          known.join(", ");
+        if (extent !== undefined && bodyMayLimit(extent, ignored, known, Object.values(path))) {
+          throw new RequestError(detail);
+        }
+        warn("body-ignored", detail);
+      }
+      if (ignoresKey && request.headers.has("idempotency-key")) {
+        warn("header-ignored", `Idempotency-Key has no effect on ${route}`);
+      }
+      await using own = isAdministrative ? await host.ownClientFor(request) : undefined;
+      const client = own ?? shared;
+      const call: unknown = new ParsedCall(
+        request,
+        host,
+        client,
+        path,
+        query as Timed,
+        body,
+        text,
+        warn,
+      );
+      let response: HttpResponse;
+      try {
+        response = await answer(call as Call<Path, ValuesOf<Q>, B>);
+      } catch (error) {
+        if (isArgumentError(error)) error.message = useQueryNames(error.message, query);
+        throw error;
+      } finally {
+        if (own !== undefined && "queue" in path) invalidateQueue(shared, path["queue"]!);
+        if (own !== undefined && "topic" in path) {
+          invalidateQueue(shared, topicTarget(path["topic"]!));
+        }
+      }
+      // Responses contain tokens, messages and live counts, none of which may be cached.
+      response.headers.set("cache-control", "no-store");
+      warnings.addTo(response);
+      return response;
+    },
+  };
+}
+
+/** The query parameter that every operation accepts. */
+type Timed = { readonly timeout?: number };
+
+class ParsedCall implements Call<string, Timed, unknown> {
+  constructor(
+    readonly request: HttpRequest,
+    readonly host: HttpHost,
+    readonly client: Client,
+    readonly path: Record<string, string>,
+    readonly query: Timed,
+    readonly body: unknown,
+    readonly bodyText: string,
+    readonly warn: Warn,
+  ) {}
+
+  get wait(): WaitOptions {
+    const { timeout: timeoutMs = httpLimits.timeoutMsDefault } = this.query;
+    return { timeoutMs, signal: this.request.signal };
+  }
+}
+
+function decoded(part: string): string {
+  if (!part.includes("%")) return part;
+  try {
+    return decodePathSegment(part);
+  } catch {
+    throw new RequestError(`Invalid path segment ${part}: names must be percent-encoded UTF-8`);
+  }
+}
+
+/** The validator of each shape, compiled on first use. */
+const validators = new WeakMap<Shape, Validator<JsonSchema>>();
+
+function validatorOf(shape: Shape): Validator<JsonSchema> {
+  let validator = validators.get(shape);
+  if (validator === undefined) validators.set(shape, validator = Compile(jsonSchemaOf(shape)));
+  return validator;
+}
+
+/** The longest unexpected body that is inspected. */
+const IGNORED_BYTES_MAX = 4_096;
+
+/**
+ * Reads the body of a request that takes none. Returns `""` also for the empty JSON that some clients
+ * always send, and `undefined` for a body that is not inspected.
+ */
+async function readIgnoredBody(request: HttpRequest): Promise<string | undefined> {
+  const length = Number(request.headers.get("content-length"));
+  if (length === 0 && !request.headers.has("transfer-encoding")) return "";
+  if (request.method === "GET" || request.method === "HEAD") return length > 0 ? undefined : "";
+  if (length > IGNORED_BYTES_MAX) return undefined;
+  const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax));
+  if (["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""))) return "";
+  return text.length > IGNORED_BYTES_MAX ? undefined : text;
+}
+
+/** Applies the client's rule for unknown options to the fields of a body, at any depth. */
+function bodyMayLimit(
+  extent: Extent,
+  text: string | undefined,
+  known: readonly string[],
+  path: readonly string[],
+): boolean {
+  if (text === undefined) return true;
+  const target: readonly unknown[] = [path.at(-1), path.join("/")];
+  const limits = ([name, value]: [string, unknown]): boolean =>
+    mayLimit(extent, name, value, known, target);
+  try {
+    const value: unknown = JSON.parse(text);
+    if (value instanceof Object) return Object.entries(value).some(limits);
+  } catch {
+    // In a form or in malformed JSON, any word that is not a value after `=` may be a name.
+  }
+  const words = text.replace(/=[\w%+.-]*/g, "").match(/[\w-]+/g) ?? [];
+  return extent === "all" || words.some((word) => limits([word, true]));
+}
+
+/** The memory of a parsed value, with what a handler builds from it. */
+const VALUE_BYTES = 192;
+
+/** A few acks need no buffers, and a full batch of them does not wait behind large uploads. */
+const FREE_VALUES = 256;
+const UPLOAD_VALUES = 4 * httpLimits.messagesMax;
+
+/** Charges a JSON body before it is parsed, because small values take many times their length. */
+async function admitValues(text: string, request: HttpRequest, host: HttpHost): Promise<void> {
+  const { jsonValuesMax } = httpLimits;
+  const count = countValues(text);
+  if (count > jsonValuesMax) {
+    throw new RequestError(
+      `The request body has ${count} JSON values, and the limit is ${jsonValuesMax}. ` +
+        "Send a large result as a string",
+      "messageTooLarge",
+      413,
+    );
+  }
+  // Any valid body must fit into an idle port.
+  const bytes = Math.min(
+    (count - FREE_VALUES) * VALUE_BYTES,
+    host.bufferBytes / 2 - 2 * text.length,
+  );
+  if (bytes <= 0) return;
+  if (count > UPLOAD_VALUES) await request.reserve?.(bytes);
+  else request.hold?.(bytes);
+}
+
+function parseBody(text: string, shape: Shape): unknown {
+  const validator = validatorOf(shape);
+  let value: unknown = validator.Schema()["type"] === "array" ? [] : {};
+  try {
+    if (text.trim() !== "") value = JSON.parse(text);
+  } catch (error) {
+    throw new RequestError(`The request body is not valid JSON: ${(error as Error).message}`);
+  }
+  if (validator.Check(value)) return value;
+  const [, errors] = validator.Errors(value);
+  const reasons = describeBodyErrors(errors);
+  throw new RequestError(`Invalid request body: ${reasons.slice(0, 3).join("; ")}`);
+}
+
+/** Responds with JSON. The compiler checks the value against the response that the operation declares. */
+export function json<T>(value: NoInfer<T>, status = 200): JsonResponse<T> {
+  return new TextResponse(`${JSON.stringify(value)}\n`, "application/json", status);
+}
+
+/** Responds with a stream whose next chunk is produced only when the previous one has been taken. */
+export function streamedResponse(
+  type: string,
+  source: UnderlyingDefaultSource<Uint8Array>,
+): Response {
+  return new Response(new ReadableStream(source, { highWaterMark: 0 }), {
+    // The last header turns off response buffering in nginx.
+    headers: { "content-type": type, "transfer-encoding": "chunked", "x-accel-buffering": "no" },
+  });
+}
+
+/** An empty success response. */
+export function noContent(): Response {
+  return new Response(null, { status: 204 });
+}
+
+/** Declares a JSON response. */
+export function jsonResponseSpec<const S extends Shape>(
+  description: string,
+  shape: S,
+): ResponseSpec & { readonly content: { readonly "application/json": S } } {
+  return { description, content: { "application/json": shape } };
+}
+
+/** Declares an error response. */
+export function problemResponseSpec(description: string): ResponseSpec {
+  return { description, content: { "application/problem+json": problem } };
+}
+
+export const anyValue: Shape = typed({}, (value) => value);
+
+/**
+ * The media types of a message body. OpenAPI code generators need concrete types besides the
+ * wildcard.
+ */
+export const anyContent: Content = {
+  "application/octet-stream": annotate(string, { format: "binary" }),
+  "application/json": anyValue,
+  "*/*": anyValue,
+};

@@ -1,0 +1,139 @@
+/**
+ * Warnings about requests that are accepted for compatibility, but not executed exactly as sent.
+ *
+ * Each warning goes into the `FlowMQ-Warning` response header, a list in the format of RFC 8941. Many callers never read
+ * response headers, so it is also logged, at most once per minute for each code.
+ *
+ * @module
+ */
+
+import type { Logger } from "../../../broker/mod.ts";
+import { type HttpRequest, pathOf } from "../common/host.ts";
+import {
+  type Client,
+  type MessageHeaders,
+  TopicNotFoundError,
+  type WaitOptions,
+} from "../../../../client/mod.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../../queue/format/topic.ts";
+import { coreOf, ignoredTags } from "../../../../client/internal.ts";
+import type { GivenSettings } from "../../../queue/format/settings.ts";
+import type { Tags } from "../../../queue/format/tags.ts";
+import type { HttpResponse } from "../common/response.ts";
+
+/** Stable codes, listed in docs/HTTP.md. */
+export type WarningCode =
+  | "body-ignored"
+  | "field-ignored"
+  | "header-ignored"
+  | "headers-omitted"
+  | "invalid-utf8"
+  | "not-a-topic"
+  | "nothing-stored"
+  | "parameter-ignored"
+  | "partial-failure"
+  | "shared-deduplication-key"
+  | "unmatched";
+
+/** Reports a warning about the current request. */
+export type Warn = (code: WarningCode, detail: string) => void;
+
+const LOG_INTERVAL_MS = 60_000;
+
+/**
+ * Details are truncated, because they quote the request and must fit the header buffers of proxies.
+ */
+const DETAIL_LENGTH_MAX = 240;
+
+const loggedAtMs = new WeakMap<Logger, Map<WarningCode, number>>();
+
+/** Collects the warnings of one request: the first of each code. */
+export class Warnings {
+  readonly #request: HttpRequest;
+  readonly #log: Logger;
+  #details: Map<WarningCode, string> | undefined;
+
+  constructor(request: HttpRequest, log: Logger) {
+    this.#request = request;
+    this.#log = log;
+  }
+
+  /** After a streamed response has started, a warning only reaches the log. */
+  readonly warn: Warn = (code, fullDetail) => {
+    if (this.#details?.has(code)) return;
+    const detail = fullDetail.slice(0, DETAIL_LENGTH_MAX).replace(/[^ -~]/g, "?");
+    (this.#details ??= new Map()).set(code, detail);
+    const times = loggedAtMs.get(this.#log) ?? new Map<WarningCode, number>();
+    const nowMs = performance.now();
+    if (nowMs - (times.get(code) ?? -Infinity) < LOG_INTERVAL_MS) return;
+    loggedAtMs.set(this.#log, times.set(code, nowMs));
+    const request = `${this.#request.method} ${pathOf(this.#request)}`;
+    this.#log.warn("An HTTP request was accepted with a warning", { request, code, detail });
+  };
+
+  addTo({ headers }: HttpResponse): void {
+    for (const [code, detail] of this.#details ?? []) {
+      // For printable ASCII, JSON and RFC 8941 have the same string syntax.
+      headers.append("flowmq-warning", `${code};detail=${JSON.stringify(detail)}`);
+    }
+  }
+}
+
+/**
+ * Warns if a message goes to `topic:NAME`, and that topic does not exist. It is no error, because
+ * programs from before topics may use a plain queue with such a name.
+ */
+export async function warnOfMissingTopics(
+  { client, wait, warn }: { client: Client; wait: WaitOptions; warn: Warn },
+  queues: readonly string[],
+): Promise<void> {
+  for (const queue of new Set(queues)) {
+    const topic = topicNameOf(queue);
+    if (topic === undefined || coreOf(client).queues.cached(queue)?.topic !== undefined) continue;
+    const error = await client.topic(topic).info(wait).then(() => undefined, (error) => error);
+    if (!(error instanceof TopicNotFoundError)) continue;
+    return warn(
+      "not-a-topic",
+      `Topic ${topic} does not exist, so ${queue} refers to a plain queue, which blocks the topic. ` +
+        "If you meant the topic, delete any such queue and create the topic",
+    );
+  }
+}
+
+/** The lookup runs beside the publish, and must not hold up its response for long. */
+const ROUTE_TIMEOUT_MS = 1_000;
+
+/**
+ * Warns if a topic has no queue for a message. A receipt does not have the route, so this is a
+ * separate lookup, and best effort. It never fails.
+ */
+export async function warnIfUnmatched(
+  { client, warn }: { client: Client; warn: Warn },
+  topic: string,
+  headers: MessageHeaders | undefined,
+): Promise<void> {
+  const routingKey = headers?.[ROUTING_KEY_HEADER];
+  const route = await client.topic(topic)
+    .route([{ routingKey, headers }], { timeoutMs: ROUTE_TIMEOUT_MS })
+    .then(({ routes }) => routes[0], () => undefined);
+  if (route === undefined || route.queues.length + route.unlisted > 0) return;
+  const message = routingKey === undefined
+    ? "a message without a routing key"
+    : `routing key ${JSON.stringify(routingKey)}`;
+  warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
+}
+
+export function warnOfIgnoredTags(
+  warn: Warn,
+  given: Pick<GivenSettings, "tags" | "changeTags">,
+  stored: Tags,
+): void {
+  const names = ignoredTags("queue", given, stored);
+  if (names.length === 0) return;
+  warn(
+    "field-ignored",
+    `The reserved tags ${
+      names.join(", ")
+    } are ignored. Change or remove the values in sqsAttributes or amqpDeclaration`,
+  );
+}

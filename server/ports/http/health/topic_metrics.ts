@@ -1,0 +1,26 @@
+/**
+ * The metrics of individual topics. The counts are replicated, so every node reports the same values.
+ *
+ * @module
+ */
+
+import type { TopicInfo } from "../../../../client/mod.ts";
+import { labeled, type Metric } from "./exposition.ts";
+
+const METRICS = [
+  ["messages_published_total", "counter", "Messages published to the topic", "published"],
+  ["messages_unmatched_total", "counter", "Messages that reached no queue", "unmatched"],
+  ["pending_copies", "gauge", "Copies that wait for a full or slow queue", "pendingCopies"],
+  ["subscriptions", "gauge", "Subscriptions of the topic", "subscriptions"],
+] as const;
+
+export function topicMetrics(topics: readonly TopicInfo[]): Metric[] {
+  return METRICS.map(([name, type, help, field]) =>
+    labeled(
+      `topic_${name}`,
+      type,
+      help,
+      topics.map((one) => ({ value: one[field], labels: { topic: one.name } })),
+    )
+  );
+}
