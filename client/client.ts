@@ -569,7 +569,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Starts a transactional outbox relay, which publishes each row of a PostgreSQL or SQLite table
-   * once, and then deletes it. docs/DATABASE_OUTBOX.md defines the table and the guarantee.
+   * once, and then deletes it. docs/patterns/database-outbox.md defines the table and the guarantee.
    *
    * @param options The application's query function, the SQL dialect, and optional settings.
    * @returns A promise that resolves when `signal` or {@linkcode close} has stopped the relay. Its

@@ -67,7 +67,7 @@ Deno.test("partitionOfKey() spreads keys over all partitions", () => {
   }));
 });
 
-Deno.test("partitionOfKey() matches docs/PROTOCOL.md", () => {
+Deno.test("partitionOfKey() matches docs/internals/protocol.md", () => {
   const plainly = (key: string, count: number) => {
     const u32 = (value: bigint) => value & 0xffff_ffffn;
     let hash = BigInt(fnv1a(key));

@@ -36,8 +36,8 @@ const queries = board.panels.flatMap(({ title, targets }) =>
   })
 );
 
-Deno.test("alerts and dashboard use only metrics that docs/MONITORING.md lists", async () => {
-  const page = await Deno.readTextFile(`${repositoryRoot}docs/MONITORING.md`);
+Deno.test("alerts and dashboard use only metrics that docs/operations/monitoring.md lists", async () => {
+  const page = await Deno.readTextFile(`${repositoryRoot}docs/operations/monitoring.md`);
   const known = new Set(
     [...page.matchAll(/^[|-] `(\w+)`(?: +\| (•))?/gm)].flatMap(([, name, mark = ""]) =>
       mark === "" ? [`flowmq_${name}`] : [`flowmq_${name}`, `flowmq_queue_${name}`]

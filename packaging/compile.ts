@@ -114,7 +114,7 @@ export const RUNTIME_FLAGS: readonly string[] = [
   "--allow-all",
   v8Flags,
   // The code cache would be in the temp directory, which other users can write to: see
-  // `docs/design/process.md`.
+  // `docs/internals/design/process.md`.
   "--no-code-cache",
 ];
 

@@ -12,6 +12,14 @@ import { repositoryRoot } from "../tests/paths.ts";
 import { licenses } from "./licenses.ts";
 import { runProgram } from "./run_program.ts";
 
+/** The pages of the manual that the package installs, by their released names. */
+const PAGES: Readonly<Record<string, string>> = {
+  "DEPLOYMENT.md": "docs/operations/deployment.md",
+  "INSTALL.md": "docs/guide/install.md",
+  "SECURITY.md": "docs/operations/security.md",
+  "UPGRADES.md": "docs/operations/upgrades.md",
+};
+
 export interface DebianPackage {
   readonly executable: string;
   readonly version: string;
@@ -66,8 +74,8 @@ async function fill(folder: string, contents: DebianPackage): Promise<void> {
   );
 
   const documents = "usr/share/doc/flowmq";
-  for (const page of ["DEPLOYMENT.md", "INSTALL.md", "SECURITY.md", "UPGRADES.md"]) {
-    await put(`${documents}/${page}`, await own(`docs/${page}`));
+  for (const [name, page] of Object.entries(PAGES)) {
+    await put(`${documents}/${name}`, await own(page));
   }
   await put(
     `${documents}/copyright`,

@@ -18,15 +18,15 @@ find_archive() {
   case "$(uname -s)" in
     Linux) system=linux ;;
     Darwin) system=macos ;;
-    *) fail "no prebuilt executable for $(uname -s): see docs/INSTALL.md for alternatives" ;;
+    *) fail "no prebuilt executable for $(uname -s): see docs/guide/install.md for alternatives" ;;
   esac
   case "$(uname -m)" in
     x86_64 | amd64) processor=x64 ;;
     aarch64 | arm64) processor=arm64 ;;
-    *) fail "no prebuilt executable for $(uname -m): see docs/INSTALL.md for alternatives" ;;
+    *) fail "no prebuilt executable for $(uname -m): see docs/guide/install.md for alternatives" ;;
   esac
   if [ $system = linux ] && ldd --version 2>&1 | grep -qi musl; then
-    fail "the executable requires glibc, but this system uses musl: see docs/INSTALL.md for alternatives"
+    fail "the executable requires glibc, but this system uses musl: see docs/guide/install.md for alternatives"
   fi
   archive=flowmq-$system-$processor.tar.gz
 }

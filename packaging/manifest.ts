@@ -30,7 +30,7 @@ const SOURCES = [
 
 const HEADER = `\
 # A FlowMQ cluster that grows and shrinks with its replica count. Requires Kubernetes 1.27 or later.
-# See docs/KUBERNETES.md. Fill in your image, and for the first start run:
+# See docs/operations/kubernetes.md. Fill in your image, and for the first start run:
 #
 #   kubectl create configmap flowmq-bootstrap --from-literal allow=true
 #   kubectl apply -f flowmq.yaml

@@ -339,7 +339,7 @@ function limitsPage(): string {
   return page(
     "Limits",
     "Each value is a maximum unless its row says otherwise. [Queue settings](queue-settings.md) has the range of " +
-      "each setting, and [HTTP API](../HTTP.md#limits) has the connection limits of the HTTP port.",
+      "each setting, and [HTTP API](../clients/http.md#limits) has the connection limits of the HTTP port.",
     ...Object.entries(sections).flatMap(([title, limits]) => [
       `## ${title}`,
       table(["Limit", "Value"], Object.entries(limits)),
@@ -350,7 +350,7 @@ function limitsPage(): string {
 function protocolPage(): string {
   return page(
     "Protocol tables",
-    "[The protocol](../PROTOCOL.md) explains these tables, and has the layouts of packed payloads. " +
+    "[The protocol](../internals/protocol.md) explains these tables, and has the layouts of packed payloads. " +
       "A field without a type is a `uint`, `?` marks an optional field, and `=` gives the value of an absent one.",
     ...Object.entries(protocolTables()).flatMap((
       [title, [titles, rows]],

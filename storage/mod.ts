@@ -1,7 +1,7 @@
 /**
  * A node's on-disk state. A {@linkcode DataDirectory} belongs to one node and one process, and
  * holds a {@linkcode ShardStore} for each shard. Both use a `FileSystem`, real or simulated.
- * `docs/FORMAT.md` specifies the file formats.
+ * `docs/internals/format.md` specifies the file formats.
  *
  * ```text
  * DATA/

@@ -1,6 +1,6 @@
 /**
  * Moves a test broker's clock from one deadline to the next, and lets the work at each finish. See
- * `docs/design/test-broker.md`.
+ * `docs/internals/design/test-broker.md`.
  *
  * @module
  */

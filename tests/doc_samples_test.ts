@@ -10,20 +10,20 @@ import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
   "../README",
-  "BATCHES",
-  "DEDUPLICATION",
-  "GETTING_STARTED",
-  "JOBS",
-  "ORDERING",
-  "PUBLISHING",
-  "QUEUES",
-  "RATE_LIMITS",
-  "REQUEST_REPLY",
-  "RETRIES",
-  "SCHEDULES",
-  "SECURITY",
-  "TOPICS",
-  "WORKERS",
+  "patterns/batches",
+  "guide/deduplication",
+  "guide/getting-started",
+  "guide/jobs",
+  "guide/ordering",
+  "guide/publishing",
+  "guide/queues",
+  "guide/rate-limits",
+  "patterns/request-reply",
+  "guide/retries",
+  "guide/schedules",
+  "operations/security",
+  "patterns/topics",
+  "guide/workers",
 ];
 
 /** The names that a sample may use without declaring them. */
@@ -46,7 +46,7 @@ Deno.test("the samples of the user guide type-check", async () => {
       const samples = [...markdown.matchAll(/^```ts ignore\n(.*?)^```/gms)];
       assert(samples.length > 0, `docs/${page}.md has no samples`);
       for (const [index, [, code]] of samples.entries()) {
-        files.set(`${page.replace("../", "")}_${index + 1}.ts`, `${code}import "./globals.ts";\n`);
+        files.set(`${page.replace(/.*\//, "")}_${index + 1}.ts`, `${code}import "./globals.ts";\n`);
       }
     }
     for (const [name, code] of files) {

@@ -88,5 +88,10 @@ Deno.test("the link check finds links and anchors as GitHub renders them", () =>
     ["requestreply-flowmq-request", "limits", "limits-1", "old"],
   );
   const links = ["reference/limits.md#cluster", "reference/limits.md#none", "none.md", "#none"];
-  assertEquals(links.map((link) => resolves("docs/HTTP.md", link)), [true, false, false, false]);
+  assertEquals(links.map((link) => resolves("docs/README.md", link)), [
+    true,
+    false,
+    false,
+    false,
+  ]);
 });

@@ -1,6 +1,6 @@
 /**
  * Tests that compare with data from other projects, which is not part of this repository.
- * `FLOWMQ_TEST_DATA` names the folder that contains it: see `docs/TESTING.md`.
+ * `FLOWMQ_TEST_DATA` names the folder that contains it: see `docs/internals/testing.md`.
  *
  * @module
  */

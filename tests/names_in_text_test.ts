@@ -28,7 +28,7 @@ Deno.test("documents and comments name only files that exist", () => {
   const paths = [...filesIn("")].filter((path) => /\.(md|ts)$/.test(path));
   const names = new Set(paths.map((path) => path.split("/").at(-1)));
   // The changelog and released clients also name files that no longer exist.
-  const isHistoric = (path: string) => /^(CHANGELOG|http\/module\/released\/)/.test(path);
+  const isHistoric = (path: string) => /^(CHANGELOG|packaging\/released\/)/.test(path);
   const missing = paths.filter((path) => !isHistoric(path)).flatMap((path) => {
     const folder = path.slice(0, path.lastIndexOf("/") + 1);
     return [...proseOf(path).matchAll(/`([\w./-]+\.(?:ts|md))`/g)].map(([, name]) => name!)
@@ -47,7 +47,7 @@ Deno.test("the table of shared resources names only metrics that exist", () => {
     !path.endsWith("_test.ts")
   )
     .map((path) => Deno.readTextFileSync(repositoryRoot + path)).join("");
-  const metrics = proseOf("docs/design/shared-resources.md").split("\n")
+  const metrics = proseOf("docs/internals/design/shared-resources.md").split("\n")
     .flatMap((row) => row.split("|")[4]?.match(/(?<=`)\w+(?=`)/g) ?? []);
   assert(metrics.length > 0);
   // Topic metrics get their prefix at run time.

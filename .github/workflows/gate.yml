@@ -1,4 +1,4 @@
-# Runs the suites of `deno task gate`, each in its own job: see docs/TESTING.md.
+# Runs the suites of `deno task gate`, each in its own job: see docs/internals/testing.md.
 name: gate
 on:
   workflow_call:

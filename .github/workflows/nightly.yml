@@ -1,4 +1,4 @@
-# Runs every suite, with long random searches: see docs/TESTING.md.
+# Runs every suite, with long random searches: see docs/internals/testing.md.
 name: nightly
 on:
   schedule:

@@ -74,7 +74,7 @@ export const bench = defineCommand({
     "Workloads:\n" +
     workloads.map(({ name, summary }) => `${name}: ${summary}.`).join("\n"),
     "Results vary between runs, especially on a busy machine. Compare ratios within one run " +
-    "(--limit), and take the median of several runs (--runs). docs/PERFORMANCE.md explains " +
+    "(--limit), and take the median of several runs (--runs). docs/operations/performance.md explains " +
     "the results.",
   ],
   positionals: [],

@@ -40,7 +40,7 @@ export const simulate = defineCommand({
     "continuously checks consensus, ordering, leases and durability, and checks that the " +
     "cluster recovers once the faults end.",
     "The same seed and version always produce the same run, so a failure can be reproduced. " +
-    "The counts at the end show how often each event occurred. See docs/TESTING.md for " +
+    "The counts at the end show how often each event occurred. See docs/internals/testing.md for " +
     "details.",
   ],
   positionals: [],

@@ -76,7 +76,7 @@ Deno.test("every error in a file names its line, and quotes no secret", () => {
 Deno.test("the published schema accepts the manual's example, and rejects malformed files", () => {
   const read = (path: string) => Deno.readTextFileSync(repositoryRoot + path);
   const schema = JSON.parse(read("docs/reference/definitions.schema.json"));
-  const example = /```yaml\n(.*?)```/s.exec(read("docs/DEFINITIONS.md"))![1]!;
+  const example = /```yaml\n(.*?)```/s.exec(read("docs/operations/definitions.md"))![1]!;
   assertEquals(errorsOf(example), "");
   assert(Check(schema, parseText(example).value));
   for (const text of Object.keys(MALFORMED)) assert(!Check(schema, parseText(text).value), text);

@@ -374,7 +374,7 @@ export class Connection {
       }
       this.#pending.delete(frame.correlationId);
       // The Map's old hash tables still refer to `pending`, and would retain the request; see
-      // `docs/design/process.md`.
+      // `docs/internals/design/process.md`.
       pending.handler = noopHandler;
       try {
         if (frame.type === ReplyType.error && this.#isLoggedOut(frame, handler)) return;

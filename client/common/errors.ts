@@ -11,7 +11,7 @@ import { ErrorCode, type ErrorReply, isRetryable } from "../../lib/wire/mod.ts";
 
 /** Options for the {@linkcode FlowMQError} constructor. */
 export interface FlowMQErrorOptions {
-  /** See the table of error codes in docs/PROTOCOL.md. */
+  /** See the table of error codes in docs/internals/protocol.md. */
   readonly code: number;
   /** Whether the request may have taken effect despite the error. @default {false} */
   readonly maybeApplied?: boolean;
@@ -23,7 +23,7 @@ export interface FlowMQErrorOptions {
 
 /** The cluster rejected a request or did not respond. The base class of the client's errors. */
 export class FlowMQError extends Error {
-  /** A stable number; see the table of error codes in docs/PROTOCOL.md. */
+  /** A stable number; see the table of error codes in docs/internals/protocol.md. */
   readonly code: number;
   /** `true` if the request may have taken effect, `false` if it definitely did not. */
   readonly maybeApplied: boolean;

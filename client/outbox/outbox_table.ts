@@ -1,5 +1,5 @@
 /**
- * The SQL statements of the outbox relay. docs/DATABASE_OUTBOX.md defines the table.
+ * The SQL statements of the outbox relay. docs/patterns/database-outbox.md defines the table.
  *
  * Each statement stands alone and can be repeated, because a pool may run it on any connection, and
  * may lose its result. Each returns rows, which some SQLite drivers require. Rows are identified by

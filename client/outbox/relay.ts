@@ -1,6 +1,6 @@
 /**
  * The outbox relay: moves rows from a table in the application's database to their queues.
- * docs/design/database-outbox.md explains why each row is published once, and in order.
+ * docs/internals/design/database-outbox.md explains why each row is published once, and in order.
  *
  * ```text
  *  list the head row of each queue ─▶ claim ─▶ a round per queue: read ─▶ publish ─▶ delete

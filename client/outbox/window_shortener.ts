@@ -1,6 +1,6 @@
 /**
  * Shortens the deduplication windows of rows that a relay has deleted, unless another copy of them
- * may still be published. docs/design/database-outbox.md has the argument.
+ * may still be published. docs/internals/design/database-outbox.md has the argument.
  *
  * @module
  */

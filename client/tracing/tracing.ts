@@ -1,6 +1,6 @@
 /**
  * Creates the spans of a client, by the OpenTelemetry semantic conventions for messaging. A client
- * without the `telemetry` option has no `Tracing`. See docs/design/tracing.md.
+ * without the `telemetry` option has no `Tracing`. See docs/internals/design/tracing.md.
  *
  * @module
  */

@@ -12,7 +12,7 @@ import type { CorruptData, NodeStatus } from "../wire/mod.ts";
 /** More findings would hide the cluster's other problems. */
 const NAMED_MAX = 5;
 
-const MANUAL = '"Corrupt log files" in docs/RECOVERY.md';
+const MANUAL = '"Corrupt log files" in docs/operations/recovery.md';
 
 export function hasCorruptFiles({ shards }: NodeStatus): boolean {
   return shards.some(({ damagedFiles }) => damagedFiles !== undefined);

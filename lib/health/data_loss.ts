@@ -14,7 +14,7 @@ export interface LossFinding {
   readonly message: string;
 }
 
-const MANUAL = 'Follow "A disk restored from a snapshot" in docs/RECOVERY.md.';
+const MANUAL = 'Follow "A disk restored from a snapshot" in docs/operations/recovery.md.';
 
 /** Whether nodes have proof of lost or diverged data. A client's claim is no proof. */
 export function hasDataLoss({ shards }: NodeStatus): boolean {

@@ -48,7 +48,7 @@ export function haltProblems(statuses: readonly NodeStatus[]): HaltProblem[] {
     const fix = isUnavailable
       ? `${lost} unavailable. Upgrade, or preview a repair with: ${skip}`
       : hasLeader(id)
-      ? 'The other replicas serve its queues. See "A halted shard" in docs/RECOVERY.md.'
+      ? 'The other replicas serve its queues. See "A halted shard" in docs/operations/recovery.md.'
       : `The others have no leader yet. If that lasts, preview a repair with: ${skip}`;
     return { isUnavailable, message: `${problem} ${fix}` };
   });

@@ -47,7 +47,7 @@ Deno.test("decodeRecords() round-trips with encodeRecords()", () => {
   ));
 });
 
-Deno.test("a record has the bytes that docs/FORMAT.md shows", () => {
+Deno.test("a record has the bytes that docs/internals/format.md shows", () => {
   const entry: Entry = { index: 258, term: 3, kind: 1, data: new TextEncoder().encode("hello") };
   assertEquals(
     encodeRecords([entry]).toHex(),

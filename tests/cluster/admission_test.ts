@@ -1,6 +1,6 @@
 /**
  * Deduplication, limits and key order for each source of messages, also during growth and moves, and dead-letter chains.
- * `docs/design/admission.md` lists the other tests of each source.
+ * `docs/internals/design/admission.md` lists the other tests of each source.
  *
  * @module
  */

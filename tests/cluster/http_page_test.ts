@@ -1,4 +1,4 @@
-/** Runs the commands of docs/HTTP.md in order, and checks their documented output. */
+/** Runs the commands of docs/clients/http.md in order, and checks their documented output. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
@@ -24,11 +24,11 @@ function patternOf(text: string): RegExp {
   return new RegExp(`^${parts.join("[^]*")}$`);
 }
 
-Deno.test("the commands of docs/HTTP.md print the documented output", async () => {
+Deno.test("the commands of docs/clients/http.md print the documented output", async () => {
   await using node = await HttpNode.start();
   const directory = await Deno.makeTempDir();
   await Deno.writeFile(`${directory}/photo.png`, Uint8Array.from({ length: 999 }, (_, i) => i));
-  const page = await Deno.readTextFile(`${repositoryRoot}docs/HTTP.md`);
+  const page = await Deno.readTextFile(`${repositoryRoot}docs/clients/http.md`);
   const steps = stepsIn(page);
   const end = "--- the end of a command ---";
   const script = steps.map(({ line }) => `${line}\necho; echo '${end}'`).join("\n")

@@ -121,7 +121,9 @@ export class Results {
       "",
       `Skipped tests: ${skipped.length}`,
       ...skipped,
-      ...missing.length > 0 ? [`Missing: ${missing.join(", ")}. See docs/TESTING.md`] : [],
+      ...missing.length > 0
+        ? [`Missing: ${missing.join(", ")}. See docs/internals/testing.md`]
+        : [],
       ...installCommands(missing).map((line) => `  ${line}`),
     ];
   }

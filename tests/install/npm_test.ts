@@ -41,7 +41,7 @@ async function stopByNpx(shell: Shell): Promise<void> {
   assertMatch(stderr, /stopped node=1/);
 }
 
-/** Runs the global npm install of docs/INSTALL.md. */
+/** Runs the global npm install of docs/guide/install.md. */
 async function installFromRelease(shell: Shell, home: string): Promise<void> {
   const file = await Deno.readFile(
     `${home}/${(await shell.output("ls flowmq-flowmq-*.tgz")).trim()}`,

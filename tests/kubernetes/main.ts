@@ -31,7 +31,9 @@ function selectScenarios(args: readonly string[]): readonly string[] {
   const missing = [...PROGRAMS, "debootstrap", "rclone"]
     .filter((name) => !succeeds(`command -v ${name}`));
   if (missing.length > 0) {
-    throw new Error(`Programs not found: ${missing.join(" ")}. See docs/TESTING.md#kubernetes`);
+    throw new Error(
+      `Programs not found: ${missing.join(" ")}. See docs/internals/testing.md#kubernetes`,
+    );
   }
   return args.length === 0 ? all : args;
 }

@@ -17,7 +17,7 @@ export interface TestDatabase extends Pick<RelayOptions, "dialect" | "query"> {
   truncate(): Promise<unknown>;
 }
 
-const manual = Deno.readTextFileSync(`${repositoryRoot}docs/DATABASE_OUTBOX.md`);
+const manual = Deno.readTextFileSync(`${repositoryRoot}docs/patterns/database-outbox.md`);
 
 /** The first code block of the manual that is in `language` and contains `text`. */
 export function documented(language: string, text: string): string {

@@ -1,5 +1,5 @@
 /**
- * `deno task bench:chart`: generates `docs/jobs.svg` from `docs/jobs.json`.
+ * `deno task bench:chart`: generates `docs/guide/jobs.svg` from `docs/guide/jobs.json`.
  *
  * @module
  */
@@ -7,8 +7,8 @@
 import { repositoryRoot } from "../paths.ts";
 import type { Results } from "./results.ts";
 
-export const resultsPath = `${repositoryRoot}docs/jobs.json`;
-export const chartPath = `${repositoryRoot}docs/jobs.svg`;
+export const resultsPath = `${repositoryRoot}docs/guide/jobs.json`;
+export const chartPath = `${repositoryRoot}docs/guide/jobs.svg`;
 
 const margin = 16;
 const labelWidth = 190;

@@ -1,7 +1,7 @@
 /**
  * The job benchmark: jobs per second through the worker APIs of FlowMQ, BullMQ and pg-boss, with
- * every write synced to disk. It replaces `docs/jobs.json` and `docs/jobs.svg`. With `--results`,
- * it compares FlowMQ and BullMQ with job results kept, and replaces `docs/job_results.json`.
+ * every write synced to disk. It replaces `docs/guide/jobs.json` and `docs/guide/jobs.svg`. With `--results`,
+ * it compares FlowMQ and BullMQ with job results kept, and replaces `docs/guide/job_results.json`.
  *
  * Every round starts fresh servers for each system in turn, so that a machine whose speed drifts
  * affects all systems alike. See `load.ts` for the load, and `clients.ts` for the client settings.
@@ -30,13 +30,13 @@ Needs Linux, redis-server, PostgreSQL, and micromamba to install Node.js.
   --tools DIR      Where Node.js and the npm packages are installed. Default: dist/peers.
   --prepare        Install them and exit. Later runs need no network.
   --results        Compare only FlowMQ and BullMQ, with the result of every job kept. Writes
-                   docs/job_results.json, and does not need PostgreSQL.
+                   docs/guide/job_results.json, and does not need PostgreSQL.
   --rounds N       The number of rounds. Default: 3.
   --seconds N      How long each run publishes. Default: 3.
   --out FILE       Write the results to this file, and leave docs/ unchanged.`;
 
 const inFlight = [1, 10, 100];
-const keptResultsPath = `${repositoryRoot}docs/job_results.json`;
+const keptResultsPath = `${repositoryRoot}docs/guide/job_results.json`;
 
 interface Flags {
   readonly help: boolean;

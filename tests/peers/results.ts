@@ -1,5 +1,5 @@
 /**
- * The results of the job benchmark, as stored in `docs/jobs.json`.
+ * The results of the job benchmark, as stored in `docs/guide/jobs.json`.
  *
  * @module
  */

@@ -6,7 +6,7 @@
  * a few.
  *
  * The node is stopped gracefully before each flip, because after a crash, corruption in the last
- * group of records is indistinguishable from a torn tail (`docs/FORMAT.md`).
+ * group of records is indistinguishable from a torn tail (`docs/internals/format.md`).
  *
  * @module
  */

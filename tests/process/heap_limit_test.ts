@@ -43,7 +43,7 @@ Deno.test("the documented ways to run a node lift the heap limit", () => {
   const read = (path: string): string => Deno.readTextFileSync(repositoryRoot + path);
   assertStringIncludes(read("deno.json"), v8Flags);
   assertStringIncludes(read("packaging/npm/launcher.js"), heapFlag);
-  const manual = read("README.md") + read("docs/INSTALL.md");
+  const manual = read("README.md") + read("docs/guide/install.md");
   for (const line of manual.match(/^(alias flowmq|deno install -g).*/gm)!) {
     assertStringIncludes(line, heapFlag);
   }

@@ -2,7 +2,7 @@
  * One seed of the random test: overlapping calls of the public client, with random settings, on a
  * simulated cluster. It checks that nothing crashes (the simulator's checkers), hangs (`calls.ts`) or
  * goes missing (`ledger.ts`, `audit.ts`), in that cluster and in a new one that a backup is restored
- * into. See docs/TESTING.md.
+ * into. See docs/internals/testing.md.
  *
  * @module
  */

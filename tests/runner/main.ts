@@ -1,5 +1,5 @@
 /**
- * `deno task test`: runs `deno test` with many test files per isolate. `docs/design/testing.md` has
+ * `deno task test`: runs `deno test` with many test files per isolate. `docs/internals/design/testing.md` has
  * the reasons.
  *
  * @module
@@ -70,7 +70,7 @@ function filesIn(path: string, all: readonly string[]): string[] {
   if (found.length > 0) return found;
   if (isWithin(parent, SEPARATE_SUITES)) {
     throw new RangeError(
-      `"${path}" belongs to a separate suite. Run its task (docs/TESTING.md), or: ` +
+      `"${path}" belongs to a separate suite. Run its task (docs/internals/testing.md), or: ` +
         `deno test -A ${parent}`,
     );
   }

@@ -1,6 +1,6 @@
 /**
  * A typical user project with the client's npm package, and the runtimes and tools that
- * `docs/INSTALL.md` lists, from npm. A newer Node comes from conda-forge.
+ * `docs/guide/install.md` lists, from npm. A newer Node comes from conda-forge.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Runs the client in every runtime and tool that `docs/INSTALL.md` lists, as published on npm.
+ * Runs the client in every runtime and tool that `docs/guide/install.md` lists, as published on npm.
  *
  * @module
  */

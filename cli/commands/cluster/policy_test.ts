@@ -120,7 +120,9 @@ Deno.test("a backup that predates a policy is restored as it was, with warnings"
 
 Deno.test("the manual's example policy bounds the disk space of results and history", () =>
   withNode(async (call, server) => {
-    const manual = await Deno.readTextFile(new URL("../../../docs/POLICIES.md", import.meta.url));
+    const manual = await Deno.readTextFile(
+      new URL("../../../docs/operations/policies.md", import.meta.url),
+    );
     const example = /^flowmq (policy set (?:.*\\\n)*.*)/m.exec(manual)![1]!;
     assertEquals(
       (await call(example.replace(/ \\\n +/g, " ").replaceAll("'", ""))).code,

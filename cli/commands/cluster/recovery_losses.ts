@@ -186,7 +186,7 @@ function rollbackLines(
       `Warning: node ${node} has messages of queues or partitions that its shard 0 does not ` +
       `list. They ${isDone ? "are now" : "would be"} undeliverable:`,
       ...stranded.map(countLine),
-      'Unless you deleted those queues, import them after the start: see "Quorum loss" in docs/RECOVERY.md.',
+      'Unless you deleted those queues, import them after the start: see "Quorum loss" in docs/operations/recovery.md.',
     ];
   }
   const rollback =
@@ -206,7 +206,7 @@ function rollbackLines(
       : `Before the recovery, flowmq log dump ${
         shellWord(directory)
       } --json on node ${node} lists them as unapplied.`,
-    'After the start, create those that are missing, and import the messages: see "Corrupt log files" in docs/RECOVERY.md.',
+    'After the start, create those that are missing, and import the messages: see "Corrupt log files" in docs/operations/recovery.md.',
   ];
 }
 

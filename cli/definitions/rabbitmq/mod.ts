@@ -1,6 +1,6 @@
 /**
  * Converts RabbitMQ's `definitions.json` to definitions. It is pure, and lists whatever it cannot
- * map exactly (`docs/MIGRATING.md`).
+ * map exactly (`docs/clients/migrating.md`).
  *
  * @module
  */

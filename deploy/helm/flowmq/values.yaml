@@ -1,11 +1,11 @@
-# The settings of the FlowMQ chart. docs/KUBERNETES.md has examples.
+# The settings of the FlowMQ chart. docs/operations/kubernetes.md has examples.
 
 # The name of the StatefulSet, and the prefix of all other names. Default: RELEASE-flowmq, or the release name if it
 # contains "flowmq".
 fullnameOverride: ""
 
 image:
-  # The image of a release: docs/INSTALL.md, "Docker".
+  # The image of a release: docs/guide/install.md, "Docker".
   repository: ghcr.io/OWNER/NAME
   # Default: the chart's appVersion.
   tag: ""

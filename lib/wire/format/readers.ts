@@ -7,7 +7,7 @@
  * type Person = TypeOf<typeof person>; // { name: string; born?: number; friends: readonly string[] }
  * ```
  *
- * Readers drop undeclared fields, so that a later version can add some. See docs/design/schemas.md.
+ * Readers drop undeclared fields, so that a later version can add some. See docs/internals/design/schemas.md.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The requests that `flowmq restore` uses (`docs/design/backups.md`).
+ * The requests that `flowmq restore` uses (`docs/internals/design/backups.md`).
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * The one decision whether a shard's leader admits work that does not free resources
- * (`docs/design/quotas.md`). It is not replicated, so nodes may have different limits.
+ * (`docs/internals/design/quotas.md`). It is not replicated, so nodes may have different limits.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The fields of an audit line, shared by the node and the offline commands. See "Audit log" in docs/SECURITY.md.
+ * The fields of an audit line, shared by the node and the offline commands. See "Audit log" in docs/operations/security.md.
  *
  * @module
  */

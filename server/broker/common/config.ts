@@ -253,7 +253,7 @@ export function shardLimits(
 
 /**
  * The log cache sizes, shared by all shards of a node. They are small, because long-lived cached
- * entries use far more memory than their size: `docs/design/process.md`.
+ * entries use far more memory than their size: `docs/internals/design/process.md`.
  */
 const LOG_CACHES = { recentBytesMax: 4 << 20, loadedBytesMax: 8 << 20 };
 

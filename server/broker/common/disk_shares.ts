@@ -1,5 +1,5 @@
 /**
- * The disk space that tenants and partitions divide. `docs/design/full-disks.md` has the reasons.
+ * The disk space that tenants and partitions divide. `docs/internals/design/full-disks.md` has the reasons.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Divides a node's memory limit between the runtime, the ports and the queues.
- * `docs/design/memory.md` has the reasons.
+ * `docs/internals/design/memory.md` has the reasons.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * The rule that divides every resource: an owner within its quota is never refused because of
  * another owner. Above it, the owner borrows from what is not reserved. Among borrowers, and within
- * one owner, the largest waits first. `docs/design/quotas.md` has the reasons.
+ * one owner, the largest waits first. `docs/internals/design/quotas.md` has the reasons.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Rate limits the guessing of passwords (`docs/design/security.md`).
+ * Rate limits the guessing of passwords (`docs/internals/design/security.md`).
  *
  * Only users who have a password get an entry, and each entry is bounded, so a guesser cannot grow
  * the table or evict the counts of another user.

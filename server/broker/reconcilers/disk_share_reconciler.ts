@@ -1,6 +1,6 @@
 /**
  * Gives each tenant and partition a share of the disk, so that the largest ones wait before the
- * disks are low and all must wait (`docs/design/full-disks.md`).
+ * disks are low and all must wait (`docs/internals/design/full-disks.md`).
  *
  * The state machine does not know the sizes of log entries. Each replica measures what its
  * partitions keep, in the background, and the leader adds what they have stored since. Followers

@@ -1,5 +1,5 @@
 /**
- * Finds out whether a job with a custom id is on its way to a queue: see `docs/design/jobs.md`.
+ * Finds out whether a job with a custom id is on its way to a queue: see `docs/internals/design/jobs.md`.
  *
  * The id is a header, which only the log has. The leader therefore reads the messages in transit to
  * a queue when it is asked about them, and indexes their ids, so that it reads each message once.

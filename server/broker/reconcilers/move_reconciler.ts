@@ -1,5 +1,5 @@
 /**
- * Moves partitions to other shards (`docs/design/moving.md`).
+ * Moves partitions to other shards (`docs/internals/design/moving.md`).
  *
  * While a partition is in use, the reconciler copies its messages, job results and job records to
  * the new shard until few are left. It then closes the partition, and copies those and the rest of

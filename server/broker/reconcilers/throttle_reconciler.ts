@@ -1,6 +1,6 @@
 /**
  * Limits the memory that no request can be refused for, by throttling partitions
- * (`docs/design/jobs.md#throttles`).
+ * (`docs/internals/design/jobs.md#throttles`).
  *
  * A partition that admission refuses records nothing optional. Further beyond its share, its
  * deliveries are granted in portions, which double while its memory does not grow.

@@ -1,5 +1,5 @@
 /**
- * Builds the state with which a shard resumes after a failed entry (`docs/design/halted-shards.md`).
+ * Builds the state with which a shard resumes after a failed entry (`docs/internals/design/halted-shards.md`).
  * It depends only on the state before the entry, on the entry and on the request, because all
  * replicas need the same.
  *

@@ -1,6 +1,6 @@
 /**
  * Computes how one replica skips a log entry that makes the state machine throw
- * (`docs/design/halted-shards.md`). Changes nothing.
+ * (`docs/internals/design/halted-shards.md`). Changes nothing.
  *
  * @module
  */

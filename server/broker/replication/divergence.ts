@@ -27,7 +27,7 @@ export class DivergedNodeError extends Error {
       `The data directory ${path} has committed entries of shard ${shard} that the cluster has ` +
         "lost, probably because the disk of another node was restored from an old snapshot. " +
         "It may hold the only copy of confirmed messages: " +
-        'keep it, and follow "A disk restored from a snapshot" in docs/RECOVERY.md',
+        'keep it, and follow "A disk restored from a snapshot" in docs/operations/recovery.md',
     );
   }
 }

@@ -164,7 +164,7 @@ export class Proposals {
     if (first.next === undefined) this.#lastPending = undefined;
     const done = first.done!;
     // A dead proposal in old space would otherwise retain its frame and all later proposals
-    // (`docs/design/process.md`).
+    // (`docs/internals/design/process.md`).
     first.command = NO_COMMAND;
     first.done = first.next = undefined;
     return done;

@@ -1,5 +1,5 @@
 /**
- * Restores a backup into a cluster (`docs/design/backups.md`).
+ * Restores a backup into a cluster (`docs/internals/design/backups.md`).
  *
  * First the backup's state is quiesced: all leases are released, and messages in transit arrive.
  * Each partition then enters the cluster as in a move between shards: its messages and job results as

@@ -1,5 +1,5 @@
 /**
- * Which messages in transit a restore keeps (`docs/design/backups.md`). A message belongs to its
+ * Which messages in transit a restore keeps (`docs/internals/design/backups.md`). A message belongs to its
  * target, so it is kept if the target is restored, whether or not its source is.
  *
  * @module

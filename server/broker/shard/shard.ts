@@ -17,7 +17,7 @@
  *    waited.
  *
  * An exception in the state machine halts this replica, and the node keeps running
- * (`docs/design/halted-shards.md`). Any other exception stops the node.
+ * (`docs/internals/design/halted-shards.md`). Any other exception stops the node.
  *
  * Related modules:
  *

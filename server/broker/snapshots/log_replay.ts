@@ -51,7 +51,7 @@ export interface ReplayOptions {
   readonly skipsCorruption?: boolean;
 }
 
-/** The size of a mark, which has no entry (`docs/FORMAT.md`). */
+/** The size of a mark, which has no entry (`docs/internals/format.md`). */
 const MARK_BYTES = 40;
 
 /** A single-use replay of one log. */

@@ -161,7 +161,7 @@ export class ReplicaRepair {
         this.#host.log.error(
           "Cannot repair a corrupt replica yet: no other node sent the entry. It stays out of " +
             'the quorum until one does, or a leader rebuilds it. See "Corrupt log files" in ' +
-            "docs/RECOVERY.md",
+            "docs/operations/recovery.md",
           { shard: this.#shard.id, path: segment.file.path, index },
         );
       }

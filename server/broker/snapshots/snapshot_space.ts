@@ -1,6 +1,6 @@
 /**
  * Tracks the disk space that a shard's next snapshot needs. The log is compacted only after a
- * snapshot, so the node reserves that space (`docs/design/full-disks.md`).
+ * snapshot, so the node reserves that space (`docs/internals/design/full-disks.md`).
  *
  * @module
  */

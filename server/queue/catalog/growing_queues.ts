@@ -1,5 +1,5 @@
 /**
- * Adding partitions to a queue (`docs/design/repartitioning.md`):
+ * Adding partitions to a queue (`docs/internals/design/repartitioning.md`):
  *
  * ```text
  * editQueue ─▶ added (hidden from clients) ── all created ─▶ visible ── old ones drained ─▶ done

@@ -1,5 +1,5 @@
 /**
- * Edge cases of the rules in `docs/design/repartitioning.md`, on a shard with one old and one new
+ * Edge cases of the rules in `docs/internals/design/repartitioning.md`, on a shard with one old and one new
  * partition. The general behavior is compared with the reference model.
  */
 

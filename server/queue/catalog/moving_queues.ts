@@ -1,5 +1,5 @@
 /**
- * Plans which partitions of a queue move, and to which shards (`docs/design/moving.md`). Each moves
+ * Plans which partitions of a queue move, and to which shards (`docs/internals/design/moving.md`). Each moves
  * independently:
  *
  * ```text

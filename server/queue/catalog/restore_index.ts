@@ -1,5 +1,5 @@
 /**
- * The catalog's index of restores in progress (`docs/design/backups.md`).
+ * The catalog's index of restores in progress (`docs/internals/design/backups.md`).
  *
  * A restore stages its queues, fills their partitions, and commits all of them with one command. A staged queue whose
  * name is free reserves that name in the catalog. One that replaces another queue is a **shadow**: it has partitions, but

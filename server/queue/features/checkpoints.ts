@@ -1,5 +1,5 @@
 /**
- * The checkpoints of a partition's live jobs: see `docs/design/jobs.md`.
+ * The checkpoints of a partition's live jobs: see `docs/internals/design/jobs.md`.
  *
  * A checkpoint stays in the log entry that carried it, which holds nothing else.
  *

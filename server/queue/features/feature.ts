@@ -246,7 +246,7 @@ export interface Ending {
   readonly member: MemberOutcome;
   /** Whether the history keeps the message for replay. */
   readonly isReplayable?: true;
-  /** Set if the message is discarded without an ack: the cause, as `docs/GUARANTEES.md` lists it. */
+  /** Set if the message is discarded without an ack: the cause, as `docs/guide/guarantees.md` lists it. */
   readonly discardedBy?: string;
 }
 

@@ -1,6 +1,6 @@
 /**
  * What a partition records about its jobs while its queue has a `resultTtlMs`: see
- * `docs/design/jobs.md`.
+ * `docs/internals/design/jobs.md`.
  *
  * A live job has a **note** only once it has an error or progress, or was redriven. A finished job
  * has a **record** (`job_records.ts`) until the TTL has passed, or `maxResults` newer jobs have finished.

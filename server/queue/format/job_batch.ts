@@ -1,6 +1,6 @@
 /**
  * Job batches as plain data: their status, tickets, headers and snapshot parts. See
- * `docs/design/batches.md`.
+ * `docs/internals/design/batches.md`.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
  * Whether a partition admits messages. Every source of messages enters a partition by one of three commands: `publish`,
- * `transfer` or `fireSchedule`. `docs/design/admission.md` has the rules for each source.
+ * `transfer` or `fireSchedule`. `docs/internals/design/admission.md` has the rules for each source.
  *
  * All three follow one rule for keys: once a partition has applied the change that moves a key to a
  * newer partition, it stores no more messages of that key. The sender routes them again.

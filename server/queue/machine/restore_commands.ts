@@ -1,5 +1,5 @@
 /**
- * The commands of backups and restores in shard 0 (`docs/design/backups.md`). Restored partitions arrive like partitions
+ * The commands of backups and restores in shard 0 (`docs/internals/design/backups.md`). Restored partitions arrive like partitions
  * that move between shards: see `move_commands.ts`.
  *
  * @module

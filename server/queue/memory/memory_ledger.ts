@@ -1,6 +1,6 @@
 /**
  * Charges the memory of a shard's state to its queues, so that the leader can make the queue that
- * exceeds its share wait (`docs/design/quotas.md`).
+ * exceeds its share wait (`docs/internals/design/quotas.md`).
  *
  * The figures are estimates, and depend on the layout of each replica's tables. They are not part of
  * the state, and no command may depend on them.

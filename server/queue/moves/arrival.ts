@@ -1,5 +1,5 @@
 /**
- * A partition that is moving into this shard (`docs/design/moving.md`).
+ * A partition that is moving into this shard (`docs/internals/design/moving.md`).
  *
  * Its messages, job results and job records are copied first, in order, while the partition is
  * still active in its old shard. After it is closed (frozen) there, the remaining messages follow,

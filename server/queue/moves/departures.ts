@@ -1,5 +1,5 @@
 /**
- * Partitions that leave this shard for another one (`docs/design/moving.md`).
+ * Partitions that leave this shard for another one (`docs/internals/design/moving.md`).
  *
  * ```text
  *   active ── closePartition ─▶ closed ── leavePartition ─▶ moved

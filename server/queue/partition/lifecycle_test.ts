@@ -4,8 +4,10 @@ import { ENDINGS } from "./lifecycle.ts";
 
 const endings: Ending[] = Object.values(ENDINGS);
 
-Deno.test("GUARANTEES.md lists exactly the endings that discard a message", async () => {
-  const page = await Deno.readTextFile(new URL("../../../docs/GUARANTEES.md", import.meta.url));
+Deno.test("guarantees.md lists exactly the endings that discard a message", async () => {
+  const page = await Deno.readTextFile(
+    new URL("../../../docs/guide/guarantees.md", import.meta.url),
+  );
   const [, list] = /Only these\s+discard\s+an\s+unacked\s+message:\n\n(.*?)\n\n/s.exec(page)!;
   const causes = list!.split(/^- /m).slice(1).map((item) =>
     item.replace(/\[(.*?)\]\(.*?\)/gs, "$1").replace(/\s+/g, " ").split(/[.,](?: |$)/)[0]

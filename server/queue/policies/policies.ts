@@ -1,5 +1,5 @@
 /**
- * The policies of the catalog (`docs/design/policies.md`).
+ * The policies of the catalog (`docs/internals/design/policies.md`).
  *
  * A policy acts when a queue is created or edited, and never changes an existing queue.
  * Its counts are derived from the catalog, and kept current as entries come and go, so the cost of a

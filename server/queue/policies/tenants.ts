@@ -1,5 +1,5 @@
 /**
- * Groups queues into tenants, which share resources as one owner (`docs/design/quotas.md`).
+ * Groups queues into tenants, which share resources as one owner (`docs/internals/design/quotas.md`).
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * What an operator has taken out of service to get past a bug (`docs/design/halted-shards.md`):
+ * What an operator has taken out of service to get past a bug (`docs/internals/design/halted-shards.md`):
  * frozen partitions, and paused commands. The commands that match either are rejected before any
  * handler runs, regardless of their sender.
  *

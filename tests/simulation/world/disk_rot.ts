@@ -6,7 +6,7 @@
  *
  * - the last write to a journal: corruption looks like a torn write;
  * - the tail of the newest segment after the last durability mark: corruption looks like a torn
- *   write, whose messages were never confirmed (`docs/FORMAT.md`);
+ *   write, whose messages were never confirmed (`docs/internals/format.md`);
  * - the gaps in the term-and-vote files, which are never read;
  * - one of those two files: corruption of both copies of the newest slot looks like a torn write.
  *

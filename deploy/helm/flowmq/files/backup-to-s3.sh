@@ -4,7 +4,7 @@
 #   backup-to-s3.sh s3:my-bucket/flowmq 48
 #
 # flowmq reads FLOWMQ_SERVER, FLOWMQ_TOKEN_FILE and FLOWMQ_TLS_CA. rclone reads its config file or
-# RCLONE_CONFIG_* variables. The script writes no local file. See docs/BACKUPS.md.
+# RCLONE_CONFIG_* variables. The script writes no local file. See docs/operations/backups.md.
 
 set -eu
 

@@ -15,7 +15,7 @@ if [ ! -e /data/node/meta ]; then
   if [ "$ordinal" -ge "${INITIAL_NODES:-3}" ] || [ "${ALLOW_BOOTSTRAP:-}" != true ] ||
     [ -n "$(find /data -maxdepth 1 -name 'removed-*')" ]; then
     touch /data/joins
-    echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/KUBERNETES.md." >&2
+    echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/operations/kubernetes.md." >&2
   elif [ "${INITIAL_NODES:-3}" = 1 ]; then
     # A single node starts without asking its peers, so check that no cluster is serving clients.
     if flowmq ping --server "$set_name-client.$POD_NAMESPACE.svc:7400" --timeout 5s >/dev/null 2>&1; then

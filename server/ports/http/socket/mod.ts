@@ -1,5 +1,5 @@
 /**
- * The protocol of the client port over WebSocket: docs/PROTOCOL.md.
+ * The protocol of the client port over WebSocket: docs/internals/protocol.md.
  *
  * @module
  */
