@@ -14,7 +14,7 @@ import { describeError, nameFileOnce } from "./terminal/describe_error.ts";
 import { ExitCode } from "./terminal/exit_codes.ts";
 import { CommandError, UsageError } from "./terminal/failures.ts";
 import type { Flags } from "./flags/flags.ts";
-import { commandHelp, exitCodeHelp, generalHelp, groupHelp } from "./flags/help.ts";
+import { commandHelp, exitCodeHelp, generalHelp, groupHelp, sectionHelp } from "./flags/help.ts";
 import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
 import { unexpandedVariableWarnings } from "./flags/unexpanded_variables.ts";
 import { misspelledVariables } from "./flags/misspelled_variables.ts";
@@ -67,8 +67,12 @@ function isHelpWord(word: string): boolean {
 
 async function showHelp(words: readonly string[], terminal: Terminal): Promise<void> {
   const style = { columns: terminal.stdout.columns, paint: terminal.stdout.paint };
+  const { commandSections } = await loadCommands();
+  const sections = commandSections.filter(({ name }) => words[0] === name || words[0] === "--all");
   const lines = words.length === 0
-    ? generalHelp((await loadCommands()).commandSections, version, style)
+    ? generalHelp(commandSections, version, style)
+    : sections.length > 0
+    ? sectionHelp(sections, style)
     : words[0] === "exit-codes"
     ? exitCodeHelp(style)
     : targetHelp(await findTarget(words), style);
@@ -84,7 +88,7 @@ function targetHelp(target: Target, style: Parameters<typeof generalHelp>[2]): s
 async function dispatch(words: readonly string[], terminal: Terminal): Promise<ExitCode> {
   const [first] = words;
   if (first === undefined || isHelpWord(first)) {
-    await showHelp([], terminal);
+    await showHelp(words.filter((word) => word === "--all"), terminal);
     return ExitCode.ok;
   }
   if (first === "help") {

@@ -73,10 +73,15 @@ export async function bundleTypes(entry = "mod.ts", external: string[] = []): Pr
     await Deno.writeTextFile(path, withoutInternalMembers(await bundle(repositoryRoot + entry)));
     // The second pass drops the types that only internal members used. `await using` needs the
     // banner, because TypeScript loads its types only on request.
-    return await bundle(path, '/// <reference lib="esnext.disposable" />');
+    return await bundle(path, `${moduleComment(entry)}/// <reference lib="esnext.disposable" />`);
   } finally {
     await Deno.remove(path);
   }
+}
+
+/** Without it, `deno doc` shows the comment of the first declaration as the module's. */
+function moduleComment(entry: string): string {
+  return /^\/\*\*.*?\*\/\n/s.exec(Deno.readTextFileSync(repositoryRoot + entry))![0];
 }
 
 /**

@@ -1,25 +1,50 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { flagForm } from "../flags/arguments.ts";
+import { generalHelp } from "../flags/help.ts";
 import { variableOf } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { freePort } from "../local_cluster/ports.ts";
 
-Deno.test("flowmq without a command, and --help, list all commands", async () => {
+Deno.test("flowmq without a command, and --help, start with the quick start and fit in 40 lines", async () => {
+  const { commandSections } = await import("./mod.ts");
   for (const words of [[], ["--help"], ["-h"], ["help"]]) {
     const { code, stdout } = await flowmq(words);
-    assertEquals(code, ExitCode.ok);
-    for (const name of ["serve", "pub", "sub", "queue add", "cluster status", "demo"]) {
-      assertMatch(stdout, new RegExp(`^ {2}${name} `, "m"));
-    }
-    assert(!stdout.includes("bench-role"));
+    assertEquals([code, stdout.split("\n")[2]], [ExitCode.ok, "Quick start"]);
+    for (const { name } of commandSections) assertMatch(stdout, new RegExp(`^ {2}${name} `, "m"));
+  }
+  const style = { columns: 80, paint: new MemoryTerminal().stdout.paint };
+  assert(generalHelp(commandSections, "0.0.0", style).length <= 40);
+});
+
+Deno.test("flowmq help GROUP lists the commands of a group, and hides no command's help", async () => {
+  const { commands, commandSections } = await import("./mod.ts");
+  for (const section of commandSections) {
+    const { stdout } = await flowmq(["help", section.name]);
+    const listed = Array.from(stdout.matchAll(/^ {2}(\S.*?) {2}/gm), ([, name]) => name);
+    assertEquals(listed, section.commands.map(({ name }) => name));
+    assert(commands.every(({ name }) => name.split(" ")[0] !== section.name), section.name);
   }
 });
 
-Deno.test("flowmq help lists every visible command once, under its section's heading", async () => {
+Deno.test("the names that other job queues use get a hint", async () => {
+  const hints = {
+    "dashboard": "http://127.0.0.1:7401/",
+    "queue add q --attempts 3": "use --max-deliveries N",
+    "pub q x --attempts 3": "flowmq queue edit QUEUE --max-deliveries N",
+    "queue add q --concurrency 3": "use --max-concurrency N",
+  };
+  for (const [line, hint] of Object.entries(hints)) {
+    const { code, stderr } = await flowmq(line.split(" "));
+    assertEquals(code, ExitCode.usage);
+    assert(stderr.join().includes(hint), stderr.join());
+  }
+});
+
+Deno.test("flowmq help --all lists every visible command once, under its section's heading", async () => {
   const { commands, commandSections } = await import("./mod.ts");
-  const blocks = (await flowmq(["help"])).stdout.split("\n\n");
+  const blocks = (await flowmq(["help", "--all"])).stdout.split("\n\n");
   const listed = commandSections.flatMap(({ title }) => {
     const block = blocks.find((block) => block.startsWith(`${title}\n`));
     assert(block !== undefined, title);
@@ -76,7 +101,7 @@ Deno.test("an invalid command line prints one line and exits with 2", async () =
     const [words, line] of [
       ["pbu x", 'unknown command "pbu"; did you mean flowmq pub?'],
       ["publish x", 'unknown command "publish"; did you mean flowmq pub?'],
-      ["zebra", 'unknown command "zebra"; flowmq --help lists them all'],
+      ["zebra", 'unknown command "zebra"; flowmq help --all lists them all'],
       ["queue list", 'unknown command "queue list"; did you mean flowmq queue ls?'],
       ["queue zebra", 'unknown command "queue zebra"; see flowmq queue --help'],
       [

@@ -76,26 +76,45 @@ import { jobGet, jobWait } from "./queue/job_status.ts";
 
 /** The documented commands under their headings, with the everyday ones first. */
 export const commandSections: readonly HelpSection[] = [
-  { title: "Run FlowMQ", commands: [serve, dev, demo] },
-  { title: "Publish and consume", commands: [pub, sub, request] },
+  { name: "running", title: "Run FlowMQ", commands: [serve, dev, demo] },
+  { name: "messaging", title: "Publish and consume", commands: [pub, sub, request] },
   {
+    name: "queues",
     title: "Manage queues",
     commands: [queueAdd, queueLs, queueInfo, queueEdit, ...pauseCommands, queuePurge, queueRm],
   },
-  { title: "Policies", commands: policyCommands },
-  { title: "Definitions and migration", commands: [...definitionsCommands, migrate] },
-  { title: "Topics (pub/sub)", commands: [...topicCommands, ...subscriptionCommands] },
+  { name: "policies", title: "Policies", commands: policyCommands },
   {
+    name: "migration",
+    title: "Definitions and migration",
+    commands: [...definitionsCommands, migrate],
+  },
+  {
+    name: "topics",
+    title: "Topics (pub/sub)",
+    commands: [...topicCommands, ...subscriptionCommands],
+  },
+  {
+    name: "messages",
     title: "Inspect and manage messages",
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],
   },
-  { title: "Jobs", commands: [jobGet, jobWait, jobCancel] },
-  { title: "Job batches", commands: batchCommands },
-  { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
-  { title: "Schedules", commands: scheduleCommands },
-  { title: "Monitor and troubleshoot", commands: [top, explain, clusterStatus, ping, verify] },
-  { title: "Client connections", commands: connectionCommands },
+  { name: "jobs", title: "Jobs", commands: [jobGet, jobWait, jobCancel] },
+  { name: "batches", title: "Job batches", commands: batchCommands },
   {
+    name: "dead-letters",
+    title: "Dead letters",
+    commands: [...deadLetterCommands, ...redriveCommands],
+  },
+  { name: "schedules", title: "Schedules", commands: scheduleCommands },
+  {
+    name: "monitoring",
+    title: "Monitor and troubleshoot",
+    commands: [top, explain, clusterStatus, ping, verify],
+  },
+  { name: "connections", title: "Client connections", commands: connectionCommands },
+  {
+    name: "operations",
     title: "Configure, scale and upgrade",
     commands: [
       configCheck,
@@ -107,6 +126,7 @@ export const commandSections: readonly HelpSection[] = [
     ],
   },
   {
+    name: "recovery",
     title: "Back up and recover",
     commands: [
       exportQueue,
@@ -122,11 +142,16 @@ export const commandSections: readonly HelpSection[] = [
     ],
   },
   {
+    name: "security",
     title: "Security",
     commands: [...userCommands, ...secureCommands, secureJoinToken, secureAdmin],
   },
-  { title: "Inspect a data directory", commands: [logInspect, logVerify, logDump] },
-  { title: "Tools", commands: [bench, simulate, completion, version] },
+  {
+    name: "storage",
+    title: "Inspect a data directory",
+    commands: [logInspect, logVerify, logDump],
+  },
+  { name: "tools", title: "Tools", commands: [bench, simulate, completion, version] },
 ];
 
 /** All commands, including the hidden ones. */

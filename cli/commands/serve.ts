@@ -397,9 +397,11 @@ export const serve = defineCommand({
       ...(everyMs === undefined
         ? {}
         : { watchdog: { intervalMs: everyMs, ping: () => notifySystemd("WATCHDOG") } }),
-      ready(line) {
-        writeLine(terminal.stdout, line);
-        notifySystemd("READY", line);
+      isInteractive: terminal.stdout.isTerminal,
+      ready(text) {
+        const lines = text.split("\n");
+        for (const line of lines) writeLine(terminal.stdout, line);
+        notifySystemd("READY", lines[0]);
       },
     });
   }),

@@ -22,7 +22,7 @@ const SAMPLE_INTERVAL_MS = 1_000;
 export const top = clusterCommand({
   name: "top",
   summary: "Show a live view of the cluster and its queues",
-  synonyms: ["watch", "monitor", "dashboard", "stats"],
+  synonyms: ["watch", "monitor", "stats"],
   description: [
     "Shows the nodes, message rates and queues, sorted by ready messages. The arrow keys " +
     "select a queue and the sort column, whose title is in capitals. The last lines explain " +

@@ -7,6 +7,8 @@
 
 import type { Flags } from "./flags.ts";
 
+const ATTEMPTS = /^--(max-)?(attempts|retries|tries)$/;
+
 const foreignFlags: readonly {
   readonly names: RegExp;
   /** The hint applies only to commands that have this flag. */
@@ -38,6 +40,17 @@ const foreignFlags: readonly {
     names: /^(-c|--conf(ig)?(uration)?(-file)?)$/,
     needs: "server",
     say: "only nodes have a config file; set the server with -s HOST:PORT or FLOWMQ_SERVER",
+  },
+  { names: ATTEMPTS, needs: "maxDeliveries", say: "use --max-deliveries N" },
+  {
+    names: ATTEMPTS,
+    needs: "server",
+    say: "attempts are a queue setting: flowmq queue edit QUEUE --max-deliveries N",
+  },
+  {
+    names: /^--concurrency$/,
+    needs: "maxConcurrency",
+    say: "use --max-concurrency N to limit all workers together",
   },
   { names: /^-k$/, needs: "key", say: "use --key TEXT" },
   {

@@ -18,13 +18,29 @@ export interface HelpStyle {
   readonly paint: Paint;
 }
 
-/** A heading of the top-level help, with its commands in display order. */
+/** A group of the top-level help, with its commands in display order. */
 export interface HelpSection {
+  /** The argument of `flowmq help`. It is not the first word of a command. */
+  readonly name: string;
   readonly title: string;
   readonly commands: readonly Command[];
 }
 
 const indent = "  ";
+
+const QUICK_START = [
+  ["flowmq serve", "Start a node, with its dashboard and client"],
+  ["flowmq pub greetings hello", "Publish a message, in another terminal"],
+  ["flowmq sub greetings --count 1", "Consume it"],
+  ["flowmq demo", "Watch a three-node cluster fail over"],
+] as const;
+
+const MORE_HELP = [
+  ["flowmq help GROUP", "List the commands of a group"],
+  ["flowmq help --all", "List all commands"],
+  ["flowmq COMMAND --help", "Show a command's arguments, flags and examples"],
+  ["flowmq help exit-codes", "List the exit codes"],
+] as const;
 
 /** Formats two columns: terms, and descriptions that wrap within their column. */
 function definitionList(pairs: readonly (readonly [string, string])[], width: number): string[] {
@@ -93,7 +109,7 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
   return lines;
 }
 
-/** Returns the top-level help, with the command list. */
+/** Returns the top-level help, which fits on one screen. */
 export function generalHelp(
   sections: readonly HelpSection[],
   version: string,
@@ -101,35 +117,51 @@ export function generalHelp(
 ): string[] {
   const { bold, cyan } = style.paint;
   const width = Math.min(100, style.columns);
+  return [
+    `${bold("flowmq")} ${version}: a replicated message queue in one executable`,
+    "",
+    bold("Quick start"),
+    ...definitionList(QUICK_START.map(([line, text]) => [cyan(line), text]), width),
+    "",
+    bold("Groups of commands"),
+    ...definitionList(
+      sections.map(({ name, title, commands }) => [name, `${title}: ${prefixesOf(commands)}`]),
+      width,
+    ),
+    "",
+    bold("More help"),
+    ...definitionList(MORE_HELP, width),
+  ];
+}
+
+/** The words that the names of some commands start with. */
+function prefixesOf(commands: readonly Command[]): string {
+  const prefixOf = ({ name }: Command): string => name.replace(/ \S+$/, "");
+  const prefixes = [...new Set(commands.map(prefixOf))];
+  return prefixes.filter((one) => !prefixes.some((other) => one.startsWith(`${other} `))).join(
+    ", ",
+  );
+}
+
+/** Lists the commands of some sections. */
+export function sectionHelp(sections: readonly HelpSection[], style: HelpStyle): string[] {
   // Padding to the longest name aligns the summaries across sections.
   const nameWidth = Math.max(
     ...sections.flatMap(({ commands }) => commands.map(({ name }) => name.length)),
   );
+  const width = Math.min(100, style.columns);
   return [
-    `${bold("flowmq")} ${version}: a replicated message queue in one executable`,
-    "",
-    bold("Usage"),
-    `${indent}flowmq COMMAND [arguments] [flags]`,
-    "",
     ...sections.flatMap(({ title, commands }) => [
-      bold(title),
+      style.paint.bold(title),
       ...definitionList(
         commands.map(({ name, summary }) => [name.padEnd(nameWidth), summary]),
         width,
       ),
       "",
     ]),
-    bold("Quick start"),
-    `${indent}${cyan("flowmq demo")}`,
-    `      Watch a three-node cluster fail over without losing a message.`,
-    `${indent}${cyan("flowmq serve &")}`,
-    `${indent}${cyan("echo hello | flowmq pub greetings")}`,
-    `${indent}${cyan("flowmq sub greetings --count 1")}`,
-    `      Start a node, publish a message and consume it.`,
-    "",
     ...wrap(
-      "Run flowmq COMMAND --help for details, and flowmq help exit-codes for the exit codes. " +
-        "A flag can also be set by an environment variable if its help names one.",
+      "Run flowmq COMMAND --help for details. A flag can also be set by an environment variable " +
+        "if its help names one.",
       width,
     ),
   ];

@@ -55,6 +55,13 @@ const phrases: readonly (readonly [words: RegExp, say: string])[] = [
   [/^ls permissions/, didYouMean("user ls")],
   [/^edit permissions/, didYouMean("user edit")],
   [/^(edit password|user passw)/, didYouMean("token add")],
+  [/^((queue|msg) )?work(ers?)?\b/, didYouMean("sub QUEUE --exec COMMAND")],
+  [/^msg redrive/, didYouMean("queue dlq redrive")],
+  [
+    /^(dashboard|ui|web|console)$/,
+    "a node serves the dashboard on its HTTP port, by default http://127.0.0.1:7401/. For the " +
+    "terminal, use flowmq top",
+  ],
   [/^(queue )?rename/, "queues cannot be renamed: create a new one with flowmq queue add"],
   [/^((cluster|server) )?(stop|shutdown|kill)\b/, "stop a node with Ctrl-C or SIGTERM"],
 ];
@@ -73,7 +80,7 @@ export function describeUnknownCommand(
   const typed = words.slice(0, length).join(" ");
   const visible = commands.filter((command) => command.hidden !== true);
   const suggestion = foreignCommandHint(words, length, visible) ?? typoHint(typed, group, visible);
-  const help = group === "" ? "flowmq --help lists them all" : `see flowmq ${group} --help`;
+  const help = group === "" ? "flowmq help --all lists them all" : `see flowmq ${group} --help`;
   return `unknown command ${JSON.stringify(typed)}; ${suggestion ?? help}`;
 }
 

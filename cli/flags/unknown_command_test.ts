@@ -30,7 +30,8 @@ Deno.test("commands of other tools get a suggestion for the FlowMQ equivalent", 
     "queue schedule": ["schedule"],
     "queue schedule add": ["schedule add x", "schedule create x"],
     "queue dlq ls": ["dead-letters", "dlq"],
-    "queue dlq redrive": ["retry", "queue retry x"],
+    "queue dlq redrive": ["retry", "queue retry x", "job retry x/0/0"],
+    "sub QUEUE --exec COMMAND": ["worker", "work x", "queue work x"],
     "msg rm": ["delete-message", "job remove x/0/0"],
     "pub": ["lpush x y", "send-message", "queue push x", "console-producer", "job add"],
     "sub": ["rpop x", "receive-message", "queue consume x", "consumer next", "get x"],
@@ -54,7 +55,7 @@ Deno.test("without an equivalent command, the error names an alternative or poin
       ],
       ["shutdown", '"shutdown"; stop a node with Ctrl-C or SIGTERM'],
       ["queue dlq rm a", '"queue dlq rm"; see flowmq queue dlq --help'],
-      ["paint", '"paint"; flowmq --help lists them all'],
+      ["paint", '"paint"; flowmq help --all lists them all'],
     ] as const
   ) {
     assertEquals(answerTo(line), `unknown command ${says}`);

@@ -5,6 +5,8 @@
  * @module
  */
 
+import type { WebUrls } from "../ports/http_port.ts";
+
 export interface ReadyLine {
   readonly version: string;
   readonly nodeId: number;
@@ -13,9 +15,11 @@ export interface ReadyLine {
   readonly dataDirectory: string;
 }
 
-export function formatReadyLine(ready: ReadyLine): string {
+/** @param urls Each continues the line on a further one. */
+export function formatReadyLine(ready: ReadyLine, urls?: WebUrls): string {
   return `flowmq ${ready.version} ready: node ${ready.nodeId}, clients ${ready.clientAddress}, ` +
-    `peers ${ready.peerAddress}, data ${ready.dataDirectory}`;
+    `peers ${ready.peerAddress}, data ${ready.dataDirectory}` +
+    (urls === undefined ? "" : `\n  dashboard: ${urls.dashboard}\n  client:    ${urls.client}`);
 }
 
 /**

@@ -150,6 +150,8 @@ interface ServeContext {
    * Receives the ready line (`ready_line.ts`) after the start, and after each automatic restart.
    */
   readonly ready: (line: string) => void;
+  /** Whether a person reads the ready line. Programs parse it, so they get no further lines. */
+  readonly isInteractive?: boolean;
   /** Notified while the node is healthy. */
   readonly watchdog?: Watchdog;
 }
@@ -207,18 +209,23 @@ async function runUntilStopped(
   http: HttpPort,
   amqp: AmqpPort,
   { nodeId, dataDirectory }: NodeConfig,
-  { ended, log, ready }: ServeContext,
+  { ended, log, ready, isInteractive }: ServeContext,
 ): Promise<Error | undefined> {
   const stopped = Promise.race([aborted(ended).then(() => undefined), node.failed]);
   const isServing = await Promise.race([node.whenServing().then(() => true), stopped]);
   if (isServing === true) {
+    if (http.isOffByDefault) {
+      log.info(
+        "No dashboard or client URL, because --listen is not on port 7400: add --http ADDRESS",
+      );
+    }
     ready(formatReadyLine({
       version,
       nodeId,
       clientAddress: formatAddress(node.clientAddress),
       peerAddress: formatAddress(node.peerAddress),
       dataDirectory,
-    }));
+    }, isInteractive ? await http.urls() : undefined));
   }
   const failure = await stopped;
   if (failure === undefined) log.info("stopping");

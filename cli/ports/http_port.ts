@@ -7,7 +7,7 @@
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import type { Logger, RunningNode } from "../../server/broker/mod.ts";
 import type { HttpOptions, HttpServer } from "../../server/ports/http/mod.ts";
-import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
 
@@ -28,6 +28,12 @@ export interface HttpSettings {
   readonly measureAmqp?: HttpOptions["measureAmqp"];
 }
 
+export interface WebUrls {
+  readonly dashboard: string;
+  /** The client module, which scripts import. */
+  readonly client: string;
+}
+
 /** The HTTP port of a node. It opens before the node starts serving, so that health checks work. */
 export class HttpPort {
   readonly #runtime: NodeRuntime;
@@ -35,6 +41,7 @@ export class HttpPort {
   readonly #settings: HttpSettings;
   readonly #closed = new AbortController();
   #server: HttpServer | undefined;
+  #opening: Promise<void> | undefined;
 
   constructor(
     runtime: NodeRuntime,
@@ -51,6 +58,29 @@ export class HttpPort {
     return this.#server?.address;
   }
 
+  /** Whether the port stays closed only because the client port is not the default one. */
+  get isOffByDefault(): boolean {
+    return !this.#settings.isOff && this.#server === undefined && this.#opening === undefined;
+  }
+
+  /** The URLs for people, unless the port is closed or still waits for another node. */
+  async urls(): Promise<WebUrls | undefined> {
+    const waiting = new AbortController();
+    await Promise.race([this.#opening, sleep(POLL_MS, waiting.signal)]);
+    waiting.abort();
+    return this.#urls;
+  }
+
+  get #urls(): WebUrls | undefined {
+    const { address } = this;
+    if (address === undefined) return undefined;
+    const host = formatAddress(
+      isWildcard(address) ? { ...address, hostname: "localhost" } : address,
+    );
+    const dashboard = `${this.#config.tls === undefined ? "http" : "https"}://${host}/`;
+    return { dashboard, client: `${dashboard}client.js` };
+  }
+
   /**
    * Opens the configured port. Without one, opens the default port if it is available.
    *
@@ -64,7 +94,7 @@ export class HttpPort {
     if (node.clientAddress.port !== CLIENT_PORT) return;
     const port = CLIENT_PORT + 1;
     // Open it in the background, because the check waits for other nodes, which may not be up yet.
-    void (async () => {
+    this.#opening = (async () => {
       const isUnclaimed = await isUnclaimedByLocalNodes(
         node,
         this.#config,
@@ -108,7 +138,7 @@ export class HttpPort {
       names: [Deno.hostname(), ...addresses.flatMap((one) => one?.hostname ?? [])],
     });
     const scheme = tls === undefined ? "http" : "https";
-    log.info(`HTTP: ${scheme}://${formatAddress(this.#server.address)}`);
+    log.info(`HTTP: ${scheme}://${formatAddress(this.#server.address)}`, { ...this.#urls });
   }
 }
 

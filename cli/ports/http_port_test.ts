@@ -22,6 +22,8 @@ Deno.test("HttpPort binds the configured address, and fails if the port is in us
   await assertRejects(() => taken.open(node), ListenError, "Cannot listen on");
   const http = port(free);
   await http.open(node);
+  const dashboard = `http://127.0.0.1:${http.address!.port}/`;
+  assertEquals(await http.urls(), { dashboard, client: `${dashboard}client.js` });
   const response = await fetch(`http://127.0.0.1:${http.address!.port}/nothing`);
   assertEquals(response.status, 404);
   await response.body?.cancel();

@@ -38,7 +38,10 @@ export interface JobStatus<Result = unknown> {
    * exceed `maxDeliveries`. A redrive restarts it at 0.
    */
   readonly attempts: number;
-  /** The reason of its last failed attempt. */
+  /**
+   * The reason of its last failed attempt, even if a later one succeeded. If the worker stopped
+   * responding or crashed, it is `leaseExpired` or `sessionTimedOut`.
+   */
   readonly error?: string;
   /** For a failed job: why it was dead-lettered. */
   readonly reason?: DeathReason;

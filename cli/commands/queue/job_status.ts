@@ -6,6 +6,7 @@
 
 import { coreOf, failureOf, finishedJob, jobStatus, jobTarget } from "../../../client/internal.ts";
 import { jobJson } from "../../../server/ports/http/common/job_json.ts";
+import { describeAttemptError } from "../../../lib/text/attempt_errors.ts";
 import { type JobStatus, parseMessageId, RequestTimeoutError } from "../../../mod.ts";
 import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
@@ -119,7 +120,7 @@ function detailRows(job: JobStatus): string[][] {
     "custom id": job.jobId === id ? undefined : job.jobId,
     "replaced by": job.replacedBy,
     attempts: formatCount(attempts),
-    "last error": JSON.stringify(error),
+    "last error": describeAttemptError(error) ?? JSON.stringify(error),
     progress: JSON.stringify(progress),
     due: dateOf(job.dueAtMs),
     started: dateOf(job.startedAtMs),

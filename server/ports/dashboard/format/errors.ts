@@ -4,6 +4,7 @@
  * @module
  */
 
+import { describeAttemptError } from "../../../../lib/text/attempt_errors.ts";
 import { escapeControls } from "./bodies.ts";
 
 /** The dead letter fields that grouping uses. */
@@ -19,28 +20,19 @@ const REASON_TITLES: ReadonlyMap<string, string> = new Map([
   ["expired", "Expired"],
 ]);
 
-/**
- * Titles for the `detail` values that the cluster sets if the last consumer did not settle the
- * message.
- */
-const DETAIL_TITLES: ReadonlyMap<string, string> = new Map([
-  ["leaseExpired", "The lease expired"],
-  ["sessionTimedOut", "The consumer disconnected"],
-]);
-
 export function reasonTitle(reason: string | undefined): string {
   return reason === undefined ? "Published directly" : REASON_TITLES.get(reason) ?? reason;
 }
 
 /** The whole error, with control characters escaped. */
 export function errorText(detail: string): string {
-  return DETAIL_TITLES.get(detail) ?? escapeControls(detail);
+  return describeAttemptError(detail) ?? escapeControls(detail);
 }
 
 /** The error in one line. */
 export function errorTitle({ reason, detail = "" }: Failure): string {
   const line = detail.trimStart().split("\n", 1)[0]!.slice(0, 300);
-  return DETAIL_TITLES.get(line) ?? (escapeControls(line) || reasonTitle(reason));
+  return describeAttemptError(line) ?? (escapeControls(line) || reasonTitle(reason));
 }
 
 /** Status and exit codes, which grouping keeps because they identify an error. */
