@@ -747,7 +747,8 @@ export class Queue<
    *
    * @param options The target, and the timeout for each request. The move lasts until all messages
    *   are copied. Aborting `signal` only stops waiting: the move continues.
-   * @returns The partitions that moved. Empty if all were already in place.
+   * @returns The partitions that moved. Empty if all were already in place, or if the move was
+   *   canceled.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {RequestTimeoutError} when the request times out.
    */

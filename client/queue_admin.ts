@@ -17,6 +17,7 @@ import { createTemporaryQueue } from "./cluster/temporary_queues.ts";
 import { hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { warnOnce } from "./common/warnings.ts";
+import { awaitIncomingDropped } from "./manage/incoming.ts";
 import type { QueueHost } from "./queue_host.ts";
 import { checkBareTopicName } from "./topics/topic_requests.ts";
 
@@ -144,11 +145,11 @@ export async function deleteQueue(
   const wait = waitOf(options);
   let isKept = false;
   try {
-    if (ifEmpty === undefined && ifUnused === undefined) {
-      return await deleteUnconditionally(core, name, wait);
-    }
-    const queue = await core.queues.refresh(name, wait, "manage");
-    return await deleteQueueIf(core, queue, options);
+    const count = ifEmpty === undefined && ifUnused === undefined
+      ? await deleteUnconditionally(core, name, wait)
+      : await deleteQueueIf(core, await core.queues.refresh(name, wait, "manage"), options);
+    await awaitIncomingDropped(core, name, wait);
+    return count;
   } catch (error) {
     isKept = hasCode(
       error,

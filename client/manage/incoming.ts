@@ -16,7 +16,7 @@ import {
 } from "../../lib/wire/mod.ts";
 import { mergeBacklogs } from "../../lib/health/transit.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { hasCode } from "../common/errors.ts";
+import { FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
@@ -149,6 +149,32 @@ export async function purgeIncoming(
     }
   }));
   return counts.reduce((sum, count) => sum + count, 0);
+}
+
+/** Longer than the backoff of a blocked transfer. */
+const DROP_WAIT_MS = 5_000;
+const DROP_POLL_MS = 50;
+
+/**
+ * Waits until the shards have dropped the messages in transit to a deleted queue. Those address it by
+ * name, so a new queue of that name would receive them. Purging them instead could remove the
+ * messages of a queue that another client has just created.
+ */
+export async function awaitIncomingDropped(
+  core: ClientCore,
+  queue: string,
+  options: WaitOptions,
+): Promise<void> {
+  try {
+    for (let waitedMs = 0; waitedMs < DROP_WAIT_MS; waitedMs += DROP_POLL_MS) {
+      const { count, isIncomplete } = await incomingMessages(core, queue, { ...options, limit: 0 });
+      if (count === 0 || isIncomplete) return;
+      await core.pause(DROP_POLL_MS, options.signal);
+    }
+  } catch (error) {
+    // The queue is deleted, so the call has not failed.
+    if (!(error instanceof FlowMQError) && !options.signal?.aborted) throw error;
+  }
 }
 
 /**

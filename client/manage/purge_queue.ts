@@ -34,7 +34,7 @@ export async function purgeAndCount(
   name: string,
   { leased = false, ...rest }: PurgeOptions,
 ): Promise<{ readonly stored: number; readonly incoming: number }> {
-  checkNoSelection(rest);
+  checkNoSelection(rest, ["leased", ...waitOptionNames]);
   const options = waitOf(rest);
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
@@ -77,12 +77,15 @@ async function checkPartitions(
  * Throws if the options try to select messages, or are an array of ids. Ignoring them would delete
  * too much.
  */
-export function checkNoSelection(options: object): void {
+export function checkNoSelection(
+  options: object,
+  known: readonly string[] = waitOptionNames,
+): void {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   if (given.some(([name]) => /^(?:ids?|key|reason|limit|0)$/.test(name))) {
     throw argumentTypeError(
       "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
     );
   }
-  checkDestructiveOptions<WaitOptions>("purge", options, waitOptionNames);
+  checkDestructiveOptions<Record<string, unknown>>("purge", options, known);
 }

@@ -30,6 +30,21 @@ function blocked(queue: Queue): Promise<void> {
   );
 }
 
+Deno.test("a queue that is deleted and created again gets nothing that was in transit", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("mails", { maxMessages: 1 });
+  await client.queue("campaigns").publish("x");
+  await using consumer = client.queue("campaigns").consume();
+  const publish = batchOf(100).map((one) => ({ ...one, queue: "mails" }));
+  await (await consumer.next()).value!.ack({ publish });
+  await blocked(client.queue("mails"));
+  await client.deleteQueue("mails");
+  await client.createQueue("mails");
+  await cluster.advance(3_000);
+  assertEquals((await client.queue("mails").info()).ready, 0);
+});
+
 Deno.test("only the acks that publish to a full queue wait, and explain names it", async () => {
   await using cluster = await TestCluster.start(1, { ...SMALL, shards: 1 });
   await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
