@@ -318,7 +318,7 @@ function limitsPage(): string {
       "Frame": size(amqpLimits.frameMax),
       "Nesting depth of a field table": formatCount(TABLE_DEPTH_MAX),
       "Time for the handshake": duration(amqpTimeouts.handshakeMs),
-      "Unconfirmed publishes per connection, before backpressure": size(amqpLimits.heldBytesMax),
+      "Unconfirmed publishes per connection, before backpressure": size(amqpLimits.pendingBytesMax),
       "Incomplete messages per connection": size(amqpLimits.incompleteBytesMax),
       "Buffers of all connections (`--amqp-buffer-bytes`), by default": size(
         amqpLimits.bufferBytesDefault,

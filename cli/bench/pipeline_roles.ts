@@ -50,11 +50,11 @@ export class FramedConnection {
   /** Reads until the peer closes. `onFrame` may retain its argument. */
   async read(onFrame: (frame: Uint8Array) => void): Promise<void> {
     let buffer = new Uint8Array(1 << 20);
-    let held = 0; // bytes of an incomplete frame at the start of the buffer
+    let partial = 0; // bytes of an incomplete frame at the start of the buffer
     for (;;) {
-      const count = await this.#connection.read(buffer.subarray(held)).catch(() => null);
+      const count = await this.#connection.read(buffer.subarray(partial)).catch(() => null);
       if (count === null) return;
-      const end = held + count;
+      const end = partial + count;
       const view = new DataView(buffer.buffer);
       let start = 0;
       let needed = 4;
@@ -65,7 +65,7 @@ export class FramedConnection {
         start += needed;
         needed = 4;
       }
-      held = end - start;
+      partial = end - start;
       if (needed > buffer.length) {
         const larger = new Uint8Array(needed * 2);
         larger.set(buffer.subarray(start, end));

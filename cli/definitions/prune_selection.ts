@@ -62,9 +62,9 @@ export class PruneSelection {
     ]);
     this.#declaredSources = new Set(subscriptions.map(({ topic }) => topicTarget(topic)));
 
-    const held = this.#classify(options);
+    const retained = this.#classify(options);
     this.#keepUpstream();
-    for (const name of held) this.#keepSubscribers(name);
+    for (const name of retained) this.#keepSubscribers(name);
     for (const { topic, target } of subscriptions) {
       this.#keep(topicTarget(topic), "a declared subscription uses it");
       this.#keepTarget(target, "a declared subscription uses it");
@@ -116,7 +116,7 @@ export class PruneSelection {
   #classify(options: PruneOptions): string[] {
     const { state, catalog, definitions: { queues, topics } } = this.#planner;
     const { mayManage } = accessOf(state.operator);
-    const held: string[] = [];
+    const retained: string[] = [];
     for (const [name, entry] of state.entries) {
       if (this.#declared.has(name)) continue;
       // The cluster creates dead-letter queues itself, and they may hold the only copy of a message.
@@ -128,14 +128,14 @@ export class PruneSelection {
         const reason = reasonToKeep(entry, options);
         if (reason === undefined) this.entries.set(name, entry);
         else {
-          held.push(name);
+          retained.push(name);
           this.#receivers.add(name);
           this.#note(name, reason);
         }
       }
     }
     for (const { name } of catalog.list()) if (!this.entries.has(name)) this.#staying.add(name);
-    return held;
+    return retained;
   }
 
   // Iterating over a `Set` also visits the names that are added meanwhile, so the next two methods

@@ -68,7 +68,7 @@ const prefetch = 100;
  * This fraction of the messages is published only after the kill. On a busy machine, all others may
  * be confirmed before it, which would leave the new leader without work.
  */
-const heldBackPart = 0.25;
+const lastPart = 0.25;
 
 class Demo {
   readonly #settings: DemoSettings;
@@ -91,7 +91,7 @@ class Demo {
     this.#listener = listener;
     this.#cluster = cluster;
     this.#ledger = new DeliveryLedger(settings.bodies.length);
-    this.#allowed = Math.floor(settings.bodies.length * (1 - heldBackPart));
+    this.#allowed = Math.floor(settings.bodies.length * (1 - lastPart));
   }
 
   async run(): Promise<Omit<DemoResult, "directory">> {

@@ -27,7 +27,7 @@ export const CONCURRENCY = 8;
 
 /** Queues that wait keep their connection and messages. Above these totals, no other starts. */
 const HOLDERS_MAX = 100;
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
+const BUFFERED_BYTES_MAX = 64 * 1024 * 1024;
 
 const POLL_MS = 100;
 const REPORT_WAIT_MS = 3_000;
@@ -93,7 +93,7 @@ export class Migration {
       if (move.obstacle !== undefined && move.problem === undefined) await this.#noteWait(move);
     }
     if (move.problem !== undefined) onStop(move);
-    if (move.heldBytes === undefined) this.#holders.delete(move);
+    if (move.bufferedBytes === undefined) this.#holders.delete(move);
     else this.#holders.add(move);
     // Many idle queues are polled less often, so that they cost the brokers little.
     const pauseMs = move.taken > taken ? 0 : Math.max(POLL_MS, 2 * openCount);
@@ -101,8 +101,8 @@ export class Migration {
   }
 
   get #mayStartAnother(): boolean {
-    const bytes = this.#holders.values().reduce((sum, move) => sum + (move.heldBytes ?? 0), 0);
-    return this.#holders.size < HOLDERS_MAX && bytes < HELD_BYTES_MAX;
+    const bytes = this.#holders.values().reduce((sum, move) => sum + (move.bufferedBytes ?? 0), 0);
+    return this.#holders.size < HOLDERS_MAX && bytes < BUFFERED_BYTES_MAX;
   }
 
   async #noteWait(move: QueueMove): Promise<void> {

@@ -104,7 +104,7 @@ export class QueueMove {
   }
 
   /** The size of its unacked messages; `undefined` if it has no consumer. */
-  get heldBytes(): number | undefined {
+  get bufferedBytes(): number | undefined {
     return this.#intake?.link.bufferedBytes;
   }
 

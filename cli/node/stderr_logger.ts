@@ -23,7 +23,7 @@ export const logFormats = ["text", "json"] as const;
 export type LogFormat = (typeof logFormats)[number];
 
 /** The most audit lines that wait for one write. */
-const HELD_LINES_MAX = 256;
+const BUFFERED_LINES_MAX = 256;
 
 export interface StderrLoggerOptions {
   readonly format: LogFormat;
@@ -71,7 +71,7 @@ export class StderrLogger implements Logger {
   readonly #options: StderrLoggerOptions;
   readonly #threshold: number;
   /** The lines that wait for `writeAll`. Set from an audit line until the next microtask. */
-  #held: string[] | undefined;
+  #buffered: string[] | undefined;
   /** The time of the last line, and its text. */
   #timeMs = NaN;
   #time = "";
@@ -101,22 +101,22 @@ export class StderrLogger implements Logger {
     if (logLevels.indexOf(level) < this.#threshold) return;
     const line = this.#format(level, message, Object.assign({}, this.#options.fields, fields));
     const canWait = message === AUDIT_MESSAGE && this.#options.writeAll !== undefined;
-    if (canWait && this.#held !== undefined) {
-      if (this.#held.push(line) === HELD_LINES_MAX) this.#writeHeld();
+    if (canWait && this.#buffered !== undefined) {
+      if (this.#buffered.push(line) === BUFFERED_LINES_MAX) this.#flush();
       return;
     }
-    this.#writeHeld();
+    this.#flush();
     this.#options.write(line);
     if (!canWait) return;
-    this.#held = [];
+    this.#buffered = [];
     soon(() => {
-      this.#writeHeld();
-      this.#held = undefined;
+      this.#flush();
+      this.#buffered = undefined;
     });
   }
 
-  #writeHeld(): void {
-    if (this.#held?.length) this.#options.writeAll!(this.#held.splice(0));
+  #flush(): void {
+    if (this.#buffered?.length) this.#options.writeAll!(this.#buffered.splice(0));
   }
 
   #format(level: LogLevel, message: string, fields: LogFields): string {

@@ -179,6 +179,6 @@ export class ClientCore {
     this.cluster.sweep(nowMs);
     this.parts.sweep(nowMs);
     this.sessions.sweep(this.cluster.closed);
-    if (this.keepAlive.isHeld && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
+    if (this.keepAlive.isActive && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
   };
 }

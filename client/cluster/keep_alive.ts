@@ -10,21 +10,21 @@ export class KeepAlive {
   readonly #runtime: ClientRuntime;
   /** The number of pending `during` calls. */
   #waitCount = 0;
-  #isHeld = false;
+  #isActive = false;
   #isClosed = false;
 
   constructor(runtime: ClientRuntime) {
     this.#runtime = runtime;
   }
 
-  get isHeld(): boolean {
-    return this.#isHeld;
+  get isActive(): boolean {
+    return this.#isActive;
   }
 
   /** Keeps the process alive until {@linkcode releaseIfIdle} finds nothing pending. */
   acquire(): void {
-    if (this.#isHeld || this.#isClosed) return;
-    this.#isHeld = true;
+    if (this.#isActive || this.#isClosed) return;
+    this.#isActive = true;
     this.#runtime.keepAlive?.(true);
   }
 
@@ -41,15 +41,15 @@ export class KeepAlive {
 
   /** Lets the process exit, unless a `during` call is pending. */
   releaseIfIdle(): void {
-    if (this.#waitCount > 0 || !this.#isHeld) return;
-    this.#isHeld = false;
+    if (this.#waitCount > 0 || !this.#isActive) return;
+    this.#isActive = false;
     this.#runtime.keepAlive?.(false);
   }
 
   /** Permanently lets the process exit. After the close, no sweep calls {@linkcode releaseIfIdle}. */
   close(): void {
     this.#isClosed = true;
-    this.#isHeld = false;
+    this.#isActive = false;
     this.#runtime.keepAlive?.(false);
   }
 }

@@ -159,11 +159,11 @@ export async function* peekQueue(
 
 /** Charges each page until the next arrives, because a suspended generator still refers to it. */
 function pageKeeper(hold: ((bytes: number) => void) | undefined): (page?: PeekedPage) => void {
-  let heldBytes = 0;
+  let reservedBytes = 0;
   return (page) => {
     const bytes = page?.messages.reduce((sum, { record }) => sum + record.length, 0) ?? 0;
-    hold?.(bytes - heldBytes);
-    heldBytes = bytes;
+    hold?.(bytes - reservedBytes);
+    reservedBytes = bytes;
   };
 }
 

@@ -237,8 +237,8 @@ async function reportPage(
         if (stats === undefined) return [];
         // Brief responses omit zeros. Restore `bytesHeld: 0` for queues with `maxBytes`, because an
         // absent value would mean that bytes are not tracked.
-        const held = hasByteLimit(queue.settings) ? { bytesHeld: 0 } : {};
-        return [{ ...held, ...stats, partition: number, shard }];
+        const zeroBytes = hasByteLimit(queue.settings) ? { bytesHeld: 0 } : {};
+        return [{ ...zeroBytes, ...stats, partition: number, shard }];
       }),
     )
   );
@@ -287,7 +287,7 @@ function sum(
 ): Omit<QueueReport, "name" | "id" | "settings" | "paused" | "growingFrom"> {
   const total = (count: (one: PartitionReport) => number) =>
     partitions.reduce((whole, one) => whole + count(one), 0);
-  const isHeldCounted = partitions.some(({ bytesHeld }) => bytesHeld !== undefined);
+  const areBytesCounted = partitions.some(({ bytesHeld }) => bytesHeld !== undefined);
   const oldestAtMs = Math.min(...partitions.map(({ oldestAtMs = Infinity }) => oldestAtMs));
   return {
     published: total((one) => one.published),
@@ -302,7 +302,7 @@ function sum(
     repeated: total((one) => one.repeated),
     redelivered: total((one) => one.redelivered),
     bytesPublished: total((one) => one.bytesPublished),
-    ...(isHeldCounted ? { bytesHeld: total((one) => one.bytesHeld ?? 0) } : {}),
+    ...(areBytesCounted ? { bytesHeld: total((one) => one.bytesHeld ?? 0) } : {}),
     consumers: total((one) => one.consumers),
     ...(oldestAtMs === Infinity ? {} : { oldestAtMs }),
     partitions,

@@ -168,7 +168,7 @@ export class PartitionProducer implements SessionMember {
   /** The partition count that keys were hashed with; 0 if this producer has a fixed partition. */
   #partitionCount: number;
   /** While set, the producer is on hold: it only resends batches and sends no new ones. */
-  #isHeld = false;
+  #isSuspended = false;
   readonly #batchCountSoft: number;
 
   /**
@@ -302,7 +302,7 @@ export class PartitionProducer implements SessionMember {
       );
     }
     // This may be a new cluster, where the partition id belongs to another queue.
-    this.#isHeld = true;
+    this.#isSuspended = true;
     this.#events.partitionLost(this);
     this.#pump();
   }
@@ -411,7 +411,7 @@ export class PartitionProducer implements SessionMember {
 
   /** Sends nothing new until `resume`. */
   hold(): void {
-    this.#isHeld = true;
+    this.#isSuspended = true;
   }
 
   /** Removes and returns the unsent batches, in order. None of them is stored. */
@@ -425,7 +425,7 @@ export class PartitionProducer implements SessionMember {
   /** Resumes after the queue has grown, with the new partition count. */
   resume(partitionCount: number): void {
     this.#partitionCount = partitionCount;
-    this.#isHeld = false;
+    this.#isSuspended = false;
   }
 
   /** Appends batches that the publisher has redistributed to this partition. */
@@ -438,7 +438,7 @@ export class PartitionProducer implements SessionMember {
   /** Finishes the current batches, and accepts no more. */
   finish(): void {
     this.#isRetired = true;
-    this.#isHeld = false;
+    this.#isSuspended = false;
     this.#seal();
     this.#pump();
   }
@@ -527,7 +527,7 @@ export class PartitionProducer implements SessionMember {
    * stored.
    */
   #handleQueueGrown(first: Batch): void {
-    this.#isHeld = true;
+    this.#isSuspended = true;
     this.#window.resetFrom(first);
     this.#window.batches = this.#window.batches.filter((batch) =>
       batch.wasSent || !batch.isAbandoned
@@ -616,7 +616,7 @@ export class PartitionProducer implements SessionMember {
   }
 
   #canSend(): boolean {
-    return this.#predecessor === undefined && !this.#isHeld &&
+    return this.#predecessor === undefined && !this.#isSuspended &&
       this.session.publishConnection !== undefined && !this.#backoff.isPaused &&
       !this.#window.isFull;
   }
@@ -641,18 +641,18 @@ export class PartitionProducer implements SessionMember {
     if (this.#isRetired && this.#window.batches.length === 0) {
       this.session.remove(this);
       this.#unblockSuccessor();
-      if (this.#isHeld) this.#events.allCompleted();
+      if (this.#isSuspended) this.#events.allCompleted();
       return;
     }
     if (this.#predecessor !== undefined) return;
     const connection = this.session.publishConnection;
     if (connection === undefined || this.#backoff.isPaused) return;
     for (;;) {
-      const batch = this.#window.next(this.#isHeld);
+      const batch = this.#window.next(this.#isSuspended);
       if (batch === undefined) break;
       this.#send(batch, connection);
     }
-    if (this.#isHeld && this.isAllCompleted) this.#events.allCompleted();
+    if (this.#isSuspended && this.isAllCompleted) this.#events.allCompleted();
   }
 
   #send(batch: Batch, connection: Connection): void {
@@ -711,7 +711,7 @@ export class PartitionProducer implements SessionMember {
     this.#window.batches.unshift(
       ...sent.filter((one) => !one.isAbandoned && !inDoubt.includes(one)),
     );
-    this.#isHeld = true;
+    this.#isSuspended = true;
     this.#events.partitionLost(this);
     const error = new QueueNotFoundError(this.partition.queue, {
       maybeApplied: true,

@@ -9,7 +9,7 @@
  * When a queue gains partitions, some keys move, and the cluster rejects batches built for the old
  * partition count. The publisher then sends nothing new until every sent batch is confirmed or has
  * failed, and redistributes the rest in call order (`redistribution.ts`). Only messages with `unique` may
- * have to wait longer (`held_back.ts`). A deleted queue is handled the same way: messages that are
+ * have to wait longer (`growth_buffer.ts`). A deleted queue is handled the same way: messages that are
  * definitely not stored go to the next queue with that name, which is created if the message allows
  * it.
  *
@@ -41,7 +41,7 @@ import { groupsOf, RedistributedBatches, type Unsent } from "./redistribution.ts
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 import { dependsOnSettings, withSettingWarnings } from "./setting_warnings.ts";
-import { HeldBack } from "./held_back.ts";
+import { GrowthBuffer } from "./growth_buffer.ts";
 import {
   type MessageProperties,
   type OutgoingMessage,
@@ -143,7 +143,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   /**
    * While the queue is adding partitions: the messages that the new partitions do not accept yet.
    */
-  #heldBack: HeldBack | undefined;
+  #growthBuffer: GrowthBuffer | undefined;
   #isResolving = false;
   /** When the queue was last found to be deleted. */
   #lostAtMs = -Infinity;
@@ -300,7 +300,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#repartition = undefined;
     const errorOf = (maybeApplied: boolean): FlowMQError => new ClientClosedError({ maybeApplied });
     for (const { call } of this.#waiting.splice(0)) call.failed(errorOf(false));
-    for (const { batch } of this.#heldBack?.take() ?? []) batch.fail(errorOf(false));
+    for (const { batch } of this.#growthBuffer?.take() ?? []) batch.fail(errorOf(false));
     for (const producer of [...this.#producers, ...this.#retired]) {
       producer.session.remove(producer);
       producer.fail(errorOf);
@@ -321,7 +321,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       const rejections = this.#senders.map(({ rejection }) => rejection);
       for (const { call } of late) call.failed(unsentTimeout(what, call.timeoutMs, rejections));
     }
-    this.#sweepHeldBack(nowMs);
+    this.#sweepGrowthBuffer(nowMs);
     for (const producer of [...this.#producers]) {
       producer.sweep(nowMs, this.#core.timeoutInShortage);
     }
@@ -427,13 +427,13 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   get #isIdle(): boolean {
     return this.#unconfirmedBytes === 0 && this.#waiting.length === 0 &&
-      (this.#heldBack?.isEmpty ?? true);
+      (this.#growthBuffer?.isEmpty ?? true);
   }
 
   /** The partition for messages that have neither a key nor `unique`. */
   get #nextPartition(): number {
     const { length: count } = this.#producers;
-    return this.#turn % (this.#heldBack?.isStrictOrder ? this.#heldBack.from : count);
+    return this.#turn % (this.#growthBuffer?.isStrictOrder ? this.#growthBuffer.from : count);
   }
 
   #notifyIdle(): void {
@@ -501,7 +501,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     const partition = place === undefined
       ? this.#nextPartition
       : partitionOfKey(place, this.#producers.length);
-    if (this.#heldBack?.concerns(message, partition)) {
+    if (this.#growthBuffer?.concerns(message, partition)) {
       return this.#distributeCall([message], call, leftMs);
     }
     const producer = this.#producers[partition]!;
@@ -516,8 +516,8 @@ export class Publisher implements ProducerEvents, ClientPart {
       messages = messages.map((one) => fitted(one, this.#messageBytesMax));
     }
     if (this.feedsOnly && messages.some(({ isUnique }) => isUnique)) this.#warnOfUnique();
-    const held = this.#heldBack;
-    if (held !== undefined && messages.some((one) => held.concerns(one))) {
+    const buffer = this.#growthBuffer;
+    if (buffer !== undefined && messages.some((one) => buffer.concerns(one))) {
       return this.#distributeCall(messages, call, leftMs);
     }
     const { length } = this.#producers;
@@ -545,13 +545,13 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   /**
-   * Distributes messages to the current partitions. Some may be held back while the queue grows.
+   * Distributes messages to the current partitions. Some may be buffered while the queue grows.
    */
   #distribute(unsent: readonly Unsent[]): void {
     const distributed = new Map<number, RedistributedBatches>();
     for (const group of groupsOf(unsent, this.#producers.length)) {
-      if (this.#heldBack?.mustWait(group)) {
-        this.#heldBack.keep(group);
+      if (this.#growthBuffer?.mustWait(group)) {
+        this.#growthBuffer.keep(group);
         continue;
       }
       let batches = distributed.get(group.partition);
@@ -572,7 +572,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (signal === undefined) return call;
     return new AbortableCompletion(call, count, signal, (aborted) => {
       this.#waiting = this.#waiting.filter((one) => one.call !== aborted);
-      this.#heldBack?.drop(aborted);
+      this.#growthBuffer?.drop(aborted);
     });
   }
 
@@ -652,9 +652,9 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#messageBytesMax = settings.messageBytesMax;
     this.isTopic = topic !== undefined;
     this.feedsOnly = this.isTopic || settings.feedsOnly && settings.feeds.length > 0;
-    this.#heldBack = growingFrom === undefined
+    this.#growthBuffer = growingFrom === undefined
       ? undefined
-      : new HeldBack(growingFrom, this.#core.nowMs);
+      : new GrowthBuffer(growingFrom, this.#core.nowMs);
     const known = this.#producers.length;
     for (const { id, number, shard } of [...partitions].sort((a, b) => a.number - b.number)) {
       if (number < known) continue;
@@ -688,26 +688,26 @@ export class Publisher implements ProducerEvents, ClientPart {
     }
   }
 
-  /** Polls until the queue has finished growing, then sends the held messages. */
+  /** Polls until the queue has finished growing, then sends the buffered messages. */
   async #awaitGrowth(): Promise<void> {
-    const held = this.#heldBack;
-    if (held === undefined || held.isEmpty || held.isAwaited) return;
-    held.isAwaited = true;
+    const buffer = this.#growthBuffer;
+    if (buffer === undefined || buffer.isEmpty || buffer.isAwaited) return;
+    buffer.isAwaited = true;
     const { runtime: { clock, random }, cluster: { closed } } = this.#core;
     const backoff = new Backoff(clientLimits.backoff, random);
     const isAwaited = () =>
-      this.#heldBack === held && this.#repartition === undefined && !held.isEmpty;
+      this.#growthBuffer === buffer && this.#repartition === undefined && !buffer.isEmpty;
     while (isAwaited() && !closed.aborted) {
       const info = await this.#refresh(isAwaited);
-      if (info !== undefined && isAwaited() && info.growingFrom !== held.from) {
+      if (info !== undefined && isAwaited() && info.growingFrom !== buffer.from) {
         // The queue may have gained even more partitions.
         if (info.partitions.length > this.#producers.length) return this.queueGrown();
-        this.#heldBack = undefined;
-        return this.#distribute(held.take());
+        this.#growthBuffer = undefined;
+        return this.#distribute(buffer.take());
       }
       await sleep(clock, backoff.next(), closed).catch(() => {});
     }
-    held.isAwaited = false;
+    buffer.isAwaited = false;
   }
 
   /**
@@ -748,7 +748,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       return one.takeUnsent().map((batch) => ({ batch, partition }));
     });
     for (const { batch } of unsent) this.#unconfirmedBytes -= batch.messages.bytes;
-    unsent.push(...this.#heldBack?.take() ?? []);
+    unsent.push(...this.#growthBuffer?.take() ?? []);
     if (info === undefined) return this.#requeueUnsent(unsent);
     this.#bind(info);
     for (const producer of this.#producers) producer.resume(this.#producers.length);
@@ -768,7 +768,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#lostAtMs = nowMs;
     this.#producers = [];
     this.#retired.clear();
-    this.#heldBack = undefined;
+    this.#growthBuffer = undefined;
     const left = new RedistributedBatches();
     for (const group of groupsOf(unsent, 1)) left.add(group);
     this.#waiting.unshift(...left.batches.map((batch): Waiting => {
@@ -781,18 +781,18 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   /**
-   * Fails held messages that have timed out, and sends those that waited only to preserve the
+   * Fails buffered messages that have timed out, and sends those that waited only to preserve the
    * order.
    */
-  #sweepHeldBack(nowMs: number): void {
-    const held = this.#heldBack;
-    if (held === undefined) return;
-    for (const { batch } of held.takeTimedOut(nowMs)) {
+  #sweepGrowthBuffer(nowMs: number): void {
+    const buffer = this.#growthBuffer;
+    if (buffer === undefined) return;
+    for (const { batch } of buffer.takeTimedOut(nowMs)) {
       const what = `Cannot publish to queue ${JSON.stringify(this.#queue)} within ` +
         `${batch.timeoutMs} ms: the queue is adding partitions, and messages with a ` +
         "deduplication key (unique) wait until the older messages have left the queue";
       batch.fail(new FlowMQError(what, { code: ErrorCode.queueGrowing }));
     }
-    if (held.relaxOrder(nowMs)) this.#distribute(held.take());
+    if (buffer.relaxOrder(nowMs)) this.#distribute(buffer.take());
   }
 }

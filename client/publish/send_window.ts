@@ -40,16 +40,16 @@ export class SendWindow {
   }
 
   /**
-   * Returns the next batch to send, and assigns its sequence number. If `isHeld`, returns only
+   * Returns the next batch to send, and assigns its sequence number. If `isSuspended`, returns only
    * batches that were sent before.
    */
-  next(isHeld: boolean): Batch | undefined {
+  next(isSuspended: boolean): Batch | undefined {
     if (this.isFull) return undefined;
     for (let i = this.#inFlight; i < this.batches.length; i++) {
       const batch = this.batches[i]!;
       if (batch.isInFlight) continue;
       if (!batch.wasSent) {
-        if (isHeld) return undefined;
+        if (isSuspended) return undefined;
         batch.baseSequence = this.nextSequence;
         this.nextSequence += batch.messages.count;
       }

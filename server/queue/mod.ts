@@ -55,7 +55,7 @@
  *    them. Each state has a list: `fresh_messages.ts`, `ready_lists.ts`, `delayed_messages.ts`,
  *    `lease_table.ts`. `dispatcher.ts` and `consumer.ts` choose the consumer.
  * 4. The underlying data structures: `message_ranges.ts` with `batch_index.ts` (log locations),
- *    `expiry_index.ts` and `held_bytes.ts`, all built on `range_index.ts`; `offset_set.ts`,
+ *    `expiry_index.ts` and `stored_bytes.ts`, all built on `range_index.ts`; `offset_set.ts`,
  *    `pages.ts`, `rank_heap.ts`, `slot_index.ts`, `step_codec.ts`.
  * 5. Clients: `session_table.ts`, `session_commands.ts`; `producer_window.ts` and
  *    `publisher_table.ts`, which make publishes idempotent; `deadline_heap.ts` and

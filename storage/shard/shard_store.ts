@@ -700,7 +700,7 @@ export class ShardStore implements LogStorage {
     this.#current = new ShardLog(this.#files, directory, this.#logOptions, staged.log, {
       archived: staged.archived,
       snapshot: stored,
-      live: staged.held,
+      live: staged.indexes,
     });
     this.#takeHardState(group, hardState);
     return group.promise;

@@ -31,7 +31,7 @@ export class StagedShard {
   /** The empty log that starts after the snapshot. */
   readonly log: SegmentedLog;
   /** The indexes of the entries received so far. */
-  readonly held: IndexSet = new IndexSet();
+  readonly indexes: IndexSet = new IndexSet();
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #options: SegmentedLogOptions;
@@ -118,7 +118,7 @@ export class StagedShard {
       ({ index, term } = entry);
     }
     if (this.#isAbandoned) return;
-    for (const entry of entries) this.held.add(entry.index);
+    for (const entry of entries) this.indexes.add(entry.index);
     this.#segment?.write(encodeRecords(entries));
     this.#lastEntry = { index, term };
   }

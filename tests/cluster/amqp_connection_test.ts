@@ -401,7 +401,11 @@ Deno.test("the reason of connection.blocked keeps the advice", async () => {
 });
 
 Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", async () => {
-  await using amqp = await AmqpCluster.start(1, { shards: 1, holdsUpgrade: true, heldLevel: 2 });
+  await using amqp = await AmqpCluster.start(1, {
+    shards: 1,
+    holdsUpgrade: true,
+    deferredLevel: 2,
+  });
   await using client = await amqp.cluster.connect();
   await client.queue("q").publish("1");
   const publisher = await amqp.channel();

@@ -345,8 +345,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "  end(offset: number, isCounted = true): void {",
     }, {
       file: "server/queue/messages/messages.ts",
-      find: "    this.#ranges.held.subtract(offset);",
-      replace: "    if (isCounted) this.#ranges.held.subtract(offset);",
+      find: "    this.#ranges.sizes.subtract(offset);",
+      replace: "    if (isCounted) this.#ranges.sizes.subtract(offset);",
     }],
     foundBy: MODEL_TEST,
     why: "its queues rarely have a byte limit that they reach",

@@ -89,7 +89,7 @@ export async function batchOfJob(client: Client, id: string): Promise<BatchStatu
 }
 
 /** A note for the completion job of a running batch, and none for any other id. */
-export async function heldJobLines(client: Client, id: string): Promise<string[]> {
+export async function completionJobLines(client: Client, id: string): Promise<string[]> {
   const batch = await batchOfJob(client, id);
   if (batch === undefined || isFinished(batch.state)) return [];
   const { state, pending, total } = batch;

@@ -124,7 +124,7 @@ Deno.test("flowmq batch members lists results, also from a restored copy", async
   );
 });
 
-Deno.test("job commands name the batch of a held completion job", async () => {
+Deno.test("job commands name the batch of a gated completion job", async () => {
   await withNode(async (call) => {
     await call("batch create albums");
     await call("pub albums ordinary --delay 1h");

@@ -8,7 +8,7 @@ import type { Client } from "../../../mod.ts";
 import { topicNameOf } from "../../../server/queue/format/topic.ts";
 import { fallbackWarning, intendedTopic } from "../../messages/topic_lookup.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { heldJobLines } from "./batch.ts";
+import { completionJobLines } from "./batch.ts";
 import { incomingLine, moveBlocker, moveLine } from "../../messages/queue_report.ts";
 
 /**
@@ -48,7 +48,7 @@ export const explain = clusterCommand({
         client.explain(target!, { signal }),
         blockedMoveLines(client, target!, signal),
         blockedIncomingLines(client, target!, signal),
-        heldJobLines(client, target!),
+        completionJobLines(client, target!),
         missingFallbackLine(client, target!),
       ]);
       const text = explanations.map(({ sentence }) => sentence);

@@ -12,7 +12,7 @@ import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { heldJobLines } from "./batch.ts";
+import { completionJobLines } from "./batch.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatCount, formatTable } from "../../terminal/format.ts";
@@ -35,7 +35,7 @@ export const jobGet = clusterCommand({
     const id = checkJobId(text!);
     const job = await withCluster(async (client) => {
       const job = await jobStatus(coreOf(client), jobTarget(id), {}, parseLossless);
-      const notes = job.state === "delayed" ? await heldJobLines(client, id) : [];
+      const notes = job.state === "delayed" ? await completionJobLines(client, id) : [];
       for (const note of notes) stderr.line(note);
       return job;
     });

@@ -317,13 +317,13 @@ export function freeCapacity(
     return partitions.reduce((sum, one) => sum + Math.max(0, share - used(one)), 0);
   };
   const freeReady: typeof free = (max, used) => max === 0 ? 0 : free(Math.max(0, max), used);
-  const held = ({ bytesHeld = 0 }: Backlog) => bytesHeld;
+  const storedBytes = ({ bytesHeld = 0 }: Backlog) => bytesHeld;
   return {
     messages: Math.min(
       free(maxMessages, ({ ready, leased, delayed }) => ready + leased + delayed),
       freeReady(maxReady, ({ ready }) => ready),
     ),
     // The ready bytes are not reported, so leased messages count here.
-    bytes: Math.min(free(maxBytes, held), freeReady(maxReadyBytes, held)),
+    bytes: Math.min(free(maxBytes, storedBytes), freeReady(maxReadyBytes, storedBytes)),
   };
 }

@@ -50,7 +50,7 @@ const nameOrTicket = { ...name, "token?": text };
 const needs = { needs: "jobBatches" } as const;
 
 export const jobBatchRequests = {
-  /** Stores a held completion job. A retry with the same token returns the same batch. */
+  /** Stores a gated completion job. A retry with the same token returns the same batch. */
   createBatch: [
     112,
     {

@@ -194,7 +194,8 @@ export class ClientConnection implements ClientLink {
     const silentMs = nowMs - this.#activeAtMs;
     if (this.#isPaused) return silentMs > PAUSE_MS_MAX ? this.close() : undefined;
     if (
-      silentMs > STALL_MS_MAX && this.#frameBudget.hasWaiters && this.#frameBudget.isHeldBy(this)
+      silentMs > STALL_MS_MAX && this.#frameBudget.hasWaiters &&
+      this.#frameBudget.isReservedBy(this)
     ) {
       return this.#closeWithError(
         ErrorCode.overloaded,

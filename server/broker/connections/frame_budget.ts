@@ -25,7 +25,10 @@ interface Waiting {
 
 export class FrameBudget {
   readonly #pool: BufferPool;
-  readonly #held = new Map<object, { readonly bytes: number; readonly account: BufferAccount }>();
+  readonly #reservations = new Map<
+    object,
+    { readonly bytes: number; readonly account: BufferAccount }
+  >();
   /** In FIFO order. */
   readonly #waiting = new Map<object, Waiting>();
 
@@ -38,8 +41,8 @@ export class FrameBudget {
     return this.#waiting.size > 0;
   }
 
-  isHeldBy(connection: object): boolean {
-    return this.#held.has(connection);
+  isReservedBy(connection: object): boolean {
+    return this.#reservations.has(connection);
   }
 
   isAwaitedBy(connection: object): boolean {
@@ -54,20 +57,20 @@ export class FrameBudget {
    * @param owner The connection's user, whose further frames wait while it exceeds its share.
    */
   reserve(connection: object, bytes: number, owner?: string): Promise<void> | undefined {
-    const heldBytes = this.#held.get(connection)?.bytes ?? 0;
-    if (bytes === heldBytes) return undefined;
-    if (heldBytes > 0) this.release(connection);
+    const reservedBytes = this.#reservations.get(connection)?.bytes ?? 0;
+    if (bytes === reservedBytes) return undefined;
+    if (reservedBytes > 0) this.release(connection);
     if (bytes === 0) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#waiting.set(connection, { bytes, owner, resolve });
     this.#admit();
-    return this.#held.has(connection) ? undefined : promise;
+    return this.#reservations.has(connection) ? undefined : promise;
   }
 
   /** Releases a connection's reservation, or cancels its wait. */
   release(connection: object): void {
-    this.#held.get(connection)?.account.close()?.then(() => this.#admit());
-    this.#held.delete(connection);
+    this.#reservations.get(connection)?.account.close()?.then(() => this.#admit());
+    this.#reservations.delete(connection);
     this.#waiting.get(connection)?.resolve();
     this.#waiting.delete(connection);
     this.#admit();
@@ -82,14 +85,14 @@ export class FrameBudget {
       }
       // Borrowers wait in order, or small frames would starve a large one.
       if (owner === undefined || pool.bytesOf(owner) + bytes > pool.quotaOf(owner)) {
-        isFull ||= this.#held.size > 0 && bytes > pool.freeBytes;
+        isFull ||= this.#reservations.size > 0 && bytes > pool.freeBytes;
         if (isFull) continue;
       }
       const account = pool.open();
       account.owner = owner ?? "";
       account.set(bytes);
       this.#waiting.delete(connection);
-      this.#held.set(connection, { bytes, account });
+      this.#reservations.set(connection, { bytes, account });
       resolve();
     }
   }

@@ -11,7 +11,7 @@ Deno.test("large frames wait in order when the memory budget is exhausted", asyn
   const forB = budget.reserve(b, 50)!.then(() => turns.push("b"));
   // This frame would fit, but admitting it could starve a larger one.
   const forC = budget.reserve(c, 10)!.then(() => turns.push("c"));
-  assert(budget.hasWaiters && budget.isHeldBy(a) && budget.isAwaitedBy(b));
+  assert(budget.hasWaiters && budget.isReservedBy(a) && budget.isAwaitedBy(b));
   assertEquals(budget.reserve(a, 0), undefined);
   await Promise.all([forB, forC]);
   assertEquals(turns, ["b", "c"]);
@@ -29,7 +29,7 @@ Deno.test("a closed connection releases its reservation or its place in the queu
   await forB;
   budget.release(a);
   await forC;
-  assert(budget.isHeldBy(c) && !budget.isHeldBy(b));
+  assert(budget.isReservedBy(c) && !budget.isReservedBy(b));
   assertEquals(budget.reserve(a, 30), undefined);
 });
 
@@ -40,10 +40,10 @@ Deno.test("a user's further frames wait while it exceeds its share, and others p
   budget.reserve(first, 50, "shop");
   budget.reserve(second, 50, "shop");
   budget.reserve(other, 40, "mail");
-  assertEquals([first, second, other].map((one) => budget.isHeldBy(one)), [true, false, true]);
+  assertEquals([first, second, other].map((one) => budget.isReservedBy(one)), [true, false, true]);
   assertEquals(buffers.bytes, 90);
   budget.release(first);
-  assertEquals(budget.isHeldBy(second), true);
+  assertEquals(budget.isReservedBy(second), true);
 });
 
 Deno.test("a frame within its user's quota does not wait for those of others", () => {

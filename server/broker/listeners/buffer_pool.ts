@@ -193,13 +193,13 @@ export class BufferAccount implements Holder {
   }
 
   /**
-   * How many bytes may be added to `heldBytes`; 0 if a message of `bytes` must wait. A message that
+   * How many bytes may be added to `reservedBytes`; 0 if a message of `bytes` must wait. A message that
    * exceeds the share is admitted alone, if it fits into that of the user.
    */
-  capacityFor(bytes: number, heldBytes: number, factor = 1): number {
-    const capacity = this.shareBytes(factor) - heldBytes;
+  capacityFor(bytes: number, reservedBytes: number, factor = 1): number {
+    const capacity = this.shareBytes(factor) - reservedBytes;
     if (bytes <= capacity) return capacity;
-    if (heldBytes > EXEMPT_BYTES) return 0;
+    if (reservedBytes > EXEMPT_BYTES) return 0;
     const pool = this.#pool;
     // An empty pool admits any message, or one that is larger than the pool would wait forever.
     const isEmpty = pool.bytes === 0 && pool.freeBytes === pool.bytesMax;

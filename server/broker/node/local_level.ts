@@ -16,19 +16,19 @@ import {
 export class LocalLevel {
   readonly #holds: boolean;
   readonly #levels: () => Iterable<number>;
-  readonly #heldLevel: number | undefined;
+  readonly #deferredLevel: number | undefined;
   #announced: AnnouncedLevel;
 
   /**
    * @param holds Whether this node defers finalization of an upgrade.
    * @param levels The applied feature levels of its shards.
-   * @param heldLevel The level to stay at, if not that of the previous release.
+   * @param deferredLevel The level to stay at, if not that of the previous release.
    */
-  constructor(holds: boolean, levels: () => Iterable<number>, heldLevel?: number) {
+  constructor(holds: boolean, levels: () => Iterable<number>, deferredLevel?: number) {
     this.#holds = holds;
-    this.#heldLevel = heldLevel;
+    this.#deferredLevel = deferredLevel;
     this.#levels = levels;
-    this.#announced = announcedLevel(holds, [], heldLevel);
+    this.#announced = announcedLevel(holds, [], deferredLevel);
   }
 
   /** The announced level. */
@@ -42,7 +42,7 @@ export class LocalLevel {
    */
   check(): boolean {
     if (this.#announced.level === FEATURE_LEVEL) return false;
-    this.#announced = announcedLevel(this.#holds, this.#levels(), this.#heldLevel);
+    this.#announced = announcedLevel(this.#holds, this.#levels(), this.#deferredLevel);
     return this.#announced.level === FEATURE_LEVEL;
   }
 

@@ -223,8 +223,8 @@ export class OutgoingStream {
       this.#failedDials = this.#isAccepted ? 0 : this.#failedDials + 1;
       if (failure !== undefined) this.#events.lost(failure, this.#isAccepted);
       // A connection that ends immediately was rejected, so the backoff keeps growing.
-      const heldMs = this.#runtime.clock.monotonic() - startMs;
-      if (failure !== undefined && heldMs > DIAL_BACKOFF.msMax) backoff.reset();
+      const connectedMs = this.#runtime.clock.monotonic() - startMs;
+      if (failure !== undefined && connectedMs > DIAL_BACKOFF.msMax) backoff.reset();
       await this.#pause(this.#addresses().length === 0 ? Infinity : backoff.next());
     }
   }

@@ -162,7 +162,8 @@ function rejectInvalidSettings(call: ShardCall, settings: Partial<QueueSettings>
   // A deferred upgrade lasts until an operator finalizes it, so retries would only time out.
   // Settings of earlier levels keep the retryable error that they were released with.
   const { hasBegunTerm, clusterFacts } = call.shard;
-  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm && clusterFacts.isUpgradeHeld &&
+  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm &&
+    clusterFacts.isUpgradeDeferred &&
     !clusterFacts.includes(level);
   const name = isDeferred ? "settingsInvalid" : "overloaded";
   call.reject(name, featureLevelMessage(level, call.shard));

@@ -79,7 +79,7 @@ export interface ServingHost {
 /** The error message for a request that needs a higher feature level. */
 export function featureLevelMessage(level: number, { clusterFacts: agreements }: Shard): string {
   const version = LEVEL_VERSIONS[level];
-  if (agreements.isUpgradeHeld) {
+  if (agreements.isUpgradeDeferred) {
     return `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade), ` +
       "or lacks memory for it. Finalize it with: flowmq cluster upgrade finish";
   }
@@ -99,7 +99,7 @@ export function rejectUnsupported(
   const level = FEATURES[feature];
   const { hasBegunTerm, clusterFacts: agreements } = shard;
   const name = hasBegunTerm && !agreements.includes(level) ? "unknownRequest" : "overloaded";
-  const isDeferred = name === "unknownRequest" && agreements.isUpgradeHeld;
+  const isDeferred = name === "unknownRequest" && agreements.isUpgradeDeferred;
   const error = {
     code: ErrorCode[name],
     message: featureLevelMessage(level, shard),

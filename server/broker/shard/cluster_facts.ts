@@ -61,7 +61,7 @@ export class ClusterFacts {
   }
 
   /** Whether all nodes support the newest level, but one of them defers finalization. */
-  get isUpgradeHeld(): boolean {
+  get isUpgradeDeferred(): boolean {
     return this.upgradeBlocker === undefined && !this.includes(FEATURE_LEVEL);
   }
 

@@ -252,7 +252,7 @@ export class SnapshotReceiver {
     const machine = decoder.finish();
     const live = await gatherLiveSet(machine.capture().parts(), slices);
     if (incoming.dropped) return;
-    if (!staged.held.equals(live)) {
+    if (!staged.indexes.equals(live)) {
       throw new MalformedStateError("the entries do not match those that the state references");
     }
     this.#stopTimer(incoming);

@@ -98,14 +98,14 @@ export class DispatcherModel {
       return undefined;
     }
     const ready = messages.filter(({ state }) => state === "ready");
-    const isHeldBack = ({ key, isInOrder }: ModelMessage) =>
+    const awaitsGrowth = ({ key, isInOrder }: ModelMessage) =>
       isHolding && (key !== undefined || isInOrder);
-    if (ready.every(isHeldBack) || this.isAtConcurrencyLimit || !this.#rateAllows()) {
+    if (ready.every(awaitsGrowth) || this.isAtConcurrencyLimit || !this.#rateAllows()) {
       return undefined;
     }
     const turn = isHolding ? { key: undefined } : keys.next(messages, this.#shard.nowMs);
     if (turn === "nobody") return undefined;
-    const free = ready.filter((message) => message.key === undefined && !isHeldBack(message));
+    const free = ready.filter((message) => message.key === undefined && !awaitsGrowth(message));
     return turn.key === undefined ? this.#choose(free) : keys.first(ready, turn.key);
   }
 

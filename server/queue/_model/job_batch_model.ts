@@ -101,7 +101,7 @@ export class JobBatchesModel {
     return own?.ticket.split(":")[0];
   }
 
-  isHeld(message: ModelMessage): boolean {
+  isGated(message: ModelMessage): boolean {
     return this.batches.some((batch) => batch.message === message && !isFinished(batch.state));
   }
 

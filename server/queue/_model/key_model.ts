@@ -138,12 +138,14 @@ export class KeyModel {
   run<T extends KeyedMessage>(messages: readonly T[], first: T): T[] {
     const { key } = first;
     if (key === undefined || this.#limits.order !== "key") return [first];
-    const held = this.firstHeld(messages, key);
+    const blocking = this.firstBlocking(messages, key);
     const run: T[] = [];
     const ready = messages.filter((message) => message.key === key && message.state === "ready");
     while (ready.length > 0) {
       const next = this.first(ready, key);
-      if (held !== undefined && (next.deliveryCount === 0 || next.offset > held.offset)) break;
+      if (blocking !== undefined && (next.deliveryCount === 0 || next.offset > blocking.offset)) {
+        break;
+      }
       run.push(...ready.splice(ready.indexOf(next), 1));
     }
     return run;
@@ -152,8 +154,8 @@ export class KeyModel {
   /** Whether a ready message is blocked by neither its key nor the key's rate limit. */
   letsGo(messages: Messages, { key, offset, deliveryCount }: KeyedMessage, nowMs: number): boolean {
     if (key === undefined) return true;
-    const held = this.firstHeld(messages, key);
-    if (held !== undefined && (deliveryCount === 0 || offset > held.offset)) return false;
+    const blocking = this.firstBlocking(messages, key);
+    if (blocking !== undefined && (deliveryCount === 0 || offset > blocking.offset)) return false;
     return this.#isDeliverable(messages, key) && this.freeAtMs(key) <= nowMs;
   }
 
@@ -163,7 +165,7 @@ export class KeyModel {
   }
 
   /** The first leased or delayed message of a key's run. */
-  firstHeld<T extends KeyedMessage>(messages: readonly T[], key: string): T | undefined {
+  firstBlocking<T extends KeyedMessage>(messages: readonly T[], key: string): T | undefined {
     return this.begun(messages, key).find(({ state }) => state !== "ready");
   }
 
@@ -221,9 +223,9 @@ export class KeyModel {
     const { concurrency, order } = this.#limits;
     if (this.cooldowns.has(key)) return false;
     if (this.begun(messages, key)[0]?.state === "ready") return true;
-    const isHeld = order === "key" &&
+    const isBlocked = order === "key" &&
       own.some(({ state, deliveryCount }) => state === "delayed" && deliveryCount > 0);
-    return own.some(({ state }) => state === "ready") && !isHeld &&
+    return own.some(({ state }) => state === "ready") && !isBlocked &&
       own.filter(({ state }) => state === "leased").length < concurrency;
   }
 }

@@ -142,7 +142,7 @@ export class PartitionModel {
     const { copies } = this;
     if (copies instanceof TopicCopiesModel) return copies.size >= this.#shard.limits.topicCopies;
     return this.#isAtLimit &&
-      this.messages.some((message) => isLive(message) && !this.jobBatches.isHeld(message));
+      this.messages.some((message) => isLive(message) && !this.jobBatches.isGated(message));
   }
 
   get #isAtLimit(): boolean {
@@ -417,7 +417,7 @@ export class PartitionModel {
       this.jobBatches.join(stored, command.batchMembers, command.kind === "transfer", repeats);
     }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
-    // A held completion job is not ready, so it displaces no ready message.
+    // A gated completion job is not ready, so it displaces no ready message.
     if (this.bulk?.dropsReady && command?.kind !== "createBatch") {
       this.#dropWhile(() => this.#hasExcessReady, count);
     }
@@ -805,7 +805,7 @@ export class PartitionModel {
 
   /** Ends the delay of a waiting message. */
   promote(message: ModelMessage): ModelReply {
-    if (this.jobBatches.isHeld(message)) return refused("batchRunning");
+    if (this.jobBatches.isGated(message)) return refused("batchRunning");
     const { nowMs } = this.#shard;
     if (message.state !== "delayed") return refused("messageReady");
     if (message.expiresAtMs <= nowMs || isParked(message)) return refused("messageGone");
@@ -942,11 +942,11 @@ export class PartitionModel {
 
   endConsumer(consumer: ModelConsumer, failure?: "sessionTimedOut"): void {
     this.consumers.remove(consumer);
-    this.releaseHeld(consumer, failure, Infinity);
+    this.releaseHeldBy(consumer, failure, Infinity);
     if (!consumer.stopped) this.retireIfAbandoned();
   }
 
-  releaseHeld(consumer: ModelConsumer, failure: "sessionTimedOut" | undefined, countMax: number) {
+  releaseHeldBy(consumer: ModelConsumer, failure: "sessionTimedOut" | undefined, countMax: number) {
     const pending = this.consumers.held(consumer).find(({ isPending }) => isPending);
     if (pending !== undefined) this.#outcomes.withdraw(pending);
     for (const message of this.consumers.held(consumer).slice(0, countMax)) {

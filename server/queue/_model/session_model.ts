@@ -228,7 +228,7 @@ export class SessionListModel {
       const { level, limits: { dueAtOnce } } = this.#shard;
       held += length;
       if (failure !== undefined && level >= 4 && length > dueAtOnce) {
-        partition.releaseHeld(consumer, failure, dueAtOnce);
+        partition.releaseHeldBy(consumer, failure, dueAtOnce);
         break;
       }
       partition.endConsumer(consumer, failure);

@@ -66,14 +66,14 @@ function blockOf(
     ? { by: "rate", untilMs: queueMs, ofQueue: true } as const
     : undefined;
   if (key === undefined) return ofQueue;
-  const held = partition.keys.firstHeld(messages, key);
-  if (held !== undefined && (offset > held.offset || deliveryCount === 0)) {
-    return held.state === "leased"
-      ? { by: "leased", offset: held.offset, lease: leaseOf(partition, held) }
-      : { by: "returned", offset: held.offset, untilMs: dueMsOf(held, nowMs) };
+  const blocking = partition.keys.firstBlocking(messages, key);
+  if (blocking !== undefined && (offset > blocking.offset || deliveryCount === 0)) {
+    return blocking.state === "leased"
+      ? { by: "leased", offset: blocking.offset, lease: leaseOf(partition, blocking) }
+      : { by: "returned", offset: blocking.offset, untilMs: dueMsOf(blocking, nowMs) };
   }
   // Any leased or delayed messages of its run come after it, so they do not block it.
-  const isFree = held !== undefined;
+  const isFree = blocking !== undefined;
   const own = messages.filter((message) => message.key === key);
   const leased = own.filter(({ state }) => state === "leased")
     .map((message) => ({ offset: message.offset, lease: leaseOf(partition, message) }))

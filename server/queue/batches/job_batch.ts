@@ -1,5 +1,5 @@
 /**
- * One job batch: the counter that is attached to a held completion job.
+ * One job batch: the counter that is attached to a gated completion job.
  *
  * @module
  */

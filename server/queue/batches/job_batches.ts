@@ -2,7 +2,7 @@
  * The job batch state of one partition: the batches whose completion jobs it has, and its members
  * of any batches. It exists only while there is either.
  *
- * A completion job is **held**: delayed until the expiry date of its batch. When the batch finishes,
+ * A completion job is **gated**: delayed until the expiry date of its batch. When the batch finishes,
  * the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has ended.
  *
  * @module
@@ -21,7 +21,7 @@ import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
 interface BatchesOwner extends MembersOwner {
-  releaseHeld(offset: number): void;
+  releaseGated(offset: number): void;
 }
 
 interface Clock {
@@ -46,7 +46,7 @@ export class JobBatches {
   /** The other batches, by when they are dropped. */
   readonly #retained = new DeadlineHeap();
   #reportCount = 0;
-  #heldCount = 0;
+  #gatedCount = 0;
 
   constructor(partition: BatchesOwner, messages: Messages, clock: Clock) {
     this.members = new BatchMembers(partition, messages);
@@ -81,8 +81,8 @@ export class JobBatches {
   }
 
   /** The number of batches that have not finished. */
-  get heldCount(): number {
-    return this.#heldCount;
+  get gatedCount(): number {
+    return this.#gatedCount;
   }
 
   /** The total number of sources that its batches know. */
@@ -107,7 +107,7 @@ export class JobBatches {
   }
 
   /** Whether a message is the completion job of a batch that has not finished. */
-  isHeld(offset: number): boolean {
+  isGated(offset: number): boolean {
     return this.#live.get(offset)?.isFinished === false;
   }
 
@@ -142,7 +142,7 @@ export class JobBatches {
   finish(batch: JobBatch, state: "completed" | "failed" | "canceled", reason?: string): void {
     this.#close(batch, state);
     batch.reason = reason;
-    this.#partition.releaseHeld(batch.offset);
+    this.#partition.releaseGated(batch.offset);
   }
 
   /** Drops the sources of a finished batch. */
@@ -154,7 +154,7 @@ export class JobBatches {
 
   /** Call when a delayed message is due. */
   due(offset: number): void {
-    if (this.isHeld(offset)) this.#close(this.#live.get(offset)!, "expired");
+    if (this.isGated(offset)) this.#close(this.#live.get(offset)!, "expired");
   }
 
   /** Call when a message ends. */
@@ -240,8 +240,8 @@ export class JobBatches {
     this.members.checkInvariants();
     this.#retained.checkInvariants();
     invariant(
-      this.#heldCount === [...this.#live.keys()].filter((offset) => this.isHeld(offset)).length,
-      "The held completion jobs are counted",
+      this.#gatedCount === [...this.#live.keys()].filter((offset) => this.isGated(offset)).length,
+      "The gated completion jobs are counted",
     );
     for (const { offset, isFinished } of this.#batches.values()) {
       invariant(
@@ -262,7 +262,7 @@ export class JobBatches {
   #put(batch: JobBatch): JobBatch {
     this.#batches.set(batch.offset, batch);
     this.#byToken.set(batch.token, batch);
-    if (!batch.isFinished) this.#heldCount++;
+    if (!batch.isFinished) this.#gatedCount++;
     if (batch.unique !== undefined) this.#byUnique.set(batch.unique, batch);
     if (batch.dropAtMs === undefined) this.#live.set(batch.offset, batch);
     else this.#retained.set(batch.offset, batch.dropAtMs);
@@ -280,7 +280,7 @@ export class JobBatches {
   }
 
   #close(batch: JobBatch, state: JobBatch["state"]): void {
-    this.#heldCount--;
+    this.#gatedCount--;
     batch.state = state;
     batch.finishedAtMs = this.#dateMs;
     batch.counts.collapse();

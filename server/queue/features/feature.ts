@@ -63,7 +63,7 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   /** Called before a failed delivery is retried or dead-lettered. */
   readonly failed: Hook<State, [offset: number, failure: FailedDelivery]>;
   readonly parked: Hook<State, [offset: number, reason: DeathReason]>;
-  /** Called before a delayed or held message becomes ready, because it is due. */
+  /** Called before a delayed or gated message becomes ready, because it is due. */
   readonly due: Hook<State, [offset: number]>;
   /**
    * Called before one message ends. A dead letter ends when it enters the outbox, which can be long
@@ -189,7 +189,7 @@ export interface FeatureHost {
   isParked(offset: number): boolean;
   /** A live message's deliveries that were released. Its other past deliveries failed. */
   releasesOf(offset: number): number;
-  releaseHeld(offset: number): void;
+  releaseGated(offset: number): void;
   replace(offset: number, byOffset: number): void;
   route(offset: number, isMatched: boolean): void;
   cancel(offset: number): unknown;

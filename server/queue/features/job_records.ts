@@ -368,8 +368,8 @@ export class JobRecords {
       }
     }
     const address = this.#nextAddress;
-    const held = address - (this.#chunks[0]?.address ?? address);
-    const wanted = Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, Math.floor(held / 4)));
+    const used = address - (this.#chunks[0]?.address ?? address);
+    const wanted = Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, Math.floor(used / 4)));
     const bytes = new Uint8Array(Math.max(size, wanted));
     const view = viewOf(bytes);
     const chunk = { address, bytes, view, start: 0, end: 0, lastEntryIndex: 0, shiftMs: 0 };

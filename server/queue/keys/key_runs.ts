@@ -2,7 +2,7 @@
  * Key runs: several messages of one key that were received together, in a queue with key order.
  *
  * Normally a key has one message in flight, which blocks all others. A run has several, and each
- * may be requeued or extended independently. A **held** (leased or delayed) message blocks those
+ * may be requeued or extended independently. A leased or delayed message blocks those
  * after it, never those before it. This table therefore tracks the messages of a run from their
  * delivery until they are gone.
  *
@@ -63,8 +63,8 @@ export class KeyRuns {
   }
 
   /**
-   * Whether a key may deliver although some of its messages are held, because the first one is
-   * ready again.
+   * Whether a key may deliver although some of its messages are leased or delayed, because
+   * the first one is ready again.
    */
   isFree(hash: number): boolean {
     const first = this.first(hash);
@@ -72,7 +72,7 @@ export class KeyRuns {
   }
 
   /** The first leased or delayed message of a key's run, if any. */
-  firstHeld(hash: number): number | undefined {
+  firstBlocking(hash: number): number | undefined {
     return this.#runs.get(hash)?.find((offset) => !this.#isReady(offset));
   }
 

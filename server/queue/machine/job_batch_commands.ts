@@ -188,7 +188,7 @@ function create(
   }
   if (earlier !== undefined) partition.jobBatches!.replace(earlier);
   const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
-  const offset = partition.publishHeld(bytes, meta.index, { atMs: expiresAtMs, priority });
+  const offset = partition.publishGated(bytes, meta.index, { atMs: expiresAtMs, priority });
   if (customId !== undefined && hasFeature(tables.level, "completionIds")) {
     partition.jobs?.identify(offset, customId);
   }

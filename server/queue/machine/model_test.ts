@@ -571,7 +571,7 @@ const SOURCES: Record<string, [Step, dropped: number]> = {
     replies: "plain",
     passMs: 0,
   }, 1],
-  "a held completion job": [{
+  "a gated completion job": [{
     kind: "command",
     command: {
       kind: "createBatch",

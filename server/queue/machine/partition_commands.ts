@@ -254,7 +254,7 @@ export function changeMessage(
         "after the lease ends",
     );
   }
-  if (!isRemoval && state === "held") {
+  if (!isRemoval && state === "gated") {
     return refused(
       "batchRunning",
       `Message ${id} is the completion job of a running batch. To run it now, cancel the batch`,

@@ -246,9 +246,9 @@ export class KeyedMessages {
     if (hash === NO_KEY) return undefined;
     const block = this.#line.blockOf(this.#keys.find(hash), nowMs);
     if (block?.by === "rate" && block.isCooldown) return block;
-    const held = this.#runs.firstHeld(hash);
-    if (held !== undefined && (offset > held || table.deliveryCountOf(offset) === 0)) {
-      return { by: "message", offset: held };
+    const blocking = this.#runs.firstBlocking(hash);
+    if (blocking !== undefined && (offset > blocking || table.deliveryCountOf(offset) === 0)) {
+      return { by: "message", offset: blocking };
     }
     return block;
   }
@@ -392,8 +392,8 @@ export class KeyedMessages {
    */
   #unblockedCount(key: number): number {
     const hash = this.#keys.hashes[key]!;
-    const held = this.#runs.firstHeld(hash);
-    return held === undefined ? this.#keys.ready[key]! : this.#runs.countBefore(hash, held);
+    const blocking = this.#runs.firstBlocking(hash);
+    return blocking === undefined ? this.#keys.ready[key]! : this.#runs.countBefore(hash, blocking);
   }
 
   /** Removes a ready message from its key's list. */

@@ -7,7 +7,7 @@
 
 import { BatchIndex } from "../structures/batch_index.ts";
 import { ExpiryIndex } from "./expiry_index.ts";
-import { HeldBytes } from "./held_bytes.ts";
+import { StoredBytes } from "./stored_bytes.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import { NO_RANGES, type RangeCapture } from "../structures/range_index.ts";
 
@@ -30,17 +30,17 @@ export const NO_ROWS: RangesState = { batches: NO_RANGES, expiries: NO_RANGES, s
 
 // Shared, because most of the many partitions have no TTL and no byte limit.
 const NO_EXPIRIES = new ExpiryIndex();
-const NO_SIZES = new HeldBytes();
+const NO_SIZES = new StoredBytes();
 
-/** The methods that change an empty `ExpiryIndex`, and a `HeldBytes` that is not tracking. */
+/** The methods that change an empty `ExpiryIndex`, and a `StoredBytes` that is not tracking. */
 type ExpiryWrite = "append" | "changeTtl" | "restore" | "restoreLastExpired";
-type HeldWrite = "begin" | "restore" | "restoreBytes";
+type SizesWrite = "begin" | "restore" | "restoreBytes";
 
 export class MessageRanges {
   /** The log locations of the messages. */
   readonly batches = new BatchIndex();
   #expiries = NO_EXPIRIES;
-  #held = NO_SIZES;
+  #sizes = NO_SIZES;
 
   get expiries(): Omit<ExpiryIndex, ExpiryWrite> {
     return this.#expiries;
@@ -52,17 +52,17 @@ export class MessageRanges {
   }
 
   /** The size of the live messages, if the queue has a byte limit. */
-  get held(): Omit<HeldBytes, HeldWrite> {
-    return this.#held;
+  get sizes(): Omit<StoredBytes, SizesWrite> {
+    return this.#sizes;
   }
 
-  get ownHeld(): HeldBytes {
-    if (this.#held === NO_SIZES) this.#held = new HeldBytes();
-    return this.#held;
+  get ownSizes(): StoredBytes {
+    if (this.#sizes === NO_SIZES) this.#sizes = new StoredBytes();
+    return this.#sizes;
   }
 
   get memoryBytes(): number {
-    return this.batches.memoryBytes + this.expiries.memoryBytes + this.held.memoryBytes;
+    return this.batches.memoryBytes + this.expiries.memoryBytes + this.sizes.memoryBytes;
   }
 
   isExpired(offset: number, nowMs: number): boolean {
@@ -76,7 +76,7 @@ export class MessageRanges {
   dropBelow(low: number, kept: number, end: number): void {
     this.batches.dropBelow(kept, end);
     this.expiries.dropBelow(low, end);
-    this.held.dropBelow(low, end);
+    this.sizes.dropBelow(low, end);
   }
 
   /** Returns a message's log location, valid until the next lookup. */
@@ -100,7 +100,7 @@ export class MessageRanges {
   dropGaps(isNeeded: () => IsNeeded, end: number): void {
     this.batches.dropGaps(isNeeded(), end);
     this.expiries.dropGaps(isNeeded(), end);
-    this.held.dropGaps(isNeeded(), end);
+    this.sizes.dropGaps(isNeeded(), end);
   }
 
   capture(): RangesState {
@@ -108,7 +108,7 @@ export class MessageRanges {
     return {
       batches: this.batches.capture(),
       expiries: this.expiries.capture(),
-      sizes: this.held.capture(),
+      sizes: this.sizes.capture(),
     };
   }
 
@@ -120,7 +120,7 @@ export class MessageRanges {
       case "expiries":
         return this.ownExpiries.restore({ firstOffset: part.firstOffset, value: part.expiresAtMs });
       case "sizes":
-        return this.ownHeld.restore({ firstOffset: part.firstOffset, value: part.bytes });
+        return this.ownSizes.restore({ firstOffset: part.firstOffset, value: part.bytes });
     }
   }
 
@@ -128,11 +128,11 @@ export class MessageRanges {
   checkInvariants(live: () => Iterable<number>): void {
     this.batches.checkInvariants();
     this.expiries.checkInvariants();
-    this.held.checkInvariants(live);
+    this.sizes.checkInvariants(live);
   }
 
   /** The number of rows in the largest index. */
   get #rowsMax(): number {
-    return Math.max(this.batches.size, this.expiries.size, this.held.size);
+    return Math.max(this.batches.size, this.expiries.size, this.sizes.size);
   }
 }

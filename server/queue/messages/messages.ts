@@ -251,7 +251,7 @@ export class Messages {
   }
 
   /**
-   * Whether keyed messages are held back until the old partitions of a growing queue have drained.
+   * Whether keyed messages wait until the old partitions of a growing queue have drained.
    */
   get isHolding(): boolean {
     return this.#isHolding;
@@ -326,10 +326,10 @@ export class Messages {
   }
 
   /**
-   * Whether a message is held back while partitions are added, because older messages with its key
+   * Whether a message waits while partitions are added, because older messages with its key
    * may be in another partition.
    */
-  isHeldBack(offset: number): boolean {
+  awaitsGrowth(offset: number): boolean {
     return this.#isHolding && (this.#fresh.has(offset) || this.#table.hashOf(offset) !== NO_KEY);
   }
 
@@ -377,7 +377,7 @@ export class Messages {
     this.#ranges.batches.append(firstOffset, entryIndex);
     this.#fresh.nextOffset += count;
     this.#bytesPublished += bytes;
-    this.#ranges.held.add(firstOffset, count, countedBytes);
+    this.#ranges.sizes.add(firstOffset, count, countedBytes);
     return firstOffset;
   }
 
@@ -465,7 +465,7 @@ export class Messages {
     }
     const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? sessionlessMs);
     const table = this.#table;
-    this.#ranges.held.countUnready(offset, 1);
+    this.#ranges.sizes.countUnready(offset, 1);
     const before = table.deliveryCountOf(offset);
     const priority = table.priorityOf(offset);
     const link = table.linkOf(offset);
@@ -480,7 +480,7 @@ export class Messages {
   leaseFresh(consumer: Consumer, nowMs: number, sessionlessMs = 0): number {
     const offset = this.#fresh.firstOffset;
     const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? sessionlessMs);
-    this.#ranges.held.countUnready(offset, 1);
+    this.#ranges.sizes.countUnready(offset, 1);
     this.#fresh.pass(offset);
     this.#table.addLeased(offset, this.leases.lease(offset, consumer, endsAtMs, sessionlessMs));
     return offset;
@@ -493,7 +493,7 @@ export class Messages {
   endLeases(consumer: Consumer, offsets: ArrayLike<number>, counts: ArrayLike<number>): number {
     if (this.#keyed !== undefined) return 0;
     const { leases, nextOffset } = this;
-    const { held } = this.#ranges;
+    const { sizes } = this.#ranges;
     const table = this.#table;
     let at = 0;
     for (; at < offsets.length; at++) {
@@ -501,10 +501,10 @@ export class Messages {
       const slot = offset < nextOffset ? table.leaseOfDelivery(offset, counts[at]!) : NO_SLOT;
       if (slot === NO_SLOT || leases.holderAt(slot) !== consumer) break;
       countStep();
-      held.countUnready(offset, -1);
+      sizes.countUnready(offset, -1);
       leases.release(slot);
       table.delete(offset);
-      held.subtract(offset);
+      sizes.subtract(offset);
     }
     return at;
   }
@@ -538,7 +538,7 @@ export class Messages {
     this.#leave(offset);
     this.#table.set(offset, MessageState.delayed, deliveryCount, priority);
     this.#ownDelayed.add(offset, dueMs, isDated);
-    this.#ranges.held.countUnready(offset, 1);
+    this.#ranges.sizes.countUnready(offset, 1);
     if (this.#table.hashOf(offset) !== NO_KEY) this.#keyed!.enter(offset);
   }
 
@@ -546,7 +546,7 @@ export class Messages {
   end(offset: number): void {
     this.#leave(offset);
     this.#table.delete(offset);
-    this.#ranges.held.subtract(offset);
+    this.#ranges.sizes.subtract(offset);
   }
 
   captureWaiting(): WaitingMessages {
@@ -572,7 +572,7 @@ export class Messages {
       this.#table.setPlace(offset, before.leaseOf(offset));
       if (hash !== NO_KEY) this.#keyed!.enter(offset);
     }
-    this.#ranges.held.recompute(this.leases.offsets());
+    this.#ranges.sizes.recompute(this.leases.offsets());
     return count;
   }
 
@@ -641,7 +641,7 @@ export class Messages {
 
   /** Its fields in the partition's snapshot header. */
   get part(): MessagesPart {
-    const { expiries, held: { bytes: bytesHeld } } = this.#ranges;
+    const { expiries, sizes: { bytes: bytesHeld } } = this.#ranges;
     const { expiresAtMs, offset } = expiries.lastExpired;
     const { passedOver } = this.#lines;
     return {
@@ -676,7 +676,7 @@ export class Messages {
     this.lowOffset = part.freshOffset;
     this.#bytesPublished = part.bytesPublished;
     const { bytesHeld, passedOver, expiredToMs, expiredToOffset = 0 } = part;
-    if (bytesHeld !== undefined) this.#ranges.ownHeld.restoreBytes(bytesHeld);
+    if (bytesHeld !== undefined) this.#ranges.ownSizes.restoreBytes(bytesHeld);
     if (passedOver !== undefined) this.#ownLines.passedOver = passedOver;
     if (expiredToMs !== undefined) {
       this.#ranges.ownExpiries.restoreLastExpired(expiredToMs, expiredToOffset);
@@ -737,7 +737,7 @@ export class Messages {
     this.#delayed.checkInvariants();
     this.#keyed?.checkInvariants();
     this.#ranges.checkInvariants(() => this.offsets());
-    this.#ranges.held.checkUnready(this);
+    this.#ranges.sizes.checkUnready(this);
     table.checkInvariants();
     this.leases.checkInvariants(consumers);
     this.#lines.checkInvariants((offset, priority) =>
@@ -795,7 +795,7 @@ export class Messages {
     const state = table.stateOf(offset);
     if (state === MessageState.none) return this.#fresh.pass(offset);
     const isKeyed = this.#keyed !== undefined && table.hashOf(offset) !== NO_KEY;
-    if (state !== MessageState.ready) this.#ranges.held.countUnready(offset, -1);
+    if (state !== MessageState.ready) this.#ranges.sizes.countUnready(offset, -1);
     if (state === MessageState.leased) this.leases.release(table.leaseOf(offset));
     else if (state === MessageState.delayed) this.#delayed.delete(offset);
     else if (!isKeyed) this.#lines.delete(offset, table.priorityOf(offset));

@@ -14,7 +14,7 @@ import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 const LIVE_STATES: { readonly [State in LifecycleState]: JobState } = {
   ready: "waiting",
   delayed: "delayed",
-  held: "delayed",
+  gated: "delayed",
   parked: "failed",
   reserved: "running",
   leased: "running",

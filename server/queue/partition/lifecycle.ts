@@ -65,14 +65,14 @@ import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
 import { LargeSet, sortedNumbers } from "../structures/large_collections.ts";
 import { OffsetMap } from "../structures/offset_map.ts";
 
-/** The state of a live message. Clients see `held` and `parked` as delayed, and `reserved` as leased. */
+/** The state of a live message. Clients see `gated` and `parked` as delayed, and `reserved` as leased. */
 export type LifecycleState =
   /** Waits for a consumer. */
   | "ready"
   /** Waits for its due time, before its first delivery or a retry. */
   | "delayed"
   /** A completion job that waits for its batch. Stored as delayed until the batch expires. */
-  | "held"
+  | "gated"
   /** A dead letter that waits for outbox capacity. Stored as delayed with no due time. */
   | "parked"
   /** A poison candidate whose consumer has not settled its other messages yet. Stored as leased. */
@@ -211,7 +211,7 @@ export class Lifecycle implements FeatureHost {
     const dueMs = this.messages.table.dueMsOf(offset);
     if (dueMs === undefined) return "ready";
     if (dueMs === PARKED_DUE_MS) return "parked";
-    return this.features.get(BATCHES)?.isHeld(offset) ? "held" : "delayed";
+    return this.features.get(BATCHES)?.isGated(offset) ? "gated" : "delayed";
   }
 
   /** Whether a message is parked. To consumers, it has already been dead-lettered. */
@@ -274,7 +274,7 @@ export class Lifecycle implements FeatureHost {
   }
 
   /** Appends the completion job of a batch. The queue's TTL and fan-out do not apply to it. */
-  publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
+  publishGated(bytes: number, entryIndex: number, options: MessageDetails): number {
     // A TTL of its own, which no change of the queue's TTL shortens.
     const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
     const given = { count: 1, bytes, entryIndex, term: 0, details: { hasOptions: true, at } };
@@ -624,7 +624,7 @@ export class Lifecycle implements FeatureHost {
   }
 
   /** Makes the completion job of a batch that has finished ready. */
-  releaseHeld(offset: number): void {
+  releaseGated(offset: number): void {
     this.messages.requeue(offset, 0, this.shard.nowMs);
   }
 
@@ -961,7 +961,7 @@ export class Lifecycle implements FeatureHost {
   /** The size of a live message. Only a queue with a byte limit has more than an average. */
   #bytesOf(offset: number): number {
     const { averageBytes } = this.messages;
-    const counted = this.ranges.held.bytesOf(offset) ?? averageBytes;
+    const counted = this.ranges.sizes.bytesOf(offset) ?? averageBytes;
     const lacksHeaders = countsOnlyBodies(this.identity.settings, this.shard.level);
     return lacksHeaders ? Math.max(counted, averageBytes) : counted;
   }

@@ -249,12 +249,12 @@ export class Partition {
   }
 
   /**
-   * Whether it rejects messages. Held completion jobs alone never cause that, because they may be
+   * Whether it rejects messages. Gated completion jobs alone never cause that, because they may be
    * waiting for those messages.
    */
   get isFull(): boolean {
     if (this.copies?.isFull) return true;
-    return this.isAtLimit && this.#messages.count > (this.jobBatches?.heldCount ?? 0);
+    return this.isAtLimit && this.#messages.count > (this.jobBatches?.gatedCount ?? 0);
   }
 
   /**
@@ -351,8 +351,8 @@ export class Partition {
   }
 
   /** Appends the completion job of a batch, and returns its offset. */
-  publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
-    const offset = this.lifecycle.publishHeld(bytes, entryIndex, options);
+  publishGated(bytes: number, entryIndex: number, options: MessageDetails): number {
+    const offset = this.lifecycle.publishGated(bytes, entryIndex, options);
     if (this.#limits?.isOverfull) this.#enforceLimits(1);
     return offset;
   }
@@ -509,7 +509,7 @@ export class Partition {
     const leased = this.#messages.leases.size;
     const { id, settings } = this.#identity;
     const { redelivered } = this.dispatcher;
-    const { bytes: bytesHeld } = this.#ranges.held;
+    const { bytes: bytesHeld } = this.#ranges.sizes;
     return statsOf(
       { id, settings, nextOffset, skipped, bytesPublished, bytesHeld, redelivered },
       this.lifecycle,
@@ -628,7 +628,7 @@ export class Partition {
     this.#messages.setKeyLimits(settings, this.#shard.level);
     this.#consumers.setSingleActive(settings.singleActiveConsumer);
     if (hasSizeLimit(settings)) {
-      this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownHeld);
+      this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownSizes);
     }
     // An old partition of a growing queue keeps its previous capacity and rate limit.
     this.#limits?.set(settings, growingFrom);

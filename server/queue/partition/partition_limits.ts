@@ -5,7 +5,7 @@
  */
 
 import { hasFeature } from "../format/feature_level.ts";
-import type { HeldBytes } from "../messages/held_bytes.ts";
+import type { StoredBytes } from "../messages/stored_bytes.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
@@ -31,14 +31,14 @@ interface ReadyLimits {
 export class PartitionLimits {
   readonly #messages: Messages;
   /** Tracked only with a byte limit. */
-  readonly #held: HeldBytes;
+  readonly #sizes: StoredBytes;
   /** `undefined` if the queue has no limit. */
   #max: Thresholds | undefined;
   #ready: ReadyLimits | undefined;
 
-  constructor(messages: Messages, held: HeldBytes) {
+  constructor(messages: Messages, sizes: StoredBytes) {
     this.#messages = messages;
-    this.#held = held;
+    this.#sizes = sizes;
   }
 
   /** Applies the settings, dividing the limits by `partitions`. */
@@ -59,19 +59,19 @@ export class PartitionLimits {
     };
     const { lowOffset, nextOffset, skipped, count: live, bytesPublished } = this.#messages;
     if (hasByteLimit(settings)) {
-      this.#held.begin({ lowOffset, published: nextOffset - skipped, live, bytesPublished });
-    } else this.#held.end();
+      this.#sizes.begin({ lowOffset, published: nextOffset - skipped, live, bytesPublished });
+    } else this.#sizes.end();
   }
 
   get isFull(): boolean {
     if (this.#ready !== undefined && this.#isAtReadyLimit(this.#ready)) return true;
     const max = this.#max;
     if (max === undefined) return false;
-    return this.#messages.count >= max.fullAt || this.#held.bytes >= max.fullAtBytes;
+    return this.#messages.count >= max.fullAt || this.#sizes.bytes >= max.fullAtBytes;
   }
 
   get isAtByteLimit(): boolean {
-    return this.#held.bytes >= (this.#max?.fullAtBytes ?? Infinity);
+    return this.#sizes.bytes >= (this.#max?.fullAtBytes ?? Infinity);
   }
 
   /**
@@ -82,7 +82,7 @@ export class PartitionLimits {
   readyCapacity(count: number, each: number, credit: number): number {
     const max = this.#ready;
     if (max === undefined) return count;
-    const isNearBytes = this.#held.bytes + count * each > max.bytes;
+    const isNearBytes = this.#sizes.bytes + count * each > max.bytes;
     const byBytes = isNearBytes ? Math.floor((max.bytes - this.#readyBytes) / (each || 1)) : count;
     const free = Math.min(max.count - this.#messages.ready, byBytes);
     return Math.min(count, credit + Math.max(0, free));
@@ -94,18 +94,18 @@ export class PartitionLimits {
     if (max === undefined || !max.drops) return false;
     const { ready } = this.#messages;
     return ready > max.count ||
-      ready > 0 && this.#held.bytes > max.bytes && this.#readyBytes > max.bytes;
+      ready > 0 && this.#sizes.bytes > max.bytes && this.#readyBytes > max.bytes;
   }
 
   /** With a limit of 0, publishers wait only while a message is ready, or none could ever be stored. */
   #isAtReadyLimit({ count, bytes, drops }: ReadyLimits): boolean {
     const { ready } = this.#messages;
     if (drops || ready === 0) return false;
-    return ready >= count || this.#held.bytes >= bytes && this.#readyBytes >= bytes;
+    return ready >= count || this.#sizes.bytes >= bytes && this.#readyBytes >= bytes;
   }
 
   get #readyBytes(): number {
-    return this.#held.readyBytes(this.#messages);
+    return this.#sizes.readyBytes(this.#messages);
   }
 
   /** Whether a batch can be added without exceeding a limit on all unacked messages. */
@@ -113,7 +113,7 @@ export class PartitionLimits {
     const max = this.#max;
     if (max === undefined) return true;
     return this.#messages.count + count <= Math.min(max.fullAt, max.dropAbove) &&
-      this.#held.bytes + bytes <= Math.min(max.fullAtBytes, max.dropAboveBytes);
+      this.#sizes.bytes + bytes <= Math.min(max.fullAtBytes, max.dropAboveBytes);
   }
 
   /** Whether messages must be dropped. The last message is never dropped, whatever its size. */
@@ -121,7 +121,7 @@ export class PartitionLimits {
     const max = this.#max;
     if (max === undefined) return false;
     const live = this.#messages.count;
-    return live > max.dropAbove || (this.#held.bytes > max.dropAboveBytes && live > 1);
+    return live > max.dropAbove || (this.#sizes.bytes > max.dropAboveBytes && live > 1);
   }
 }
 

@@ -80,7 +80,7 @@ interface VisiblePartition {
 const VISIBLE_STATES: { readonly [State in LifecycleState]: LiveState } = {
   ready: "ready",
   delayed: "delayed",
-  held: "delayed",
+  gated: "delayed",
   parked: "delayed",
   reserved: "leased",
   leased: "leased",
@@ -489,7 +489,7 @@ export class PartitionView {
   /** What blocks a ready message, other than a lack of consumers. */
   #blockOf(offset: number): KeyBlockView | undefined {
     const { messages } = this.#lifecycle;
-    if (messages.isHeldBack(offset)) return { by: "growing" };
+    if (messages.awaitsGrowth(offset)) return { by: "growing" };
     const { untilMs } = this.cooldowns?.get() ?? {};
     if (untilMs !== undefined) return { by: "rate", untilMs, ofQueue: true, isCooldown: true };
     const { keyed } = messages;

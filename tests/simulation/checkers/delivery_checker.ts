@@ -273,7 +273,7 @@ export class DeliveryChecker {
     if (partition.settings.maxConcurrency > 0) {
       this.#host.count("queue: deliveries under a concurrency limit");
     }
-    if (partition.isHeldBack(message)) {
+    if (partition.awaitsGrowth(message)) {
       this.#host.violated("a key that may have moved waits for its older messages", entry, what);
     }
     const disorder = message.deliveryCount > 0

@@ -68,7 +68,7 @@ export class JobBatchModel {
     reply: Reply & { kind: "jobBatch" },
   ): boolean {
     const earlier = unique ? this.byKey.get(`${partition.queue} ${unique}`)?.at(-1) : undefined;
-    const isOpen = earlier && !earlier.isSealed && !earlier.isFinished && isHeld(earlier);
+    const isOpen = earlier && !earlier.isSealed && !earlier.isFinished && isGated(earlier);
     const expected = isOpen ? undefined : earlier?.completion.offset;
     if ((reply.duplicate ? reply.batch.offset : undefined) !== expected) {
       const what = `${JSON.stringify(reply)} after ${earlier?.id}`;
@@ -166,7 +166,7 @@ export class JobBatchModel {
     if (batch === undefined || batch.isFinished || !hasEnded) return;
     batch.isFinished = true;
     // Otherwise the batch has expired, or its completion job was removed.
-    if (!isHeld(batch)) return;
+    if (!isGated(batch)) return;
     partition.promote(offset);
     const isCompleted = reply.kind === "jobBatch"
       ? reply.batch.state === "completed"
@@ -183,7 +183,7 @@ export class JobBatchModel {
   }
 }
 
-function isHeld({ completion }: ModelBatch): boolean {
+function isGated({ completion }: ModelBatch): boolean {
   return completion.state === "delayed" && completion.deliveryCount === 0;
 }
 

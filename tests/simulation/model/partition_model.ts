@@ -197,9 +197,9 @@ export class ModelPartition {
 
   /** Whether publishes are rejected. */
   get isFull(): boolean {
-    const isHeld = ({ isCompletion, state, deliveryCount }: ModelMessage) =>
+    const isGated = ({ isCompletion, state, deliveryCount }: ModelMessage) =>
       isCompletion && state === "delayed" && deliveryCount === 0;
-    return this.isAtLimit && this.messages.some((message) => isAlive(message) && !isHeld(message));
+    return this.isAtLimit && this.messages.some((message) => isAlive(message) && !isGated(message));
   }
 
   get isAtLimit(): boolean {
@@ -246,7 +246,7 @@ export class ModelPartition {
   }
 
   /** Whether a message must wait because older messages with its key may be in other partitions. */
-  isHeldBack({ offset, isInOrder }: ModelMessage): boolean {
+  awaitsGrowth({ offset, isInOrder }: ModelMessage): boolean {
     return this.isHolding && (isInOrder || this.keys.has(offset));
   }
 
@@ -796,7 +796,7 @@ export class ModelPartition {
   }
 
   #linesOf(message: ModelMessage): ReadyLists<ModelMessage> {
-    if (this.isHeldBack(message)) return this.#heldBack;
+    if (this.awaitsGrowth(message)) return this.#heldBack;
     return this.keys.has(message.offset) ? this.#readyOfKeys : this.ready;
   }
 

@@ -22,11 +22,13 @@ async function start(
   settings: CreateQueueOptions = {},
   shards = 1,
   jobRecordBytes = 1 << 28,
-  heldLevel?: number,
+  deferredLevel?: number,
 ) {
   const stage = new ScenarioHarness(1, { shards, limits: { machine: { jobRecordBytes } } });
-  if (heldLevel !== undefined) {
-    for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade: true, heldLevel });
+  if (deferredLevel !== undefined) {
+    for (const node of stage.cluster.nodes) {
+      Object.assign(node, { holdsUpgrade: true, deferredLevel });
+    }
   }
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });

@@ -58,8 +58,8 @@ export class ConnectionMemory implements DeliveryMemory, CopyMemory {
   }
 
   /** Reading pauses above this many received bytes that wait for the cluster. */
-  get heldBytesMax(): number {
-    return Math.min(this.#account.shareBytes(TRANSIENT_FACTOR), amqpLimits.heldBytesMax);
+  get pendingBytesMax(): number {
+    return Math.min(this.#account.shareBytes(TRANSIENT_FACTOR), amqpLimits.pendingBytesMax);
   }
 
   get hasTooManyCopies(): boolean {

@@ -15,7 +15,7 @@ export const amqpLimits = {
   /** The frame limit before tuning. */
   handshakeFrameMax: 8 * KIB,
   /** Reading pauses while a connection has this many received bytes that wait for the cluster. */
-  heldBytesMax: 8 * MIB,
+  pendingBytesMax: 8 * MIB,
   /** Deliveries pause while a connection has this many unsent bytes. */
   congestedBytes: 512 * KIB,
   /** The two limits above shrink with the connection's share of the buffers, down to this. */

@@ -43,7 +43,7 @@ export class Transport implements MemoryHolder {
   readonly #parser = new FrameParser();
   readonly #writableCallbacks = new Set<() => void>();
   /** Received bytes that wait for the cluster. */
-  #heldBytes = 0;
+  #pendingBytes = 0;
   /** The bytes of messages that have not fully arrived. */
   #incompleteBytes = 0;
   #incompleteSinceMs: number | undefined;
@@ -105,7 +105,7 @@ export class Transport implements MemoryHolder {
 
   /** See `ChannelContext.hold()`. */
   hold(bytes: number): void {
-    this.#heldBytes += bytes;
+    this.#pendingBytes += bytes;
     if (bytes < 0 && this.#resume !== undefined && !this.#mustPause()) this.#resumeReading();
   }
 
@@ -263,7 +263,8 @@ export class Transport implements MemoryHolder {
 
   #mustPause(): boolean {
     if (this.#isEnding || this.#isClosed) return false;
-    return this.#heldBytes > amqpLimits.scarceBytes && this.#heldBytes > this.memory.heldBytesMax ||
+    return this.#pendingBytes > amqpLimits.scarceBytes &&
+        this.#pendingBytes > this.memory.pendingBytesMax ||
       this.output.unsentBytes > amqpLimits.unsentBytesMax + this.#host.messageBytesMax;
   }
 
@@ -276,7 +277,7 @@ export class Transport implements MemoryHolder {
   #update(): void {
     if (this.#isClosed) return;
     const owner = this.#socket.owner ?? "";
-    this.memory.update(owner, this.#heldBytes + this.#incompleteBytes);
+    this.memory.update(owner, this.#pendingBytes + this.#incompleteBytes);
     this.#host.memory.set(this, owner, this.#incompleteBytes, this.output.unsentBytes);
     if (this.#resume !== undefined && !this.#mustPause()) this.#resumeReading();
     this.#callWritable(false);

@@ -54,13 +54,13 @@ async function start(bytesPerFrame: number, bufferBytes = 2 ** 30) {
 }
 
 Deno.test("reading pauses for the cluster, and that time does not count as missed heartbeats", async () => {
-  const { transport, seen, sendFrame, advance } = await start(amqpLimits.heldBytesMax + 1);
+  const { transport, seen, sendFrame, advance } = await start(amqpLimits.pendingBytesMax + 1);
   transport.heartbeatMs = 1_000;
   await sendFrame();
   await sendFrame();
   await advance(30_000);
   assertEquals([seen.frames, transport.isClosed], [1, false]);
-  transport.hold(-2 * (amqpLimits.heldBytesMax + 1));
+  transport.hold(-2 * (amqpLimits.pendingBytesMax + 1));
   await advance(3_000);
   assertEquals([seen.frames, transport.isClosed], [2, false]);
   await advance(500);
@@ -68,7 +68,7 @@ Deno.test("reading pauses for the cluster, and that time does not count as misse
 });
 
 Deno.test("a closed socket is noticed while reading is paused, also without heartbeats", async () => {
-  const { transport, client, sendFrame, advance } = await start(amqpLimits.heldBytesMax + 1);
+  const { transport, client, sendFrame, advance } = await start(amqpLimits.pendingBytesMax + 1);
   await advance(60_000);
   assertEquals(transport.output.unsentBytes, 0);
   await sendFrame();

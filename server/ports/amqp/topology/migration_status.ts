@@ -69,13 +69,13 @@ function limitsOf({ settings, partitions }: QueueReport, isUpgraded: boolean): Q
     max: total && Math.max(1, Math.floor(total / partitions.length)),
     used: Math.max(...partitions.map(usedBy)),
   });
-  const held = ({ bytesHeld = 0 }: PartitionReport): number => bytesHeld;
+  const storedBytes = ({ bytesHeld = 0 }: PartitionReport): number => bytesHeld;
   const unit = isUpgraded && countsOnlyBodies(settings, FEATURE_LEVEL) ? "bodyBytes" : "bytes";
   return [
     maxMessages > 0 &&
     limit("messages", maxMessages, (one) => one.ready + one.leased + one.delayed),
     maxReady >= 0 && limit("messages", maxReady, ({ ready }) => ready),
-    maxBytes > 0 && limit("bytes", maxBytes, held),
-    maxReadyBytes >= 0 && limit(unit, maxReadyBytes, held),
+    maxBytes > 0 && limit("bytes", maxBytes, storedBytes),
+    maxReadyBytes >= 0 && limit(unit, maxReadyBytes, storedBytes),
   ].filter((one) => one !== false);
 }

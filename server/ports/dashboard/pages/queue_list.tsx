@@ -73,9 +73,9 @@ export function Queues() {
   const viewKey = `${search}\n${filter}\n${sorting.by}\n${sorting.isDescending}`;
   const lastViewKey = useRef(viewKey);
   const names = useMemo(() => {
-    const isHeld = isHovered.current && lastViewKey.current === viewKey && !isSteady;
+    const isFrozen = isHovered.current && lastViewKey.current === viewKey && !isSteady;
     lastViewKey.current = viewKey;
-    return isHeld
+    return isFrozen
       ? shown.current.filter((name) => numbers.queues.has(name))
       : shown.current = sorted(numbers, search, filter, sorting);
   }, [stamp, viewKey]);

@@ -30,7 +30,7 @@ export async function jsonList<Name extends string, T, Json extends object>(
   hold?: (bytes: number) => void,
 ): Promise<Response & JsonResponse<Record<Name, readonly Json[]>>> {
   let unsent = `{${JSON.stringify(name)}:[`;
-  let held = 0;
+  let reserved = 0;
   let count = 0;
   let isComplete = false;
   async function fetchItem(): Promise<void> {
@@ -41,8 +41,8 @@ export async function jsonList<Name extends string, T, Json extends object>(
     } else unsent += (count++ === 0 ? "" : ",") + JSON.stringify(jsonOf(next.value));
     // Count the whole string until the next item is appended, because the slices that `pull()`
     // takes keep it in memory.
-    hold?.(unsent.length - held);
-    held = unsent.length;
+    hold?.(unsent.length - reserved);
+    reserved = unsent.length;
   }
   await fetchItem();
   return streamedResponse("application/json", {

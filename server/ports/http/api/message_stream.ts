@@ -73,7 +73,7 @@ class MessageStream {
   /** Lines whose results are not in `#results` yet, in order. */
   readonly #pending: Line[] = [];
   #pendingBytes = 0;
-  #heldBytes = 0;
+  #reservedBytes = 0;
   #lineCount = 0;
   #stored = 0;
   #rejected = 0;
@@ -175,9 +175,9 @@ class MessageStream {
       this.#results.bytes;
     // A call without a new line only releases memory, so it cannot throw. If results are larger
     // than their lines, the growth is counted with the next line.
-    if (lineBytes === 0 && bytes > this.#heldBytes) return;
-    this.request.hold?.(bytes - this.#heldBytes);
-    this.#heldBytes = bytes;
+    if (lineBytes === 0 && bytes > this.#reservedBytes) return;
+    this.request.hold?.(bytes - this.#reservedBytes);
+    this.#reservedBytes = bytes;
   }
 
   #publish(bytes: Uint8Array): void {

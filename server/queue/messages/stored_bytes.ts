@@ -12,7 +12,7 @@ import { invariant } from "../structures/invariant.ts";
 import { type NumberRanges, type RangeCapture, RangeIndex } from "../structures/range_index.ts";
 
 /** The state of the partition when tracking starts. */
-export interface HeldMessages {
+export interface StoredMessages {
   /** The oldest live offset. */
   readonly lowOffset: number;
   /** The number of messages ever published. */
@@ -30,7 +30,7 @@ interface UnreadyMessages {
 // Shared, because most of the many partitions have no byte limit.
 const NO_SIZES = new RangeIndex();
 
-export class HeldBytes {
+export class StoredBytes {
   #sizes = NO_SIZES;
   #isCounting = false;
   #bytes = 0;
@@ -57,7 +57,7 @@ export class HeldBytes {
   }
 
   /** Starts tracking. Idempotent. */
-  begin({ lowOffset, published, live, bytesPublished }: HeldMessages): void {
+  begin({ lowOffset, published, live, bytesPublished }: StoredMessages): void {
     if (this.#isCounting) return;
     this.#isCounting = true;
     this.#allocate();

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { HeldBytes } from "./held_bytes.ts";
+import { StoredBytes } from "./stored_bytes.ts";
 
 Deno.test("the ready bytes are updated per message, without listing the leases again", () => {
-  const held = new HeldBytes();
+  const held = new StoredBytes();
   let listings = 0;
   const owner = {
     unreadyOffsets() {

@@ -6,7 +6,7 @@
  * All others are sent.
  *
  * Most queues finish growing within a second. During that time, every message for a partition waits
- * behind its held messages, which preserves the call order in each partition.
+ * behind its buffered messages, which preserves the call order in each partition.
  *
  * @module
  */
@@ -16,24 +16,24 @@ import type { Completion } from "./completions.ts";
 import type { Group, MessageRouting, Unsent } from "./redistribution.ts";
 
 /**
- * How long all messages for a partition wait behind its held ones. After that, only those with the
+ * How long all messages for a partition wait behind its buffered ones. After that, only those with the
  * same key do.
  */
 const STRICT_ORDER_MS = 1_000;
 
 /** Messages of one call that wait for one partition. */
-interface Held extends Unsent {
+interface Buffered extends Unsent {
   /** Their keys and deduplication keys. */
   readonly places: readonly string[];
 }
 
-export class HeldBack {
+export class GrowthBuffer {
   /** Whether the publisher is polling for the end of the growth. */
   isAwaited = false;
   readonly #arena = new PublishArena();
   readonly #strictUntilMs: number;
-  #held: Held[] = [];
-  /** The partitions and partitioning keys of the held messages. */
+  #buffered: Buffered[] = [];
+  /** The partitions and partitioning keys of the buffered messages. */
   readonly #partitions = new Set<number>();
   readonly #partitioningKeys = new Set<string>();
   #isStrictOrder = true;
@@ -48,11 +48,11 @@ export class HeldBack {
   }
 
   get isEmpty(): boolean {
-    return this.#held.length === 0;
+    return this.#buffered.length === 0;
   }
 
   /**
-   * Whether messages are held, and all later messages for their partitions must still wait behind
+   * Whether messages are buffered, and all later messages for their partitions must still wait behind
    * them.
    */
   get isStrictOrder(): boolean {
@@ -86,18 +86,18 @@ export class HeldBack {
     const batch = group.messages[0]!.batch.emptyLike(this.#arena);
     for (const { batch: before, at } of group.messages) batch.copyFrom(before, at);
     const places = group.messages.flatMap(({ place }) => place ?? []);
-    const held = { batch, partition: group.partition, places };
-    this.#held.push(held);
-    this.#note(held);
+    const buffered = { batch, partition: group.partition, places };
+    this.#buffered.push(buffered);
+    this.#note(buffered);
   }
 
-  /** Removes and returns all held messages, in order. */
-  take(): Held[] {
+  /** Removes and returns all buffered messages, in order. */
+  take(): Buffered[] {
     return this.#remove(() => true);
   }
 
   /** Removes and returns the messages that have timed out. */
-  takeTimedOut(nowMs: number): Held[] {
+  takeTimedOut(nowMs: number): Buffered[] {
     return this.#remove(({ batch }) => batch.deadlineMs <= nowMs);
   }
 
@@ -106,22 +106,22 @@ export class HeldBack {
     this.#remove(({ batch }) => batch.callOf(0) === call);
   }
 
-  #remove(matches: (held: Held) => boolean): Held[] {
-    const removed: Held[] = [];
-    const left: Held[] = [];
-    for (const one of this.#held) {
+  #remove(matches: (buffered: Buffered) => boolean): Buffered[] {
+    const removed: Buffered[] = [];
+    const left: Buffered[] = [];
+    for (const one of this.#buffered) {
       if (matches(one)) removed.push(one);
       else left.push(one);
     }
     if (removed.length === 0) return removed;
-    this.#held = left;
+    this.#buffered = left;
     this.#partitions.clear();
     this.#partitioningKeys.clear();
     for (const one of left) this.#note(one);
     return removed;
   }
 
-  #note({ partition, places }: Held): void {
+  #note({ partition, places }: Buffered): void {
     this.#partitions.add(partition);
     for (const place of places) this.#partitioningKeys.add(place);
   }
