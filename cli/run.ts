@@ -16,12 +16,14 @@ import { CommandError, UsageError } from "./terminal/failures.ts";
 import type { Flags } from "./flags/flags.ts";
 import { commandHelp, exitCodeHelp, generalHelp, groupHelp, sectionHelp } from "./flags/help.ts";
 import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
-import { unexpandedVariableWarnings } from "./flags/unexpanded_variables.ts";
-import { misspelledVariables } from "./flags/misspelled_variables.ts";
+import {
+  misspelledVariables,
+  unexpandedVariableWarnings,
+  variableName,
+} from "./flags/variables.ts";
 import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
-import { variableName } from "./flags/variables.ts";
 import { version } from "../server/broker/common/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 

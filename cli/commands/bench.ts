@@ -5,7 +5,6 @@
  */
 
 import { benchFlags, type BenchFlagValues, loadsOf } from "./bench_flags.ts";
-import { LiveProgress } from "../bench/live_progress.ts";
 import { type BenchLoad, describeLoad } from "../bench/load.ts";
 import {
   benchJson,
@@ -18,7 +17,11 @@ import { runOnce, type RunResult, type RunSettings } from "../bench/run.ts";
 import { workloadNamed, workloads } from "../bench/workloads/mod.ts";
 import { defineCommand } from "../flags/command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import type { Terminal } from "../terminal/terminal.ts";
+import type { Output, Terminal } from "../terminal/terminal.ts";
+import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../lib/runtime/waiting.ts";
+import { formatCount } from "../terminal/format.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 
 /** Measures one load `runs` times. With `secure`, each TLS run follows a plaintext run. */
 async function measure(
@@ -114,3 +117,44 @@ export const bench = defineCommand({
     return ExitCode.failed;
   },
 });
+
+/** The refresh interval, which is also the window over which the rate is computed. */
+const intervalMs = 500;
+
+/** Shows the current stage and its progress. */
+class LiveProgress implements Disposable {
+  readonly #line: ProgressLine;
+  readonly #stop: (() => void) | undefined;
+  #what = "";
+  #done: () => number = () => 0;
+  #before = 0;
+
+  constructor(output: Output) {
+    this.#line = new ProgressLine(output);
+    if (output.isTerminal) this.#stop = repeat(denoClock, intervalMs, () => this.#show());
+  }
+
+  /** Starts a new stage. */
+  stage(what: string, done: () => number): void {
+    this.#what = what;
+    this.#done = done;
+    this.#before = 0;
+    this.#line.update(() => what);
+  }
+
+  [Symbol.dispose](): void {
+    this.#stop?.();
+    this.#line.clear();
+  }
+
+  #show(): void {
+    const done = this.#done();
+    const rate = Math.max(0, done - this.#before) / (intervalMs / 1_000);
+    this.#before = done;
+    this.#line.update(() =>
+      done === 0
+        ? this.#what
+        : `${this.#what}: ${formatCount(done)} messages, ${formatCount(rate)} /s`
+    );
+  }
+}

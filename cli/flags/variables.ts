@@ -1,5 +1,5 @@
 /**
- * Defines which commands read which `FLOWMQ_…` variables.
+ * Defines which commands read which `FLOWMQ_…` variables, and detects mistakes in them.
  *
  * Every command in a script inherits the script's variables, so making one more command read an
  * existing variable would change what that script does. A variable from an earlier release is
@@ -12,6 +12,11 @@
  *
  * @module
  */
+
+import { editDistance } from "../../lib/text/edit_distance.ts";
+import type { ExplicitValue } from "./arguments.ts";
+import { findUnexpandedVariable } from "./flag_values.ts";
+import type { Flags } from "./flags.ts";
 
 /** The connection flags and the output format, which mean the same for every command. */
 const cluster = "server timeout secureDir token tokenFile tls tlsCa tlsCert tlsKey json";
@@ -137,4 +142,67 @@ export function variableOf(command: string, key: string): string | undefined {
   if (neverVariables.has(key)) return undefined;
   const applies = !releasedKeys.has(key) || (released.get(command) ?? shared).has(key);
   return applies ? variableName(key) : undefined;
+}
+
+const prefix = "FLOWMQ_";
+
+/** Variables that Kubernetes and Docker inject into containers when a service is named `flowmq`. */
+const injectedByContainers =
+  /^FLOWMQ_(.+_)?(SERVICE_(HOST|PORT)(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?|NAME|ENV_.+)$/;
+
+/**
+ * Finds variables whose names are close to a known one. Other names are not reported, because
+ * scripts define their own variables, such as `FLOWMQ_HOME`.
+ *
+ * @example
+ * ```ts
+ * import { assertEquals } from "@std/assert";
+ *
+ * const names = ["PATH", "FLOWMQ_SERVR", "FLOWMQ_HOME", "FLOWMQ_SERVICE_PORT"];
+ * assertEquals(misspelledVariables(names, ["FLOWMQ_SERVER"]), [["FLOWMQ_SERVR", "FLOWMQ_SERVER"]]);
+ * ```
+ */
+export function misspelledVariables(
+  names: readonly string[],
+  known: readonly string[],
+): [name: string, meant: string][] {
+  return names.flatMap((name) => {
+    const isOurs = name.startsWith(prefix) && !known.includes(name) &&
+      !injectedByContainers.test(name);
+    const suggestion = isOurs ? nearest(name, known) : undefined;
+    return suggestion === undefined ? [] : [[name, suggestion]];
+  });
+}
+
+/**
+ * Returns the closest known name. Allows only one edit per five characters after the prefix,
+ * because short names are often similar by chance. Four characters allow a missing or swapped
+ * one, but `HOST` is no misspelling of `POST`.
+ */
+function nearest(name: string, known: readonly string[]): string | undefined {
+  const distanceMax = Math.floor((name.length - prefix.length) / 5);
+  const distances = known.map((one) => ({ one, distance: editDistance(name, one) }));
+  const lettersOf = (text: string): string => [...text].sort().join("");
+  const isSlip = (one: string): boolean =>
+    name.length - prefix.length === 4 &&
+    (one.length > name.length || lettersOf(one) === lettersOf(name));
+  return distances.filter(({ one, distance }) => distance <= (isSlip(one) ? 1 : distanceMax))
+    .sort((a, b) => a.distance - b.distance)[0]?.one;
+}
+
+/**
+ * Warns about `${HOSTNAME}` and the like in a path or address. It is usually a mistake, but cannot
+ * be an error because 0.2.0 used it literally.
+ */
+export function unexpandedVariableWarnings(
+  flags: Flags,
+  given: ReadonlyMap<string, ExplicitValue>,
+): string[] {
+  return [...given].flatMap(([key, { texts, place }]) => {
+    const flag = flags[key];
+    if (flag?.kind !== "value" || !(flag.isPath || flag.valueName.includes("HOST:PORT"))) return [];
+    const variable = findUnexpandedVariable(texts.at(-1)!);
+    if (variable === undefined) return [];
+    return [`${variable} in ${place} is not expanded and is used literally: write its value`];
+  });
 }

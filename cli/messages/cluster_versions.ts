@@ -10,7 +10,7 @@
 import type { NodeStatus } from "../../mod.ts";
 import { LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
 import type { NodeView } from "../../lib/health/cluster_health.ts";
-import { formatNodeIds } from "../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../lib/text/counts.ts";
 import { hasFeature } from "../../server/queue/format/feature_level.ts";
 
 /** A node that blocks or defers the next feature level. */

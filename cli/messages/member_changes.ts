@@ -21,7 +21,7 @@ import type { ListedNode, MemberList } from "../../server/queue/mod.ts";
 import { describeUpgradeBlockers, lostNodeAdvice, versionsOf } from "./cluster_versions.ts";
 import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
-import { formatNodeIds } from "../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../lib/text/counts.ts";
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 

@@ -8,7 +8,7 @@ import { LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
 import { formatMany } from "../terminal/format.ts";
 import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.ts";
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
-import { formatNodeIds } from "../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../lib/text/counts.ts";
 import { formatBytes } from "../../lib/text/sizes.ts";
 
 /** The oldest version that can be upgraded directly to this one. */

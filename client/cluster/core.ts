@@ -22,7 +22,6 @@ import { EventLoop } from "./event_loop.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
-import { BlockedPublishers } from "../common/blocked_publishers.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
 import { Tracing } from "../tracing/tracing.ts";
@@ -181,4 +180,30 @@ export class ClientCore {
     this.sessions.sweep(this.cluster.closed);
     if (this.keepAlive.isActive && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
   };
+}
+
+/**
+ * Tracks whether any publisher of a client waits for disk space or memory, for the `onBlocked`
+ * option.
+ */
+class BlockedPublishers {
+  readonly #blocked = new Set<object>();
+  readonly #listener: (reason: Error | undefined) => void;
+
+  constructor(listener: (reason: Error | undefined) => void) {
+    this.#listener = listener;
+  }
+
+  has(publisher: object): boolean {
+    return this.#blocked.has(publisher);
+  }
+
+  /** Records why a publisher waits, or that it does not. */
+  set(publisher: object, reason: Error | undefined): void {
+    const wasBlocked = this.#blocked.size > 0;
+    if (reason === undefined) this.#blocked.delete(publisher);
+    else this.#blocked.add(publisher);
+    // Deferred, so that a listener that throws cannot interrupt the client's sweep.
+    if (wasBlocked !== this.#blocked.size > 0) queueMicrotask(() => this.#listener(reason));
+  }
 }

@@ -1,5 +1,5 @@
 /**
- * Cryptographically secure random values.
+ * Cryptographically secure random values, and generated ids.
  *
  * @module
  */
@@ -17,4 +17,9 @@ export function randomHex(
   bytes: number,
 ): string {
   return Array.from(secureRandom(bytes), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** Returns a short random id, long enough to be unique within a queue. */
+export function randomId(random: () => number): string {
+  return Array.from({ length: 8 }, () => Math.floor(random() * 36).toString(36)).join("");
 }

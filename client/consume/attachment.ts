@@ -25,7 +25,6 @@ import {
 import { upgradeError } from "../common/upgrade_error.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
-import { detachOrphan } from "./orphaned_consumer.ts";
 import type { Settler } from "./settler.ts";
 
 /**
@@ -325,4 +324,30 @@ export class Attachment {
     }
     this.#owner.finish();
   }
+}
+
+/**
+ * Detaches a consumer that has failed in the client, but may still exist in the cluster. Retries in
+ * the background, until the cluster responds or the session ends.
+ */
+function detachOrphan(session: Session, consumerId: number, partitionId: number): void {
+  const remove = (): void => session.remove(member);
+  const member: SessionMember = {
+    attaching() {},
+    down() {},
+    ready() {
+      const connection = session.connection!;
+      const { id: sessionId, shard } = session;
+      connection.request({ kind: "detachConsumer", sessionId, consumerId, partitionId }, shard)
+        .then(remove, (thrown) => {
+          const error = asFlowMQError(thrown);
+          if (needsAttach(error)) session.reattach(connection, error);
+          else remove();
+        });
+    },
+    sessionExpired: remove,
+    denied: remove,
+    clusterReplaced: remove,
+  };
+  session.add(member);
 }

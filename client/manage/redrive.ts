@@ -32,7 +32,7 @@ import { parseJobId } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-import { randomId } from "../common/random_id.ts";
+import { randomId } from "../common/secure_random.ts";
 import { type DeadLetterLocation, inEachLocation } from "./dead_letter_location.ts";
 import { locateDeadLetters, peekDeadLetters } from "./dead_letters.ts";
 import type { MessagePrecondition } from "./message_by_id.ts";

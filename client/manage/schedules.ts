@@ -19,7 +19,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
-import { randomId } from "../common/random_id.ts";
+import { randomId } from "../common/secure_random.ts";
 import {
   type CheckedSchedule,
   checkSchedule,

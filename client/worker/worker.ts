@@ -33,7 +33,6 @@ import { validationFailureOf } from "../consume/schema_validation.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { Job, type JobHost, type JobResult, unwindMs } from "./job.ts";
 import { isTransient, JobSource } from "./job_source.ts";
-import { JobSpans } from "./job_spans.ts";
 import {
   type CheckedWorkOptions,
   checkWorkOptions,
@@ -41,6 +40,8 @@ import {
   type WorkOptions,
   type WorkReport,
 } from "./work_options.ts";
+import type { GuardedSpan } from "../tracing/guarded_span.ts";
+import type { Tracing } from "../tracing/tracing.ts";
 
 /** Runs a worker until it stops; see `Queue.work()`. */
 export async function work<Value>(
@@ -420,5 +421,37 @@ class Worker implements ClientPart, JobHost {
     await withTimeout(reported, this.#core.runtime.clock, unwindMs, undefined);
     this.#counts[isDetached ? "returned" : "lost"] += this.#unreleased;
     this.#counts.lost += this.#jobs.size;
+  }
+}
+
+/**
+ * The process spans of a worker. A span lasts from the call of the handler until the message is
+ * settled, or is left to be redelivered.
+ */
+class JobSpans {
+  readonly #tracing: Tracing;
+  readonly #spans = new Map<Job, GuardedSpan>();
+
+  constructor(tracing: Tracing) {
+    this.#tracing = tracing;
+  }
+
+  /** Runs a job with its span as the active one. */
+  run(job: Job, handler: JobHandler): void {
+    const span = this.#tracing.startJob(job.delivery);
+    this.#spans.set(job, span);
+    this.#tracing.run(span, () => job.run(handler));
+  }
+
+  /** Returns a function that runs a task with the job's span as the active one. */
+  end(job: Job, result: JobResult): (task: () => void) => void {
+    const span = this.#spans.get(job)!;
+    this.#spans.delete(job);
+    span.set(() => ({ "messaging.flowmq.job.outcome": result.count }));
+    // After an abort, the handler's own error is often just "The operation was aborted".
+    if (job.isAborted && result.count !== "acked") span.fail(job.aborter.signal.reason);
+    else if ("error" in result) span.failWithException(result.error);
+    span.end();
+    return (task) => this.#tracing.run(span, task);
   }
 }

@@ -5,8 +5,7 @@
  */
 
 import { NO_COPY, shellWord } from "../text/corruption_advice.ts";
-import { formatMany } from "../text/counts.ts";
-import { formatNodeIds } from "../text/node_names.ts";
+import { formatMany, formatNodeIds } from "../text/counts.ts";
 import type { CorruptData, NodeStatus } from "../wire/mod.ts";
 
 /** More findings would hide the cluster's other problems. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatNodeIds } from "../text/node_names.ts";
+import { formatNodeIds } from "../text/counts.ts";
 import type { NodeStatus, ReplicaIncident } from "../wire/mod.ts";
 
 /** A `Finding` of `findings.ts`. */

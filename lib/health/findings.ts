@@ -5,7 +5,7 @@
  */
 
 import type { Verdict } from "../../server/queue/format/resources.ts";
-import { formatNodeIds } from "../text/node_names.ts";
+import { formatNodeIds } from "../text/counts.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";

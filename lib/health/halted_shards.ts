@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatNodeIds } from "../text/node_names.ts";
+import { formatNodeIds } from "../text/counts.ts";
 import type { FailedEntry, NodeStatus } from "../wire/mod.ts";
 import type { ClusterHealth } from "./cluster_health.ts";
 

@@ -1,5 +1,5 @@
 /**
- * Formats counts for sentences and tables.
+ * Formats counts and node ids for sentences and tables.
  *
  * @module
  */
@@ -12,4 +12,10 @@ export function formatCount(count: number): string {
 /** Formats a count with its noun: `1 node`, `3 nodes`. Pass `many` for an irregular plural. */
 export function formatMany(count: number, one: string, many = one + "s"): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
+}
+
+/** `node 3`, or `nodes 1, 2 and 3`. */
+export function formatNodeIds(ids: readonly number[]): string {
+  if (ids.length === 1) return `node ${ids[0]}`;
+  return `nodes ${ids.slice(0, -1).join(", ")} and ${ids.at(-1)}`;
 }

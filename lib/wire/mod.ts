@@ -38,7 +38,6 @@ export * from "./peers/peer_messages.ts";
 export * from "./commands/publish_batch.ts";
 export type * from "./messages/queue_messages.ts";
 export * from "./peers/raft_messages.ts";
-export * from "./peers/replica_notices.ts";
 export * from "./peers/relay_messages.ts";
 export * from "./commands/replay_header.ts";
 export * from "./commands/request_headers.ts";

@@ -24,7 +24,7 @@ import { clusterCommand, type ClusterValues } from "../../messages/cluster_comma
 import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
-import { formatNodeIds } from "../../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/counts.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";

@@ -19,7 +19,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
-import { formatNodeIds } from "../../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/counts.ts";
 import {
   brokenQueuesOf,
   corruptSources,

@@ -25,7 +25,7 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import { changeLine } from "../../messages/member_changes.ts";
-import { formatNodeIds } from "../../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/counts.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import {
   formatBytes,

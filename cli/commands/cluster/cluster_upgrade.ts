@@ -30,7 +30,7 @@ import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
 import { coreOf } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
-import { formatNodeIds } from "../../../lib/text/node_names.ts";
+import { formatNodeIds } from "../../../lib/text/counts.ts";
 
 const POLL_MS = 100;
 

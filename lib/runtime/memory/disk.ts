@@ -27,7 +27,6 @@ import {
   loseNames,
   type Node,
 } from "./disk_state.ts";
-import { copyOf } from "./slab.ts";
 
 export type { DiskCounts };
 
@@ -489,4 +488,29 @@ function partsOf(path: string): string[] {
 
 function notFound(path: string): SystemError {
   return new SystemError("ENOENT", `${path} does not exist`);
+}
+
+const slabBytes = 256 << 10;
+
+/** Copies of at least this size get their own allocation. */
+const bigBytes = 16 << 10;
+
+let slab = new Uint8Array(slabBytes);
+let slabUsed = 0;
+
+/**
+ * Copies bytes into large shared blocks. Allocating a typed array costs more than copying the few
+ * hundred bytes of a typical packet or disk write. Returns a private copy of `bytes`.
+ */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  const { length } = bytes;
+  if (length >= bigBytes) return bytes.slice();
+  if (slabUsed + length > slabBytes) {
+    slab = new Uint8Array(slabBytes);
+    slabUsed = 0;
+  }
+  const copy = slab.subarray(slabUsed, slabUsed + length);
+  copy.set(bytes);
+  slabUsed += length;
+  return copy;
 }

@@ -14,7 +14,6 @@
  */
 
 import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
-import { stringBytes } from "../structures/string_bytes.ts";
 import type { Fingerprint } from "./fingerprint.ts";
 
 export const ROW_BITS = 10;
@@ -291,4 +290,14 @@ function write(view: DataView, at: number, width: number, difference: number): v
   else if (width === 2) view.setInt16(at, difference, true);
   else if (width === 4) view.setInt32(at, difference, true);
   else if (width === 8) view.setFloat64(at, difference, true);
+}
+
+const STRING_HEADER_BYTES = 16;
+
+/** V8 uses two bytes for every character of a string that has one beyond Latin-1. */
+const WIDE = /[\u0100-\uffff]/;
+
+/** The memory of a string, for tables that keep user text. */
+function stringBytes(text: string): number {
+  return STRING_HEADER_BYTES + Math.ceil(text.length * (WIDE.test(text) ? 2 : 1) / 8) * 8;
 }

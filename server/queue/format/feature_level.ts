@@ -200,7 +200,7 @@ export const FEATURES = {
   segmentIndexes: 4,
   /** A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`). */
   skippedPublishes: 4,
-  /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */
+  /** Replicas check each other (`peer_messages.ts`), and the state records when terms began. */
   replicaChecks: 4,
   /** Large changes of settings and releases of leases run in slices (`bulk_change.ts`). */
   bulkChanges: 4,

@@ -21,7 +21,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import type { Counters } from "./counters.ts";
 import type { Random } from "./random.ts";
-import { copyOf } from "../../../lib/runtime/memory/slab.ts";
+import { copyOf } from "../../../lib/runtime/memory/disk.ts";
 
 /** Fault probabilities per frame. */
 export interface FrameFaults {

@@ -8,7 +8,7 @@ import type { ByteStream } from "../../../lib/runtime/runtime.ts";
 import type { FrameShuffler } from "./frame_shuffler.ts";
 import type { Network } from "./network.ts";
 import { type Packet, Pipe } from "./pipe.ts";
-import { copyOf } from "../../../lib/runtime/memory/slab.ts";
+import { copyOf } from "../../../lib/runtime/memory/disk.ts";
 import type { DeathCause, Process } from "./world.ts";
 
 /** One end of a connection. */

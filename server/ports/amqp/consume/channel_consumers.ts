@@ -14,11 +14,11 @@ import { hasCode } from "../../../../client/internal.ts";
 import { withTimeout } from "../../../../lib/runtime/waiting.ts";
 import type { QueueInfo } from "../../../../lib/wire/mod.ts";
 import type { Method, MethodOf } from "../codec/mod.ts";
-import type { ChannelContext } from "../common/context.ts";
+import type { ChannelContext, ConnectionContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { AbandonedQueues, consumersExpired } from "../topology/lost_sessions.ts";
-import { queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
+import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
 import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
@@ -27,8 +27,8 @@ import type { PartitionReader, ReaderHost } from "./partition_reader.ts";
 import { PendingSettles } from "./pending_settles.ts";
 import { QueuePoller } from "./queue_poller.ts";
 import { ACK, QueueReader, REJECT, type Settlement } from "./queue_reader.ts";
-import { RecentLookup } from "./recent_lookup.ts";
 import { type UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
+import type { Clock } from "../../../../lib/runtime/runtime.ts";
 
 /** The most consumers that a channel may have. */
 export const CONSUMERS_MAX = 10_000;
@@ -365,5 +365,41 @@ export class ChannelConsumers {
       "CONNECTION_FORCED",
       `${what} timed out after ${this.#timeoutMs} ms: check the cluster with flowmq cluster status`,
     );
+  }
+}
+
+/** A consumer keeps the settings that it starts with, which may be this much older than it is. */
+const LOOKUP_AGE_MS_MAX = 100;
+
+/**
+ * Lets the consumers that a connection starts together share one queue lookup, which costs as much
+ * as attaching one.
+ */
+class RecentLookup {
+  readonly #clock: Clock;
+  #last: { name: string; atMs: number; queue: Promise<QueueInfo | undefined> } | undefined;
+
+  constructor(connection: ConnectionContext) {
+    this.#clock = connection.port.clock;
+  }
+
+  /** Makes a new lookup; see {@linkcode findQueue}. */
+  find(channel: ChannelContext, given: string): Promise<QueueInfo> {
+    const name = queueNameOf(channel, given);
+    const queue = findQueue(channel, name, { needs: "consume" });
+    this.#last = { name, atMs: this.#clock.monotonic(), queue: queue.catch(() => undefined) };
+    return queue;
+  }
+
+  /** The result of the last lookup, if it is recent, is for this queue, and succeeds. */
+  get(name: string): Promise<QueueInfo | undefined> | undefined {
+    const last = this.#last;
+    const isRecent = last?.name === name &&
+      this.#clock.monotonic() - last.atMs <= LOOKUP_AGE_MS_MAX;
+    return isRecent ? last.queue : undefined;
+  }
+
+  forget(): void {
+    this.#last = undefined;
   }
 }

@@ -15,13 +15,15 @@ import { Card, Figure } from "../components/common.tsx";
 import { Tenants } from "../components/tenants.tsx";
 import { useResource } from "../state/resource.ts";
 import { clusterStats, live, rateSamples } from "../state/live.ts";
-import { cluster } from "../state/nodes.ts";
+import { cluster, serverFlag } from "../state/nodes.ts";
 import { link, queueLink, topicLink } from "../state/route.ts";
 import { hasDeadLetters, isCollector, totalDeadLetters } from "../state/dead_letter_counts.ts";
 import { compactCount, count, rate, size } from "../format/numbers.ts";
 import { ratesOf, series } from "../format/series.ts";
 import { Queues } from "./queue_list.tsx";
-import { Welcome } from "./welcome.tsx";
+import { hasPermission } from "../state/session.ts";
+import { NewQueue } from "./new_queue.tsx";
+import { Publish } from "./publish.tsx";
 
 export function Overview() {
   if (live.value === undefined) return <AwaitingQueues />;
@@ -225,4 +227,22 @@ function nodeCaptionOf(node: LiveNodeStats, own: number | undefined): string | n
   if (node.membership !== undefined && node.membership !== "member") return node.membership;
   if (node.isDrained === true) return "drained";
   return node.id === own ? "this node" : node.address;
+}
+
+/** The empty state, shown while there are no queues. */
+function Welcome() {
+  const here = location.href.replace(/#.*/, "");
+  return (
+    <Card title="No queues yet">
+      <p>
+        A queue is created when you first publish to it. Publish a message here, or from a terminal:
+      </p>
+      <pre>{`flowmq pub greetings hello${serverFlag()}
+curl ${here}v1/queues/greetings/messages -d hello`}</pre>
+      <p class="choices">
+        {hasPermission("manage") && <NewQueue />}
+        {hasPermission("publish") && <Publish kind="main" />}
+      </p>
+    </Card>
+  );
 }

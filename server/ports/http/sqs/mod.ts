@@ -2,7 +2,7 @@
  * The Amazon SQS API. SQS clients use FlowMQ by changing their endpoint.
  *
  * One port serves both the JSON and the query protocol. `protocol/shapes.ts` declares the input and
- * output of each action, and `operations.ts` implements it.
+ * output of each action, and `OPERATIONS` implements it.
  *
  * @module
  */
@@ -12,13 +12,16 @@ import { RETRY_AFTER_S } from "../common/problem.ts";
 import { pathOf } from "../common/host.ts";
 import { readBytes } from "../common/body.ts";
 import { callerOf, signerOf } from "./protocol/caller.ts";
-import { Call } from "./protocol/call.ts";
+import { Call, type Operations } from "./protocol/call.ts";
 import { missing, SqsError, sqsErrorOf } from "./protocol/errors.ts";
 import { jsonActionOf, jsonError, jsonResponse, readJsonInput } from "./protocol/json_protocol.ts";
-import { isAdministrative, OPERATIONS } from "./operations.ts";
 import { readForm, readQueryInput, xmlError, xmlResponse } from "./protocol/query_protocol.ts";
 import { type ActionName, ACTIONS, shapeOf } from "./protocol/shapes.ts";
 import type { TextResponse } from "../common/response.ts";
+import { messageActions } from "./messages/mod.ts";
+import { moveTaskActions } from "./move_tasks.ts";
+import { ACCOUNT } from "./protocol/queue_url.ts";
+import { queueActions } from "./queues/mod.ts";
 
 /** Escaping can expand a character sixfold in JSON and ninefold in a form. */
 const ESCAPED_MAX = 9;
@@ -96,4 +99,29 @@ function checkRequiredParameters(
     if (input[name] !== undefined) continue;
     throw missing(name);
   }
+}
+
+/** The implementations of the SQS actions. */
+const OPERATIONS: Operations = {
+  ...queueActions,
+  ...messageActions,
+  ...moveTaskActions,
+
+  // Terraform and other tools call this action of STS to validate their credentials.
+  async GetCallerIdentity(call) {
+    const { user } = await call.client.whoAmI(call.wait);
+    const resource = user === undefined ? "root" : `user/${user}`;
+    return {
+      Arn: `arn:aws:iam::${ACCOUNT}:${resource}`,
+      UserId: user ?? ACCOUNT,
+      Account: ACCOUNT,
+    };
+  },
+};
+
+/**
+ * Whether an action can change the cluster in ways that are audited, and so needs a private client.
+ */
+function isAdministrative(action: string): boolean {
+  return !Object.hasOwn(messageActions, action) && !/^(Get|List)/.test(action);
 }

@@ -1,20 +1,22 @@
 /**
- * `flowmq config check`: validates a node's config file.
+ * `flowmq config check` and `flowmq config print`: a node's config file and effective settings.
  *
  * @module
  */
 
-import { resolveFlagValues } from "../flags/arguments.ts";
+import { type ExplicitValue, resolveFlagValues } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
 import { configFlag, jsonFlag } from "../flags/common_arguments.ts";
 import { type ConfigFile, type ConfigProblem, readConfig } from "../flags/config_file.ts";
-import { unexpandedVariableWarnings } from "../flags/unexpanded_variables.ts";
+import { unexpandedVariableWarnings } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
 import { membersOf } from "../node/node_addressing.ts";
 import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { nodeSettings } from "./serve.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { settingJson, settingsText } from "../flags/config_text.ts";
 
 /** Reports a `node` setting that is not in the file's `cluster` setting. */
 function membershipProblems({ settings }: ConfigFile): ConfigProblem[] {
@@ -75,6 +77,37 @@ export const configCheck = defineCommand({
           : undefined,
       ],
       exitCode: problems.length === 0 ? ExitCode.ok : ExitCode.failed,
+    };
+  },
+});
+
+export const configPrint = defineCommand({
+  name: "config print",
+  summary: "Show a node's effective settings and the source of each",
+  synonyms: ["config show", "config dump", "config get", "config ls", "config list"],
+  description: [
+    "Accepts the flags and environment variables of flowmq serve, and shows the settings " +
+    "that a node would start with. A flag overrides a variable, a variable overrides the " +
+    "--config file, and the file overrides the default.",
+    "The output is a valid --config file. Defaults appear as comments, and secrets are " +
+    "omitted.",
+  ],
+  positionals: [],
+  flags: { ...nodeSettings, config: configFlag, json: jsonFlag },
+  settings: nodeSettings,
+  examples: {
+    "flowmq config print > flowmq.toml": "Generate a config file to start from.",
+    "flowmq config print --config /etc/flowmq/flowmq.toml":
+      "Show the settings that result from this file and the current environment.",
+  },
+
+  run({ flags: values, given }) {
+    const found: ReadonlyMap<PropertyKey, ExplicitValue> = given;
+    const defaultText = formatAddress(membersOf(values, given).peerListen);
+    const settings = { ...nodeSettings, peer: { ...nodeSettings.peer, defaultText } };
+    return {
+      json: Object.entries(settings).map(([key, flag]) => settingJson(key, flag, found.get(key))),
+      text: settingsText(settings, given),
     };
   },
 });
