@@ -346,7 +346,7 @@ Deno.test("flowmq serve --config starts a node with the settings of the file", a
 
 Deno.test("the config files in the docs are valid", async () => {
   const page = await Deno.readTextFile(
-    new URL("../../docs/operations/configuration.md", import.meta.url),
+    new URL("../../docs/operations/deployment.md", import.meta.url),
   );
   const files = [...page.matchAll(/```toml\n(.*?)```/gs)].map(([, text]) => text!);
   assert(files.length > 0);

@@ -1,5 +1,5 @@
 # Scales the Deployment `worker` with the waiting and running jobs of the queue `orders`.
-# Prometheus must scrape /metrics/detailed?queue=orders on every node. See docs/operations/autoscaling.md.
+# Prometheus must scrape /metrics/detailed?queue=orders on every node. See docs/operations/kubernetes.md#autoscaling-workers-with-keda.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

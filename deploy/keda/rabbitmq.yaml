@@ -1,5 +1,5 @@
 # Scales the Deployment `worker` with the waiting and running jobs of the queue `orders`, without
-# Prometheus. The Secret `flowmq-keda` has the keys `username` and `password`. See docs/operations/autoscaling.md.
+# Prometheus. The Secret `flowmq-keda` has the keys `username` and `password`. See docs/operations/kubernetes.md#autoscaling-workers-with-keda.
 apiVersion: keda.sh/v1alpha1
 kind: TriggerAuthentication
 metadata:

@@ -1,5 +1,5 @@
 /**
- * The cutover and the rollback of docs/clients/migrating.md, while Celery and amqplib programs run, and
+ * The cutover and the rollback of docs/clients/migrating-from-rabbitmq.md, while Celery and amqplib programs run, and
  * the command and a leader are killed.
  *
  * @module
