@@ -36,8 +36,8 @@ const queries = board.panels.flatMap(({ title, targets }) =>
   })
 );
 
-Deno.test("alerts and dashboard use only metrics that docs/operations/monitoring.md lists", async () => {
-  const page = await Deno.readTextFile(`${repositoryRoot}docs/operations/monitoring.md`);
+Deno.test("alerts and dashboard use only metrics that docs/reference/metrics.md lists", async () => {
+  const page = await Deno.readTextFile(`${repositoryRoot}docs/reference/metrics.md`);
   const known = new Set(
     [...page.matchAll(/^[|-] `(\w+)`(?: +\| (•))?/gm)].flatMap(([, name, mark = ""]) =>
       mark === "" ? [`flowmq_${name}`] : [`flowmq_${name}`, `flowmq_queue_${name}`]

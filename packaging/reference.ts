@@ -339,7 +339,7 @@ function limitsPage(): string {
   return page(
     "Limits",
     "Each value is a maximum unless its row says otherwise. [Queue settings](queue-settings.md) has the range of " +
-      "each setting, and [HTTP API](../clients/http.md#limits) has the connection limits of the HTTP port.",
+      "each setting, and [HTTP reference](http.md#limits) has the connection limits of the HTTP port.",
     ...Object.entries(sections).flatMap(([title, limits]) => [
       `## ${title}`,
       table(["Limit", "Value"], Object.entries(limits)),

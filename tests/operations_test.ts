@@ -51,8 +51,8 @@ Deno.test("docs/reference/protocol.md has the permission of every request", () =
   }
 });
 
-Deno.test("docs/operations/security.md lists exactly the audited requests", () => {
-  const page = Deno.readTextFileSync(`${repositoryRoot}docs/operations/security.md`);
+Deno.test("docs/reference/fields.md lists exactly the audited requests", () => {
+  const page = Deno.readTextFileSync(`${repositoryRoot}docs/reference/fields.md`);
   const [, list] = page.match(/^The audited actions are:\n\n([^]*?)\n\n/m)!;
   const names = list!.match(/(?<=`)\w+(?=`)/g)!;
   assertEquals(new Set(names.filter((name) => name !== "secureAdmin")), new Set(AUDITED_KINDS));

@@ -1,4 +1,4 @@
-/** Runs the recipes that docs/clients/rabbitmq.md gives for RabbitMQ's policy keys. */
+/** Runs the recipes that docs/reference/rabbitmq.md gives for RabbitMQ's policy keys. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
@@ -7,8 +7,8 @@ import { repositoryRoot } from "../paths.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
 
-const manual = await Deno.readTextFile(`${repositoryRoot}docs/clients/rabbitmq.md`);
-const section = manual.split("### Policies")[1]!.split("\n#")[0]!;
+const manual = await Deno.readTextFile(`${repositoryRoot}docs/reference/rabbitmq.md`);
+const section = manual.split("## Policies")[1]!.split("\n#")[0]!;
 const recipes = new Map(
   section.matchAll(/^\| `(.+?)` +\| `(.+?)`/gm).map(([, key, flags]) => [key!, flags!]),
 );

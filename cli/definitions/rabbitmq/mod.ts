@@ -1,6 +1,6 @@
 /**
  * Converts RabbitMQ's `definitions.json` to definitions. It is pure, and lists whatever it cannot
- * map exactly (`docs/clients/migrating-from-rabbitmq.md`).
+ * map exactly (`docs/reference/rabbitmq-import.md`).
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The logins that move queues from another broker (`docs/clients/rabbitmq.md`).
+ * The logins that move queues from another broker (`docs/reference/rabbitmq.md`).
  *
  * Their messages are already routed, so they all go to one queue, and keep their exchange, routing key
  * and `user-id`. RabbitMQ's shovel can send the original exchange only as the exchange, so its login

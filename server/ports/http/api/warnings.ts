@@ -21,7 +21,7 @@ import type { GivenSettings } from "../../../queue/format/settings.ts";
 import type { Tags } from "../../../queue/format/tags.ts";
 import type { HttpResponse } from "../common/response.ts";
 
-/** Stable codes, listed in docs/clients/http.md. */
+/** Stable codes, listed in docs/reference/http.md. */
 export type WarningCode =
   | "body-ignored"
   | "field-ignored"

@@ -144,13 +144,13 @@ Deno.test("each message is counted by one node", async () => {
   });
 });
 
-Deno.test("docs/operations/monitoring.md has all metrics", async () => {
+Deno.test("docs/reference/metrics.md has all metrics", async () => {
   await using cluster = await TestCluster.start(1);
   const node = cluster.nodes.get(1)!;
   const { clusterId } = node;
   const status = { ...node.status(), certificateEndsAtMs: 0 };
   const all = nodeMetrics({ status, clusterId, threads: await node.measure({}) });
-  const page = await Deno.readTextFile(`${repositoryRoot}docs/operations/monitoring.md`);
+  const page = await Deno.readTextFile(`${repositoryRoot}docs/reference/metrics.md`);
   const rows = [...page.matchAll(/^(?:\| `(\w+)` +\| (•| ) +\||- `(\w+)`)/gm)]
     .map(([, name, mark, item]) => ({ name: name ?? item!, isOfQueues: mark === "•" }));
   assertEquals(
