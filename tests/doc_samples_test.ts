@@ -11,6 +11,7 @@ import { repositoryRoot } from "./paths.ts";
 const PAGES = [
   "../README",
   "patterns/batches",
+  "clients/deno-kv",
   "guide/deduplication",
   "guide/getting-started",
   "guide/jobs",
@@ -27,6 +28,7 @@ const PAGES = [
 
 /** The names that a sample may use without declaring them. */
 const GLOBALS = `
+/// <reference lib="deno.unstable" />
 import type { Client } from "@flowmq/flowmq";
 declare global {
   const client: Client;
