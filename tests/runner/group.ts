@@ -34,6 +34,8 @@ const TEST_ARGUMENTS = [
   "--config=deno.json",
   // `deno task check` checks the types of the tests and the examples.
   "--no-check",
+  // The groups already use every core, and parallel collection takes more CPU time in total.
+  "--v8-flags=--single-threaded-gc",
   "--preload=tests/guards.ts",
   "--preload=tests/fixed_seed.ts",
 ];
