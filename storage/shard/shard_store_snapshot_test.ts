@@ -440,7 +440,7 @@ Deno.test("StagedShard accepts only entries that follow its last one", async () 
   assertThrows(() => staged.append(foreign(39, 41)), MalformedRecordError);
   assertThrows(() => staged.append(received([entryAt(41, 1)])), MalformedRecordError);
   staged.append(foreign(45, 50));
-  assertEquals([...staged.held.from(0)].length, 20);
+  assertEquals([...staged.indexes.from(0)].length, 20);
   assertEquals(await rig.clock.run(staged.finish(1, pause)), false, "the state is missing");
   await rig.clock.run(staged.discard());
   assertEquals(rig.names().filter((name) => name.startsWith("log-")), []);

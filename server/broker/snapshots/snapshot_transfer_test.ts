@@ -234,14 +234,14 @@ class Pair implements AsyncDisposable {
 }
 
 function checkArrived({ arrived, leaderStore, followerStore }: Pair): void {
-  const { log, stored, held } = arrived!.staged;
+  const { log, stored, indexes } = arrived!.staged;
   assertEquals([log.firstIndex, log.lastIndex], [SNAPSHOT_INDEX + 1, SNAPSHOT_INDEX]);
   assertEquals(stored?.index, SNAPSHOT_INDEX);
   assertEquals(arrived!.machine.sessions().length, 1);
-  assertEquals([held.size, held.has(778), held.has(779)], [201, true, false]);
+  assertEquals([indexes.size, indexes.has(778), indexes.has(779)], [201, true, false]);
   void followerStore.installSnapshot({ term: 1, vote: 0, commit: 0 }, arrived!.staged);
   assertEquals(followerStore.reachIndex, NEEDED_INDEX);
-  for (const index of held.from(0)) {
+  for (const index of indexes.from(0)) {
     assertEquals(followerStore.entry(index).data, leaderStore.entry(index).data);
   }
 }

@@ -55,7 +55,7 @@ export class EmbeddedArtifact<T> {
 }
 
 async function buildFromSource(name: string): Promise<string> {
-  const script = new URL(`../../packaging/${name}`, import.meta.url);
+  const script = new URL(`../../../../packaging/${name}`, import.meta.url);
   if (script.protocol !== "file:") throw new Error("the source files are not available locally");
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: ["run", "--quiet", "--allow-all", "--no-lock", script.href],
