@@ -497,7 +497,7 @@ function clientOptionsPage(symbols: readonly DocSymbol[]): string {
   };
   return page(
     "Client options",
-    "These are the option types that the client exports. `deno doc mod.ts` describes every method.",
+    "These are the option types that the client exports. `deno doc http://127.0.0.1:7401/client.js` describes every method.",
     ...[...names].flatMap((name) => {
       const declaration = symbols.find((symbol) => symbol.name === name)?.declarations[0];
       if (declaration === undefined) throw new Error(`mod.ts does not export ${name}`);

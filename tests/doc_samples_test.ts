@@ -53,7 +53,10 @@ Deno.test("the samples of the user guide type-check", async () => {
     for (const [name, code] of files) {
       await Deno.writeTextFile(
         `${folder}/${name}`,
-        code.replace('"@flowmq/flowmq"', `"file://${repositoryRoot}mod.ts"`)
+        code.replace(
+          /"(@flowmq\/flowmq|https:\S+\/client\/\S+)"/,
+          `"file://${repositoryRoot}mod.ts"`,
+        )
           .replace('"zod"', '"npm:zod@4"'),
       );
     }

@@ -25,7 +25,11 @@ import {
   hasCode,
   redriveFailure,
 } from "../../../client/internal.ts";
-import { deadLetterQueueOf, isDeadLetterQueue } from "../../../server/queue/format/queue_name.ts";
+import {
+  deadLetterQueueOf,
+  isDeadLetterQueue,
+  sourceQueueOf,
+} from "../../../server/queue/format/queue_name.ts";
 import {
   deadLetterInfoJson,
   deadLetterJson,
@@ -348,7 +352,9 @@ export async function checkSourceQueue(
     );
   }
   if (isDeadLetterQueue(name) && names.has(name) && queue !== name) {
-    throw new UsageError(`queue ${name} is a dead-letter queue: name its source queue instead`);
+    throw new UsageError(
+      `queue ${name} is a dead-letter queue: name its source queue instead, ${sourceQueueOf(name)}`,
+    );
   }
   if (!names.has(name) && !names.has(queue)) throw new QueueNotFoundError(name);
 }

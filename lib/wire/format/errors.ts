@@ -42,7 +42,7 @@ export class LaterVersionError extends MalformedFrameError {
 export class UnexpectedTlsError extends MalformedFrameError {
   constructor() {
     super(
-      "Cannot read a frame: the other side uses TLS (see --tls-ca, or --peer-tls-cert between nodes)",
+      "Cannot read a frame: the other side uses TLS (see the tls option of connect(), --tls-ca, or --peer-tls-cert between nodes)",
     );
   }
 }

@@ -93,7 +93,8 @@ export function loginDenial(tokenHash: string | undefined): Denial {
   return tokenHash === undefined
     ? {
       name: "loginRequired",
-      message: "This cluster requires authentication: pass a token with --token or FLOWMQ_TOKEN",
+      message: "This cluster requires authentication: pass a token with --token or FLOWMQ_TOKEN " +
+        "(in a program: the token option of connect())",
     }
     : {
       name: "loginFailed",

@@ -104,8 +104,6 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   });
 }
 
-/** A refused demand is kept, so this closure must not share a scope with the frame. */
-
 const LOG_TIME_LAG_MS = 1_000;
 
 /** Rate limits refill in log time, which does not advance while a shard rejects every request. */
