@@ -370,7 +370,7 @@ Deno.test("a cluster that defers its upgrade rejects a newer backup before it ch
       for (const name of names) assertEquals(await textsIn(client, name), ["of today"]);
       await call(["backup", older]);
       assertEquals((await call(["restore", older, "--replace"])).code, ExitCode.ok);
-    }, { shards: 1, holdsUpgrade: true, deferredLevel: 2 });
+    }, { shards: 1, holdsUpgrade: true, heldLevel: 2 });
   }));
 
 Deno.test("a restore reports the temporary queues that it skips, and restored auto-delete queues", () =>

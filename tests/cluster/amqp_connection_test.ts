@@ -404,7 +404,7 @@ Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", asy
   await using amqp = await AmqpCluster.start(1, {
     shards: 1,
     holdsUpgrade: true,
-    deferredLevel: 2,
+    heldLevel: 2,
   });
   await using client = await amqp.cluster.connect();
   await client.queue("q").publish("1");

@@ -210,7 +210,7 @@ Deno.test("a delayed AMQP message survives a failover and a restart", async () =
 });
 
 Deno.test("a delayed exchange cannot be declared below feature level 4", async () => {
-  await using amqp = await AmqpCluster.start(1, { holdsUpgrade: true, deferredLevel: 3 });
+  await using amqp = await AmqpCluster.start(1, { holdsUpgrade: true, heldLevel: 3 });
   const channel = await amqp.channel();
   await assertRejects(() => declare(channel, "later", "direct"), Error, "0.5.0 or later");
 });

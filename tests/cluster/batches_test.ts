@@ -297,7 +297,7 @@ Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
 });
 
 Deno.test("the job features name the required version until the upgrade is finalized", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 2 });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
   cluster.ignoreStalls();
   await using client = await cluster.connect();
   await Promise.all(["jobs", "members", "debounced"].map((name) => client.createQueue(name)));

@@ -168,7 +168,7 @@ Deno.test("below feature level 4, more shards hold more tokens, and a relay that
   await using cluster = await TestCluster.start(
     1,
     { limits: { machine } },
-    () => Promise.resolve({ holdsUpgrade: true, deferredLevel: 3 }),
+    () => Promise.resolve({ holdsUpgrade: true, heldLevel: 3 }),
   );
   await using client = await cluster.connect();
   using db = openSqlite();

@@ -195,7 +195,7 @@ Deno.test("an Idempotency-Key allows recomputed options, may be quoted, and outl
 });
 
 Deno.test("at feature level 4, an Idempotency-Key allows a recomputed delay, and older nodes match it", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, deferredLevel: 4 });
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 4 });
   await using client = await node.cluster.connect();
   await until("the shard is at level 4", () => {
     return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 4;
@@ -218,7 +218,7 @@ Deno.test("at feature level 4, an Idempotency-Key allows a recomputed delay, and
 });
 
 Deno.test("below feature level 3, an Idempotency-Key is stored as 0.3.0 stores it", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, deferredLevel: 2 });
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
   await using client = await node.cluster.connect();
   await until("the shard is at level 2", () => {
     return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 2;

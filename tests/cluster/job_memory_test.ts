@@ -13,7 +13,7 @@ const SETTINGS = {
   shards: 1,
   limits: { machine: { jobRecordBytes: 10_000 } },
   holdsUpgrade: true,
-  deferredLevel: 3,
+  heldLevel: 3,
 };
 const RECORDS = { resultTtlMs: 3_600_000 };
 

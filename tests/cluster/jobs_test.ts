@@ -116,7 +116,7 @@ Deno.test("SQS DeleteMessage of a canceled job succeeds, and the job stays cance
 });
 
 Deno.test("job settings fail at once while the upgrade is deferred", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 2 });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
   await using client = await cluster.connect();
   await client.createQueue("jobs");
   for (const settings of [{ resultTtlMs: 1_000 }, { maxConcurrency: 1 }]) {
@@ -142,7 +142,7 @@ Deno.test("commands name a deferred upgrade as the cause, and exit with 5", asyn
       assertMatch(stderr.join(), /--hold-upgrade.*flowmq cluster upgrade finish/, command);
       assertEquals(code, 5, command);
     }
-  }, { holdsUpgrade: true, deferredLevel: 2 });
+  }, { holdsUpgrade: true, heldLevel: 2 });
 });
 
 Deno.test("the error for a missing record mentions that records were enabled later", async () => {

@@ -34,7 +34,7 @@ Deno.test("an AMQP message of 16 MiB is relayed, but not to a client that cannot
 });
 
 Deno.test("messages above 8 MiB are rejected below feature level 4", async () => {
-  const settings = { holdsUpgrade: true, deferredLevel: 3, messageBytesMax: MESSAGE_BYTES_MAX };
+  const settings = { holdsUpgrade: true, heldLevel: 3, messageBytesMax: MESSAGE_BYTES_MAX };
   await using cluster = await TestCluster.start(1, settings);
   await using client = await cluster.connect();
   const queue = client.queue("large");

@@ -31,7 +31,7 @@ export async function withPorts(
   await using amqp = await AmqpCluster.start(1, settings);
   const { cluster } = amqp;
   await using client = await cluster.connect();
-  const level = settings.deferredLevel ?? 4;
+  const level = settings.heldLevel ?? 4;
   await until(
     `the catalog is at level ${level}`,
     () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= level,

@@ -38,7 +38,7 @@ Deno.test("exported definitions keep SQS attributes, AMQP declarations and bindi
 });
 
 Deno.test("below level 4, replacing tags keeps the reserved ones, and the upgrade moves them", () =>
-  withPorts({ holdsUpgrade: true, deferredLevel: 3 }, async (client, ports) => {
+  withPorts({ holdsUpgrade: true, heldLevel: 3 }, async (client, ports) => {
     await declareAll(ports);
     await replaceTags(client, ports);
     // Older nodes read these.

@@ -217,7 +217,7 @@ Deno.test("redrives are started, listed and canceled over HTTP", async () => {
 });
 
 Deno.test("no redrive command is logged until all nodes support redrives", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 1 });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   await using client = await cluster.connect();
   await client.createQueue("mail");
   await bury(client, "mail", 1);
@@ -270,12 +270,10 @@ Deno.test("concurrent redrives and purges of a shared dead-letter queue do not d
   assertEquals(await client.queue("a").redrives(), [], "ended awaited redrives are not listed");
 });
 
-for (const deferredLevel of [undefined, 2, 0]) {
-  const where = deferredLevel === undefined
-    ? "in the cluster"
-    : `at feature level ${deferredLevel}`;
+for (const heldLevel of [undefined, 2, 0]) {
+  const where = heldLevel === undefined ? "in the cluster" : `at feature level ${heldLevel}`;
   Deno.test(`a redrive selects by reason, id and limit, and reports what stays, ${where}`, async () => {
-    const options = deferredLevel === undefined ? {} : { holdsUpgrade: true, deferredLevel };
+    const options = heldLevel === undefined ? {} : { holdsUpgrade: true, heldLevel };
     await using cluster = await TestCluster.start(1, options);
     await using client = await cluster.connect();
     await client.createQueue("mail", { maxMessages: 8 });
@@ -317,7 +315,7 @@ for (const deferredLevel of [undefined, 2, 0]) {
     ]);
     await mail.purge();
     assertEquals(await mail.redrive(), 3, "a leased letter does not fail a redrive, as in 0.3.0");
-    if (deferredLevel === undefined) return;
+    if (heldLevel === undefined) return;
     const rejection = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
     assertMatch(rejection.message, /needs FlowMQ 0.4.0, but a node defers the upgrade/);
   });

@@ -129,7 +129,7 @@ Deno.test("an SQS access key is restored from a backup, and is valid on every no
   }));
 
 Deno.test("SQS access keys and their secrets are issued only once all nodes support them", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 1 });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   cluster.ignoreStalls();
   await using first = await cluster.connect();
   const { token } = await first.users.add("ann", ["admin"]);

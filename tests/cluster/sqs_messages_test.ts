@@ -812,7 +812,7 @@ for (const isFromOlderVersion of [false, true]) {
 }
 
 Deno.test("FIFO queues can be created, changed and purged while an upgrade is held", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, deferredLevel: 2 });
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
   await using client = await node.cluster.connect();
   const queue = await SqsQueue.make(node, "ledger.fifo", CONTENT_BASED);
   await queue.do("SetQueueAttributes", { Attributes: { MessageRetentionPeriod: "60" } });

@@ -623,7 +623,7 @@ Deno.test("a queue works on every node as soon as it is created", async () => {
 });
 
 Deno.test("a request that needs an unfinished upgrade is not a sender fault", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, deferredLevel: 1 });
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 1 });
   await node.ask("PUT /v1/queues/orders", { body: {} });
   const QueueUrl = `${node.url}/000000000000/orders`;
   const { status, body } = await requestJson(node.url, "PurgeQueue", { QueueUrl });

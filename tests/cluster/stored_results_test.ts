@@ -142,7 +142,7 @@ Deno.test("records from level 3 stay readable, and acks no longer wait for their
     shards: 2,
     limits,
     holdsUpgrade: true,
-    deferredLevel: 3,
+    heldLevel: 3,
   });
   await using _ = cluster;
   await using before = await cluster.connect();
@@ -192,7 +192,7 @@ Deno.test("results survive a recovery, and a cluster at level 3 rejects their ba
   ids.push(...await complete(client, 3));
   await assertResults(client, ids);
 
-  await using old = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 3 });
+  await using old = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 3 });
   await withDirectory(async (directory) => {
     const path = `${directory}/jobs.backup`;
     assertEquals((await flowmq(["backup", path, "--server", cluster.server()])).code, 0);

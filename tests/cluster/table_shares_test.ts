@@ -103,7 +103,7 @@ Deno.test("at feature level 4, one queue cannot take all the memory for custom j
     shards: 1,
     limits: { machine: { jobRecordBytes: 8_000 } },
     holdsUpgrade: true,
-    deferredLevel: 4,
+    heldLevel: 4,
   });
   await using client = await cluster.connect();
   for (const name of ["large", "small"]) await client.createQueue(name, { resultTtlMs: 60_000 });

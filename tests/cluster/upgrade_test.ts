@@ -14,7 +14,7 @@ import { TestCluster } from "./test_cluster.ts";
 Deno.test("one node defers finalization, and commands report that, until an admin finalizes the upgrade", async () => {
   let started = 0;
   await using cluster = await TestCluster.start(3, { shards: 3, threads: 2 }, () => {
-    return Promise.resolve({ holdsUpgrade: ++started === 2, deferredLevel: 1 });
+    return Promise.resolve({ holdsUpgrade: ++started === 2, heldLevel: 1 });
   });
   await cluster.leader();
   const call = (words: string, node = 1) => {
@@ -78,7 +78,7 @@ Deno.test("while finalization is deferred, each new feature fails with the versi
   await using cluster = await TestCluster.start(1, {
     shards: 3,
     holdsUpgrade: true,
-    deferredLevel: 1,
+    heldLevel: 1,
   });
   cluster.ignoreStalls();
   await using client = await cluster.connect();
@@ -169,8 +169,8 @@ Deno.test("a node that is too old for the stored data is rejected, and logs the 
 for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as const) {
   Deno.test(`a cluster of ${nodes} above its memory budget defers finalization until a ${remedy}`, async () => {
     // The level is two behind, so that a rollback to an older release must stay possible too.
-    const deferredLevel = FEATURE_LEVEL - 2;
-    const settings = { shards: 2, threads, holdsUpgrade: true, deferredLevel };
+    const heldLevel = FEATURE_LEVEL - 2;
+    const settings = { shards: 2, threads, holdsUpgrade: true, heldLevel };
     await using cluster = await TestCluster.start(nodes, settings);
     if (threads === 1) cluster.ignoreStalls();
     await using before = await cluster.connect();
@@ -198,7 +198,7 @@ for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as co
     await until("leaders have had time to raise the level", async () => {
       return (await client.cluster.nodeStatus()).uptimeMs > uptimeMs + 1_500;
     });
-    assertEquals(await isAt(deferredLevel), true);
+    assertEquals(await isAt(heldLevel), true);
     assertMatch((await call("cluster status")).stdout, /deferred while queues exceed their memory/);
     if (remedy === "finish") assertEquals((await call("cluster upgrade finish")).code, ExitCode.ok);
     else await client.queue("large").purge();

@@ -121,7 +121,7 @@ Deno.test("the status warns of quotas that are scaled down", async () => {
 });
 
 Deno.test("quotas are rejected, not dropped, until the upgrade is finalized", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, deferredLevel: 4 });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 4 });
   await using client = await cluster.connect();
   await assertRejects(() => client.policies.set("shop", SHOP), FlowMQError, "0.6.0");
   const policy = { name: "shop", defaults: {}, limits: {}, maxQueues: 0, ...SHOP };

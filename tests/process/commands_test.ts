@@ -185,10 +185,10 @@ processTest(
   },
 );
 
-processTest("flowmq --help shows every command, and every command's --help an example", {
+processTest("flowmq help --all shows every command, and every command's --help an example", {
   nodes: 0,
 }, async ({ shell }) => {
-  const help = await shell.output("flowmq --help");
+  const help = await shell.output("flowmq help --all");
   const commands = [
     "serve",
     "dev",

@@ -138,7 +138,7 @@ export class SimulatedNode {
   /** Whether it is started with `--hold-upgrade`. */
   holdsUpgrade = false;
   /** The level that it then keeps. */
-  deferredLevel = FEATURE_LEVEL - 1;
+  heldLevel = FEATURE_LEVEL - 1;
   /**
    * Whether it is started with the initial members in `--cluster` even after a disk replacement.
    */
@@ -244,7 +244,7 @@ export class SimulatedNode {
         ? { adminTokenHash: hashToken(ADMIN_TOKEN), peerSecret: "secret" }
         : {}),
       holdsUpgrade: this.holdsUpgrade,
-      deferredLevel: this.deferredLevel,
+      heldLevel: this.heldLevel,
       bootstrapDelayMs: this.bootstrapDelayMs,
       adminRequest: () => this.#adminRequest,
       log: traceLogger(world, this.id),

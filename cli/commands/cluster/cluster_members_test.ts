@@ -197,7 +197,7 @@ Deno.test("a node that is lost during a deferred upgrade can be removed, and the
 Deno.test("upgrade finish --lost skips a node that was lost before there was a member list", async () => {
   await using cluster = await TestCluster.start(3, {
     holdsUpgrade: true,
-    deferredLevel: 1,
+    heldLevel: 1,
     shards: 2,
   });
   const call = callOn(cluster);

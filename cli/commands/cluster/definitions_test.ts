@@ -696,7 +696,7 @@ Deno.test("a deferred upgrade is reported before any change", () =>
     assertEquals(code, ExitCode.refused);
     assertMatch(stderr[0]!, /needs FlowMQ 0\.5\.0.*flowmq cluster upgrade finish/);
     assertEquals((await call("queue ls")).stdout, "");
-  }, { holdsUpgrade: true, deferredLevel: 3 }));
+  }, { holdsUpgrade: true, heldLevel: 3 }));
 
 Deno.test("schedules are exported in pages", () =>
   withNode(async (call) => {

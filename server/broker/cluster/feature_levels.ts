@@ -24,10 +24,10 @@ export type AnnouncedLevel = Pick<PeerState, "level" | "understands">;
 export function announcedLevel(
   holds: boolean,
   levels: Iterable<number>,
-  deferredLevel: number = FEATURE_LEVEL - 1,
+  heldLevel: number = FEATURE_LEVEL - 1,
 ): AnnouncedLevel {
   if (!holds || Math.max(0, ...levels) >= FEATURE_LEVEL) return { level: FEATURE_LEVEL };
-  return { level: deferredLevel, understands: FEATURE_LEVEL };
+  return { level: heldLevel, understands: FEATURE_LEVEL };
 }
 
 /** The feature levels of all nodes. */

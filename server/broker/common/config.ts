@@ -131,7 +131,7 @@ export interface NodeConfig {
    */
   readonly holdsUpgrade?: boolean;
   /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {that of the previous release} */
-  readonly deferredLevel?: number;
+  readonly heldLevel?: number;
   readonly raft?: Partial<RaftTimings>;
   readonly limits?: Partial<ShardLimits>;
   readonly log?: Logger;

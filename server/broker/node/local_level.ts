@@ -16,19 +16,19 @@ import {
 export class LocalLevel {
   readonly #holds: boolean;
   readonly #levels: () => Iterable<number>;
-  readonly #deferredLevel: number | undefined;
+  readonly #heldLevel: number | undefined;
   #announced: AnnouncedLevel;
 
   /**
    * @param holds Whether this node defers finalization of an upgrade.
    * @param levels The applied feature levels of its shards.
-   * @param deferredLevel The level to stay at, if not that of the previous release.
+   * @param heldLevel The level to stay at, if not that of the previous release.
    */
-  constructor(holds: boolean, levels: () => Iterable<number>, deferredLevel?: number) {
+  constructor(holds: boolean, levels: () => Iterable<number>, heldLevel?: number) {
     this.#holds = holds;
-    this.#deferredLevel = deferredLevel;
+    this.#heldLevel = heldLevel;
     this.#levels = levels;
-    this.#announced = announcedLevel(holds, [], deferredLevel);
+    this.#announced = announcedLevel(holds, [], heldLevel);
   }
 
   /** The announced level. */
@@ -42,7 +42,7 @@ export class LocalLevel {
    */
   check(): boolean {
     if (this.#announced.level === FEATURE_LEVEL) return false;
-    this.#announced = announcedLevel(this.#holds, this.#levels(), this.#deferredLevel);
+    this.#announced = announcedLevel(this.#holds, this.#levels(), this.#heldLevel);
     return this.#announced.level === FEATURE_LEVEL;
   }
 

@@ -284,7 +284,7 @@ class Node implements RunningNode {
     const level = new LocalLevel(
       config.holdsUpgrade === true,
       () => ownShards.levels(),
-      config.deferredLevel,
+      config.heldLevel,
     );
     this.#level = level;
     const thread = new NodeThread(config, runtime, {

@@ -251,7 +251,7 @@ Deno.test("a damaged partition is quarantined even from a snapshot, and can only
 });
 
 Deno.test("below feature level 5, a damaged partition must be dropped", async () => {
-  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, deferredLevel: 4 });
+  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, heldLevel: 4 });
   const { bad } = stage;
   const { partitionId } = (await bad.info()).partitions[0]!;
   using _ = plantMiscount(partitionId, ({ kind }) => kind === "purgePartition");

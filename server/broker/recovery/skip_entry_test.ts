@@ -84,7 +84,7 @@ Deno.test("an exception on the leader alone causes only a failover, and a restar
 });
 
 Deno.test("a rolling repair skips the entry on all nodes, also below the newest feature level", async () => {
-  await using stage = await Stage.start(3, 1, { holdsUpgrade: true, deferredLevel: 3 });
+  await using stage = await Stage.start(3, 1, { holdsUpgrade: true, heldLevel: 3 });
   using _ = plantCommandBug(purges(stage.bad.name));
   const request = await stage.purge();
 
@@ -327,7 +327,7 @@ Deno.test("a publish that applies is skipped only by force, and later acks hit n
 });
 
 Deno.test("a forced skip is refused if it would lose later messages", async () => {
-  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, deferredLevel: 3 });
+  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, heldLevel: 3 });
   const request = { ...await publishAndAck(stage), force: true };
   await stage.client.close();
   await assertRejects(() => stage.repair(1, request), RecoveryError, "3 other messages would be");
@@ -408,7 +408,7 @@ Deno.test("an entry of a newer feature level asks for an upgrade, and cannot be 
 });
 
 Deno.test("skipping a publish below feature level 4 reports that ids can be reused", async () => {
-  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, deferredLevel: 3 });
+  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, heldLevel: 3 });
   const { index, term } = await stage.bad.publish("confirmed");
   await stage.client.close();
   const { mayReuseIds } = await stage.repair(1, { shard: 1, index, term, force: true });

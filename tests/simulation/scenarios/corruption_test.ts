@@ -24,8 +24,8 @@ const covered = { limits: { snapshotBytes: 2_000 } };
 /** A cluster with a backlog in several segments. By default, no snapshot covers it. */
 async function startStage(seed: number, options: ScenarioOptions = {}, holdsUpgrade = false) {
   const stage = new ScenarioHarness(seed, { storage, ...options });
-  const deferredLevel = FEATURES.segmentIndexes - 1;
-  for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade, deferredLevel });
+  const heldLevel = FEATURES.segmentIndexes - 1;
+  for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade, heldLevel });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
   await stage.wait(client.createQueue("queue"));

@@ -22,12 +22,12 @@ async function start(
   settings: CreateQueueOptions = {},
   shards = 1,
   jobRecordBytes = 1 << 28,
-  deferredLevel?: number,
+  heldLevel?: number,
 ) {
   const stage = new ScenarioHarness(1, { shards, limits: { machine: { jobRecordBytes } } });
-  if (deferredLevel !== undefined) {
+  if (heldLevel !== undefined) {
     for (const node of stage.cluster.nodes) {
-      Object.assign(node, { holdsUpgrade: true, deferredLevel });
+      Object.assign(node, { holdsUpgrade: true, heldLevel });
     }
   }
   await stage.start();

@@ -13,7 +13,7 @@ import { ScenarioHarness } from "./harness.ts";
  * A cluster in which a follower defers finalization, and the feature level of each shard on each
  * node.
  */
-async function setUp(seed: number, deferredLevel = FEATURE_LEVEL - 1) {
+async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1) {
   const stage = new ScenarioHarness(seed, { shards: 2 });
   const { cluster } = stage;
   const opened = new Map<string, Shard>();
@@ -24,12 +24,12 @@ async function setUp(seed: number, deferredLevel = FEATURE_LEVEL - 1) {
   };
   const [, , holder] = cluster.nodes;
   holder!.holdsUpgrade = true;
-  holder!.deferredLevel = deferredLevel;
+  holder!.heldLevel = heldLevel;
   for (const node of cluster.nodes) node.start();
   const levels = () => [...new Set(Array.from(opened.values(), ({ machine }) => machine.level))];
   const { client } = await stage.connect(cluster.nodes, { name: "operator" });
   const isAt = (level: number) => () => levels().join() === String(level);
-  await stage.until(isAt(deferredLevel));
+  await stage.until(isAt(heldLevel));
   return { stage, client, holder: holder!, levels, isAt };
 }
 
