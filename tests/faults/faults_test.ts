@@ -141,9 +141,13 @@ powerTest(
 );
 
 powerTest("a power cut loses data if syncs are disabled", async () => {
-  await using disk = await LoopDisk.make();
   const faults = [{ kind: "power", at: 150 }] as const;
-  const { violations } = await runTrial({ program, disk, faults, noSyncs: true, stuckMs: 2_000 });
   const isLoss = /was confirmed .* and never came|are both at offset/;
-  assert(violations.some((text) => isLoss.test(text)), violations.join("\n"));
+  // The kernel may write the data back by itself just before a cut.
+  for (let cut = 1;; cut++) {
+    await using disk = await LoopDisk.make();
+    const { violations } = await runTrial({ program, disk, faults, noSyncs: true, stuckMs: 2_000 });
+    if (violations.some((text) => isLoss.test(text))) return;
+    assert(violations.length === 0 && cut < 3, `Cut ${cut} lost nothing. ${violations.join("\n")}`);
+  }
 });

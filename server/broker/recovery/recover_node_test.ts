@@ -2,6 +2,9 @@
 
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { sleep } from "../../../cli/terminal/waiting.ts";
+import { formatAddress } from "../../../lib/runtime/address.ts";
+import { denoClientRuntime } from "../../../lib/runtime/platforms/deno_client_runtime.ts";
+import type { Dialer } from "../../../lib/runtime/runtime.ts";
 import { DataDirectoryLockedError, RemovedNodeError } from "../../../storage/mod.ts";
 import { each, Machines, publish, take } from "./_testing.ts";
 
@@ -49,9 +52,19 @@ Deno.test("one of three nodes recovers with all of its data, and old members lea
 Deno.test("a working majority keeps running when a survivor was recovered by mistake", async () => {
   await using machines = await Machines.start(3);
   const { cluster } = machines;
-  await using client = await cluster.connect(2);
+  // Clients discover every node, so the manual says to block their traffic to a recovered one.
+  const runtime = denoClientRuntime();
+  let blocked: string | undefined;
+  const connect: Dialer["connect"] = (address, signal) =>
+    formatAddress(address) === blocked
+      ? Promise.reject(new Error("Connection refused"))
+      : runtime.dialer.connect(address, signal);
+  await using client = await cluster.connect(2, "test", {
+    runtime: { ...runtime, dialer: { connect } },
+  });
   await publish(client, "first");
   await machines.has(1, 6);
+  blocked = cluster.server(1);
   await machines.stop(1);
   const survivor = machines.inspect(1);
   await machines.recover(machines.plan(survivor), survivor);
