@@ -151,6 +151,8 @@ export async function deleteQueue(
     await awaitIncomingDropped(core, name, wait);
     return count;
   } catch (error) {
+    // An earlier deletion may have been interrupted during this wait.
+    if (error instanceof QueueNotFoundError) await awaitIncomingDropped(core, name, wait);
     isKept = hasCode(
       error,
       ErrorCode.queueNotEmpty,

@@ -5,7 +5,9 @@ import { InternalClient } from "../../server/broker/cluster/internal_client.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { nodeMetrics } from "../../server/ports/http/health/metrics.ts";
-import { type Client, connect, type Queue } from "../../mod.ts";
+import { deleteQueue } from "../../client/cluster/queue_deletion.ts";
+import { coreOf } from "../../client/internal.ts";
+import { type Client, connect, type Queue, QueueNotFoundError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -30,20 +32,25 @@ function blocked(queue: Queue): Promise<void> {
   );
 }
 
-Deno.test("a queue that is deleted and created again gets nothing that was in transit", async () => {
-  await using cluster = await TestCluster.start(1, { shards: 2 });
-  await using client = await cluster.connect();
-  await client.createQueue("mails", { maxMessages: 1 });
-  await client.queue("campaigns").publish("x");
-  await using consumer = client.queue("campaigns").consume();
-  const publish = batchOf(100).map((one) => ({ ...one, queue: "mails" }));
-  await (await consumer.next()).value!.ack({ publish });
-  await blocked(client.queue("mails"));
-  await client.deleteQueue("mails");
-  await client.createQueue("mails");
-  await cluster.advance(3_000);
-  assertEquals((await client.queue("mails").info()).ready, 0);
-});
+for (const isRepeated of [false, true]) {
+  Deno.test(`a new queue gets nothing that was in transit before a ${isRepeated ? "repeated" : "first"} deletion`, async () => {
+    await using cluster = await TestCluster.start(1, { shards: 2 });
+    await using client = await cluster.connect();
+    await client.createQueue("mails", { maxMessages: 1 });
+    await client.queue("campaigns").publish("x");
+    await using consumer = client.queue("campaigns").consume();
+    const publish = batchOf(100).map((one) => ({ ...one, queue: "mails" }));
+    await (await consumer.next()).value!.ack({ publish });
+    await blocked(client.queue("mails"));
+    if (isRepeated) {
+      await deleteQueue(coreOf(client), "mails", {});
+      await assertRejects(() => client.deleteQueue("mails"), QueueNotFoundError);
+    } else await client.deleteQueue("mails");
+    await client.createQueue("mails");
+    await cluster.advance(3_000);
+    assertEquals((await client.queue("mails").info()).ready, 0);
+  });
+}
 
 Deno.test("only the acks that publish to a full queue wait, and explain names it", async () => {
   await using cluster = await TestCluster.start(1, { ...SMALL, shards: 1 });
