@@ -63,7 +63,7 @@ export class HttpPort {
     return !this.#settings.isOff && this.#server === undefined && this.#opening === undefined;
   }
 
-  /** The URLs for people, unless the port is closed or still waits for another node. */
+  /** The dashboard and client URLs, unless the port is closed or still waits for another node. */
   async urls(): Promise<WebUrls | undefined> {
     const waiting = new AbortController();
     await Promise.race([this.#opening, sleep(POLL_MS, waiting.signal)]);
