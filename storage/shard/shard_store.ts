@@ -497,9 +497,14 @@ export class ShardStore implements LogStorage {
 
   /** The error to fail with if the directory was emptied. A repair would only hide that. */
   get deletion(): CorruptFileError | undefined {
-    const remains = !this.#isWritable || ["configuration", ...hardStateNames]
-      .some((name) => this.#files.exists(joinPath(this.#directory, name)));
-    if (remains) return undefined;
+    try {
+      const remains = !this.#isWritable || ["configuration", ...hardStateNames]
+        .some((name) => this.#files.exists(joinPath(this.#directory, name)));
+      if (remains) return undefined;
+    } catch {
+      // Callers are handling another error, which a disk that fails again must not replace.
+      return undefined;
+    }
     return new CorruptFileError(this.#directory, "it was deleted while the node was running");
   }
 

@@ -77,6 +77,14 @@ class Rig {
   }
 }
 
+Deno.test("a disk that cannot be read is not reported as a deleted directory", async () => {
+  const rig = new Rig();
+  const store = await rig.made();
+  rig.disk.kill();
+  assertThrows(() => rig.disk.exists(directory));
+  assertEquals(store.deletion, undefined);
+});
+
 Deno.test("a write on a full disk resumes when space is freed", async () => {
   const rig = new Rig();
   const waits: (() => void)[] = [];
