@@ -54,9 +54,9 @@ Deno.test("a working majority keeps running when a survivor was recovered by mis
   const { cluster } = machines;
   // Clients discover every node, so the manual says to block their traffic to a recovered one.
   const runtime = denoClientRuntime();
-  let blocked: string | undefined;
+  const blocked = new Set<string>();
   const connect: Dialer["connect"] = (address, signal) =>
-    formatAddress(address) === blocked
+    blocked.has(formatAddress(address))
       ? Promise.reject(new Error("Connection refused"))
       : runtime.dialer.connect(address, signal);
   await using client = await cluster.connect(2, "test", {
@@ -64,7 +64,7 @@ Deno.test("a working majority keeps running when a survivor was recovered by mis
   });
   await publish(client, "first");
   await machines.has(1, 6);
-  blocked = cluster.server(1);
+  blocked.add(cluster.server(1));
   await machines.stop(1);
   const survivor = machines.inspect(1);
   await machines.recover(machines.plan(survivor), survivor);
