@@ -6,6 +6,7 @@
  */
 
 import { assert } from "@std/assert";
+import { TYPE_CHECK_FLAGS } from "./batch_flags.ts";
 import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
@@ -61,7 +62,12 @@ Deno.test("the samples of the user guide type-check", async () => {
       );
     }
     const { success, stderr } = await new Deno.Command(Deno.execPath(), {
-      args: ["check", "--config=deno.json", ...files.keys().map((name) => `${folder}/${name}`)],
+      args: [
+        "check",
+        TYPE_CHECK_FLAGS,
+        "--config=deno.json",
+        ...files.keys().map((name) => `${folder}/${name}`),
+      ],
       cwd: repositoryRoot,
     }).output();
     assert(success, new TextDecoder().decode(stderr));

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { BATCH_FLAGS } from "../batch_flags.ts";
 import type { NamedTest, SimulatorName } from "./mutant.ts";
 import type { SeedResult } from "./seed_search.ts";
 
@@ -32,7 +33,14 @@ export async function runSimulator(
 ): Promise<Verdict> {
   if (seeds.length === 0) return broken("No seed has the features that the mutant needs");
   const script = `${root}tests/mutants/seed_search.ts`;
-  const child = spawnDeno(root, ["run", "-A", script, simulator, ...seeds.map(String)]);
+  const child = spawnDeno(root, [
+    "run",
+    "-A",
+    BATCH_FLAGS,
+    script,
+    simulator,
+    ...seeds.map(String),
+  ]);
   const stderr = new Response(child.stderr).text();
   using watchdog = new Watchdog(child);
   const results: SeedResult[] = [];
@@ -57,6 +65,7 @@ export async function runTest(root: string, { file, name }: NamedTest): Promise<
     "test",
     "-A",
     "--no-check",
+    BATCH_FLAGS,
     "--fail-fast",
     `--preload=${root}tests/mutants/property_test_preload.ts`,
     ...(name === undefined ? [] : [`--filter=${name}`]),

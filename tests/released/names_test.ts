@@ -12,6 +12,7 @@ import type { Flag } from "../../cli/flags/flags.ts";
 import { checkIgnoredVariables } from "../../cli/flags/ignored_variables.ts";
 import { variableName, variableOf } from "../../cli/flags/variables.ts";
 import { UsageError } from "../../cli/terminal/failures.ts";
+import { TYPE_CHECK_FLAGS } from "../batch_flags.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 
@@ -112,7 +113,7 @@ Deno.test("every client export of every release still exists, and accepts the sa
     await Deno.writeTextFile(path, lines.join("\n"));
     paths.push(path);
   }
-  const { success, text } = await deno("check", "--config=deno.json", ...paths);
+  const { success, text } = await deno("check", TYPE_CHECK_FLAGS, "--config=deno.json", ...paths);
   assert(success, text);
 });
 

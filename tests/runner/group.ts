@@ -9,6 +9,7 @@ import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { exists } from "../../cli/terminal/paths.ts";
+import { BATCH_FLAGS } from "../batch_flags.ts";
 import { repositoryRoot } from "../paths.ts";
 
 export interface GroupOptions {
@@ -34,8 +35,7 @@ const TEST_ARGUMENTS = [
   "--config=deno.json",
   // `deno task check` checks the types of the tests and the examples.
   "--no-check",
-  // The groups already use every core, and parallel collection takes more CPU time in total.
-  "--v8-flags=--single-threaded-gc",
+  BATCH_FLAGS,
   "--preload=tests/guards.ts",
   "--preload=tests/fixed_seed.ts",
 ];
