@@ -48,6 +48,19 @@ Deno.test("flowmq backup captures a running cluster, and backup check summarizes
       assertEquals(await bodiesIn(Deno.readFileSync(some)), ["hello"]);
     }), { shards: 4, threads: 2, storage: SMALL_FILES }));
 
+Deno.test("flowmq backup warns if its file looks like a subcommand", () =>
+  withNode((call) =>
+    withDirectory(async (directory) => {
+      using cleanup = new DisposableStack();
+      cleanup.adopt(Deno.cwd(), Deno.chdir);
+      Deno.chdir(directory);
+      const { code, stderr } = await call("backup restore");
+      assertEquals(code, ExitCode.ok);
+      assertMatch(stderr.join(), /wrote a backup to the file \.\/restore/);
+      assertEquals((await call("backup restore.backup")).stderr, []);
+    })
+  ));
+
 Deno.test("flowmq backup - writes to stdout, and prints its summary on stderr", () =>
   withNode(async (call) => {
     await call("pub jobs", "one\ntwo\n");

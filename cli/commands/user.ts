@@ -150,6 +150,8 @@ const userEdit = clusterCommand({
         return allow === undefined ? limited! : await users.edit(name!, allow);
       },
     );
+    const removed = before.find((one) => one.name === user.name)?.allow
+      .filter((permission) => !user.allow.includes(permission)) ?? [];
     return {
       json: userJson(user),
       text: `${user.name} now has permissions: ${user.allow.join(", ")}` +
@@ -158,6 +160,9 @@ const userEdit = clusterCommand({
       notes: [
         ...patternWarnings(allow ?? []),
         adminLockoutWarning(withUser(before, user)),
+        removed.length > 0
+          ? `--allow replaces all permissions, so it removed: ${removed.join(", ")}`
+          : undefined,
         hash && name === IMPORTED_ADMIN.loginName &&
           before.some((one) => one.name === IMPORTED_ADMIN.name)
           ? `applications that log in as ${name} now get this user instead of ${IMPORTED_ADMIN.name}: ` +

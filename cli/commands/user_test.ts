@@ -22,7 +22,8 @@ Deno.test("creating the first user enables authentication and authorization", ()
     assertEquals(code, ExitCode.refused);
     assertMatch(stderr[0]!, /permission consume/);
 
-    await as(admin, "user edit shop --allow consume=orders.*");
+    const edited = await as(admin, "user edit shop --allow consume=orders.*");
+    assertMatch(edited.stderr.join(), /so it removed: .*publish=orders\.\*/);
     assertMatch((await as(shop, "sub orders.new --count 1")).stdout, /hello/);
     assertMatch((await as(admin, "user ls")).stdout, /^shop +consume=orders\.\* +1$/m);
     assertMatch((await as(admin, "token ls shop")).stdout, new RegExp(`^${id} +- .* never$`, "m"));

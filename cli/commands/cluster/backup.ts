@@ -116,6 +116,12 @@ export const backup = clusterCommand({
           "after a restore, create new ones with flowmq token add USER --sqs",
       );
     }
+    // "flowmq backup restore" would otherwise look like a restore.
+    if (/^[a-z]+$/.test(path!)) {
+      notes.push(
+        `this wrote a backup to the file ./${path}: for other actions, see flowmq help recovery`,
+      );
+    }
     const place = isPiped ? "stdout" : path;
     const answer = {
       json: { file: isPiped ? null : path, ...written, ms },
