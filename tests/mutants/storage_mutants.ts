@@ -163,8 +163,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "        await file.syncData();",
       replace: "",
     }],
-    foundBy: STORE_CRASH_TEST,
-    why: "it takes a kill, and then a power cut before anything else is written",
+    foundBy: { file: "storage/log/log_recovery_test.ts" },
+    why: "it takes a kill, and then a power cut between the recovery's mark and its sync",
   },
   {
     name: "gives-back-the-log-of-live-messages",
