@@ -14,8 +14,12 @@ import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";
 
 type TestBody = Deno.TestDefinition["fn"];
 
+/** The rejections that no test has handled yet. */
+const unhandled = new Map<Promise<unknown>, unknown>();
+
 function catchingExpected(name: string, body: TestBody): TestBody {
   return async (context) => {
+    const earlier = new Set(unhandled.keys());
     try {
       await body({ ...context, step: withExpectations(context.step) });
     } catch (error) {
@@ -23,8 +27,10 @@ function catchingExpected(name: string, body: TestBody): TestBody {
       const expected = EXPECTED_DIFFERENCES.find(({ test, error }) =>
         test === name && error.test(text)
       );
-      if (expected === undefined) throw error;
-      console.log(noticeOf(expected));
+      if (expected !== undefined) return console.log(noticeOf(expected));
+      // A failed attempt may end before it awaits its promises.
+      for (const promise of unhandled.keys()) if (!earlier.has(promise)) unhandled.delete(promise);
+      throw error;
     }
   };
 }
@@ -57,10 +63,8 @@ Deno.test("the release's fixtures connect the released client to the current nod
   assertNotInstanceOf(client, Client);
 });
 
-// A timeout that its test awaits later must fail only that attempt, not the whole process.
-const unhandled = new Map<Promise<unknown>, unknown>();
+// A rejection that its test awaits later must fail only that attempt, not the whole process.
 addEventListener("unhandledrejection", (event) => {
-  if (event.reason?.name !== "RequestTimeoutError") return;
   event.preventDefault();
   unhandled.set(event.promise, event.reason);
 });
