@@ -126,9 +126,8 @@ async function main(directory: string): Promise<number> {
 
   const lines = new Set<string>();
   const options = {
-    // A released test that depends on timing cannot be fixed, and one of them fails a tenth of its
-    // runs against its own node. A real break fails every attempt.
-    flags: ["--retry=3", `--import-map=${directory}/imports.json`, `--lock=${directory}/deno.lock`],
+    // A released test that depends on timing cannot be fixed. A real break fails every attempt.
+    flags: ["--retry=1", `--import-map=${directory}/imports.json`, `--lock=${directory}/deno.lock`],
     signal: stopSignal(),
     print(line: string): void {
       lines.add(line);

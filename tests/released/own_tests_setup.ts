@@ -14,6 +14,13 @@ import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";
 
 type TestBody = Deno.TestDefinition["fn"];
 
+/**
+ * This test fails a tenth of its runs against its own node: once one shard has reclaimed its space,
+ * the disk is no longer tight, and the others keep theirs. Only it gets more attempts.
+ */
+const RACY_TEST =
+  "deleted results in the active segments of idle shards are reclaimed on every node";
+
 /** The rejections that no test has handled yet. */
 const unhandled = new Map<Promise<unknown>, unknown>();
 
@@ -43,6 +50,7 @@ function withExpectations<T extends (definition: Deno.TestDefinition) => unknown
         typeof arg === "string" ? { name: arg } : typeof arg === "function" ? { fn: arg } : arg
       );
       const { fn, name = fn.name, ...options } = Object.assign({}, ...parts);
+      if (name === RACY_TEST) options.retry = 3;
       return target({ ...options, name, fn: catchingExpected(name, fn) });
     },
   });
