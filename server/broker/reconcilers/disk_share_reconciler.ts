@@ -266,7 +266,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
       if (!this.isActive || this.#shares === undefined) return;
       this.#due.delete(id);
       this.#record(id, measurement);
-      if (this.#pending.of(id) > 0) this.#refresh(id);
+      // Adds what was stored or proposed during the measurement.
+      this.#refresh(id);
       await slices.step();
     }
     // In every round, or what has left a partition for the outbox would be free meanwhile.
