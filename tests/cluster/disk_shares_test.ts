@@ -32,12 +32,19 @@ async function shrinkDisks(cluster: TestCluster, ids = [1]): Promise<void> {
   await cluster.advance(200);
 }
 
-/** Calls `add` until it fails, and returns its error and the number of successes. */
+/** The clock can pass a timeout before any response arrives, which does not show a full disk. */
+function isUnanswered(error: unknown): boolean {
+  return error instanceof FlowMQError && /within \d+ ms$/.test(error.message);
+}
+
+/** Calls `add` until it is rejected, and returns its error and the number of successes. */
 async function fill(cluster: TestCluster, add: () => Promise<unknown>) {
-  for (let count = 0; count < 200; count++) {
+  for (let count = 0, calls = 0; calls < 200; calls++) {
     const error = await cluster.advanceDuring(add().then(() => undefined, (error) => error));
+    if (isUnanswered(error)) continue;
     if (error instanceof FlowMQError) return { error, count };
     assertEquals(error, undefined);
+    count++;
     await cluster.advance(100);
   }
   throw new Error("The disk never filled");
@@ -87,10 +94,9 @@ async function fillAsLab(cluster: TestCluster, client: Client, ids = [1]): Promi
   while (open.size > 0) {
     for (const name of open) {
       const published = client.queue(name).publish(BODY.subarray(100_000), { timeoutMs: 200 });
-      await cluster.advanceDuring(published.catch(({ message }) => {
-        // The clock can pass the timeout before any response arrives, so that queue is not full.
-        if (message.endsWith("within 200 ms")) return;
-        errors.push(message);
+      await cluster.advanceDuring(published.catch((error) => {
+        if (isUnanswered(error)) return;
+        errors.push(error.message);
         open.delete(name);
       }));
       await cluster.advance(100);
