@@ -112,6 +112,11 @@ export class LogContents {
     return [{ firstIndex: low, term: this.#terms.termAt(low) }, ...later];
   }
 
+  /** The first index of the segment with the last entry, or 0 if the log is empty. */
+  get tailIndex(): number {
+    return this.segmentAt(this.lastIndex)?.firstIndex ?? 0;
+  }
+
   segmentAt(index: number): Segment | undefined {
     return findPartContaining(this.#segments, index);
   }

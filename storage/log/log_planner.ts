@@ -20,7 +20,7 @@ import {
   verbatimRun,
 } from "../files/record.ts";
 import { Segment, segmentHeaderBytes, segmentName } from "../segments/segment.ts";
-import type { Plan } from "./segment_writer.ts";
+import type { Plan, Step } from "./segment_writer.ts";
 
 /**
  * Runs of received records of at least this size are written zero-copy. Shorter ones are copied.
@@ -32,7 +32,7 @@ export class LogPlanner {
   readonly #directory: string;
   readonly #options: Required<SegmentedLogOptions>;
   readonly #contents: LogContents;
-  #plan: Plan;
+  #steps: Step[] = [];
   /** The lowest index that the log was truncated to since the last plan was taken. */
   #keptIndex = Infinity;
   #buffer = new Uint8Array();
@@ -50,7 +50,6 @@ export class LogPlanner {
     this.#options = options;
     this.#contents = contents;
     this.#unmarked = endsUnmarked;
-    this.#plan = { steps: [], lastIndex: contents.lastIndex };
   }
 
   get keptIndex(): number {
@@ -59,18 +58,18 @@ export class LogPlanner {
 
   /** Whether there is something to write. */
   get isDirty(): boolean {
-    return this.#plan.steps.length > 0;
+    return this.#steps.length > 0;
   }
 
   /** How many bytes the next plan writes. */
   get bytes(): number {
-    return writtenBy(this.#plan);
+    return writtenBy(this.#steps);
   }
 
   takePlan(): Plan {
-    const plan = this.#plan;
-    plan.lastIndex = this.#contents.lastIndex;
-    this.#plan = { steps: [], lastIndex: plan.lastIndex };
+    const { lastIndex, tailIndex } = this.#contents;
+    const plan = { steps: this.#steps, lastIndex, tailIndex, keptIndex: this.#keptIndex };
+    this.#steps = [];
     this.#keptIndex = Infinity;
     return plan;
   }
@@ -90,7 +89,7 @@ export class LogPlanner {
   }
 
   truncateSuffix(lastIndex: number): void {
-    this.#plan.steps.push({ kind: "truncate", ...this.#contents.truncateSuffix(lastIndex) });
+    this.#steps.push({ kind: "truncate", ...this.#contents.truncateSuffix(lastIndex) });
     this.#keptIndex = Math.min(this.#keptIndex, lastIndex);
   }
 
@@ -155,7 +154,7 @@ export class LogPlanner {
     const path = joinPath(this.#directory, segmentName(firstIndex));
     const segment = new Segment(path, { shard, firstIndex, previousTerm, salt });
     this.#contents.addSegment(segment);
-    this.#plan.steps.push({ kind: "create", segment });
+    this.#steps.push({ kind: "create", segment });
     return segment;
   }
 
@@ -166,7 +165,7 @@ export class LogPlanner {
       this.addSegment(this.#contents.lastIndex + 1, this.#contents.lastTerm);
     } else {
       segment.bytes = segmentHeaderBytes;
-      this.#plan.steps.push({ kind: "create", segment, overwrites: true });
+      this.#steps.push({ kind: "create", segment, overwrites: true });
     }
     this.#unmarked = false;
   }
@@ -181,14 +180,14 @@ export class LogPlanner {
    * and needs no new mark.
    */
   #planWrites(): boolean {
-    const last = this.#plan.steps.at(-1);
+    const last = this.#steps.at(-1);
     return last?.kind === "create" || last?.kind === "write";
   }
 
   /** Reserves space for the mark that starts a write. */
   #planMark(segment: Segment): void {
     const start = this.#take(markBytes);
-    this.#plan.steps.push({
+    this.#steps.push({
       kind: "write",
       segment,
       position: segment.bytes,
@@ -220,7 +219,7 @@ export class LogPlanner {
   }
 
   #planWrite(segment: Segment, buffer: Uint8Array, start: number, end: number): void {
-    const last = this.#plan.steps.at(-1);
+    const last = this.#steps.at(-1);
     if (
       last?.kind === "write" && last.buffer === buffer && last.end === start &&
       last.segment === segment
@@ -228,13 +227,13 @@ export class LogPlanner {
       last.end = end;
     } else {
       const position = segment.bytes;
-      this.#plan.steps.push({ kind: "write", segment, position, buffer, start, end });
+      this.#steps.push({ kind: "write", segment, position, buffer, start, end });
     }
   }
 }
 
 /** How many bytes a plan writes. */
-export function writtenBy({ steps }: Plan): number {
+export function writtenBy(steps: readonly Step[]): number {
   let bytes = 0;
   for (const step of steps) if (step.kind === "write") bytes += step.end - step.start;
   return bytes;

@@ -82,9 +82,13 @@ export type Step = CreateStep | WriteStep | ({ readonly kind: "truncate" } & Suf
 
 /** The file operations to execute, in order, before one sync. */
 export interface Plan {
-  readonly steps: Step[];
+  readonly steps: readonly Step[];
   /** The log's last index after the plan executes. */
-  lastIndex: number;
+  readonly lastIndex: number;
+  /** The first index of the segment with that entry, or 0 if the log is empty. */
+  readonly tailIndex: number;
+  /** The lowest index that the plan truncates the log to, or `Infinity`. */
+  readonly keptIndex: number;
 }
 
 /** Executes the plans of one log. Only the newest segment is kept open. */
@@ -248,9 +252,10 @@ export class SegmentWriter {
     try {
       writeAll(this.#file!, this.#zeros, this.#end);
     } catch (error) {
-      // A full disk is harmless here. The next record write waits for free space.
       const failure = storageError("write", this.#segment!.path, error);
       if (!(failure instanceof DiskFullError)) throw failure;
+      // Writes that cannot be skipped need the last free bytes.
+      this.#trim();
     }
   }
 

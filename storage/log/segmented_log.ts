@@ -144,6 +144,11 @@ export class SegmentedLog {
     return this.#contents.lastIndex;
   }
 
+  /** See {@linkcode LogContents.tailIndex}. */
+  get tailIndex(): number {
+    return this.#contents.tailIndex;
+  }
+
   /** Entries up to here would survive a power cut. */
   get durableIndex(): number {
     return this.#durableIndex;
@@ -236,7 +241,7 @@ export class SegmentedLog {
 
   /** Bytes that are not yet written or not yet durable. */
   get pendingBytes(): number {
-    return this.#planner.bytes + (this.#inFlight === undefined ? 0 : writtenBy(this.#inFlight));
+    return this.#planner.bytes + writtenBy(this.#inFlight?.steps ?? []);
   }
 
   /** Whether there is something to write. */

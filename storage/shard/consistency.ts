@@ -94,16 +94,28 @@ export function checkRepair(
 }
 
 /**
- * Checks that the log has every committed entry, and no entry with a term above the stored one.
+ * Checks that the log has every committed entry and its last segment, and no entry with a term above
+ * the stored one.
  *
  * @throws {CorruptFileError} when that does not hold.
  */
-export function checkLog(log: LogExtent, hardState: HardState, directory: string): void {
+export function checkLog(
+  log: LogExtent,
+  hardState: HardState,
+  directory: string,
+  tailIndex = 0,
+): void {
   if (log.lastIndex < hardState.commit) {
     throw new CorruptFileError(
       directory,
       `the log ends at ${log.lastIndex}, but ${hardState.commit} was committed: its tail is ` +
         `missing`,
+    );
+  }
+  if (log.lastIndex < tailIndex) {
+    throw new CorruptFileError(
+      directory,
+      `the log ends at ${log.lastIndex}, but ${tailIndex} was synced: its tail is missing`,
     );
   }
   const lastTerm = log.term(log.lastIndex) ?? 0;

@@ -3,7 +3,8 @@
  *
  * The file records the replica id, the members when the shard was created, and the log's location.
  * That is the shard's directory, or a subdirectory `log-N` if the log came from another node. So
- * one rename replaces the whole log.
+ * one rename replaces the whole log. It also records how far the log extends, because the segments
+ * cannot show that the last one is missing.
  *
  * @module
  */
@@ -29,6 +30,8 @@ export interface ShardFile {
   readonly log: string | undefined;
   /** Where an offline repair has replaced the state. A replay from before it would undo the repair. */
   readonly repairedIndex?: number;
+  /** An entry of the last segment that has any. The log is durable at least up to it. */
+  readonly tailIndex?: number;
 }
 
 /** Without this file, a directory does not count as a shard. */
@@ -48,10 +51,11 @@ export function readShardFile(files: FileSystem, directory: string): ShardFile |
   const value = file.read();
   if (value === undefined) return undefined;
   if (!isConfiguration(value)) throw new CorruptFileError(path, "it has no valid configuration");
-  const { log, replica, repairedIndex } = value as {
+  const { log, replica, repairedIndex, tailIndex } = value as {
     log?: unknown;
     replica?: unknown;
     repairedIndex?: number;
+    tailIndex?: number;
   };
   if (!Number.isSafeInteger(replica) || replica as number <= 0) {
     throw new CorruptFileError(path, "it has no valid replica id");
@@ -69,16 +73,16 @@ export function readShardFile(files: FileSystem, directory: string): ShardFile |
     configuration,
     log,
     ...(repairedIndex && { repairedIndex }),
+    ...(tailIndex && { tailIndex }),
   };
 }
 
 export function writeShardFile(
   files: FileSystem,
   directory: string,
-  { replica, configuration, log, repairedIndex }: ShardFile,
+  { configuration, ...fields }: ShardFile,
 ): Promise<void> {
-  const content = { ...configuration, replica, ...(log !== undefined && { log }), repairedIndex };
-  return configurationFile(files, directory).write(content);
+  return configurationFile(files, directory).write({ ...configuration, ...fields });
 }
 
 /** For offline tools, which treat a corrupt file like a missing one. */

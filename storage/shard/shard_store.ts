@@ -3,7 +3,8 @@
  *
  * All `persist()` calls that arrive while the disk is busy share the next write and sync (group
  * commit). Within a group, the hard state is durable before the first entry is written, so the log
- * never holds a term above the stored one.
+ * never holds a term above the stored one. The `tailIndex` in `configuration` is lowered before the
+ * log is truncated, and raised before the first entry of a segment is acknowledged.
  *
  * @module
  */
@@ -99,7 +100,10 @@ export class ShardStore implements LogStorage {
   #current: ShardLog;
   readonly #hardStateFiles: HardStateFiles;
   readonly incidents: IncidentFile;
+  /** The contents of `configuration` for the current log, except for the tail index. */
   #shardFile: ShardFile;
+  /** The tail index on disk. */
+  #tailIndex: number;
   /** Files of snapshots that could not be read when the store was opened. */
   readonly damagedSnapshots: readonly string[];
   /** The damaged files that were replaced from their second copy when the store was opened. */
@@ -145,6 +149,7 @@ export class ShardStore implements LogStorage {
     this.#hardState = hardStateFiles.current;
     this.incidents = new IncidentFile(files, directory);
     this.#shardFile = shardFile;
+    this.#tailIndex = shardFile.tailIndex ?? 0;
     this.#logNumber = logNumber(shardFile.log);
     this.damagedSnapshots = damagedSnapshots;
     this.restoredFiles = restoredFiles;
@@ -224,7 +229,7 @@ export class ShardStore implements LogStorage {
     );
     let log: SegmentedLog | undefined;
     try {
-      const shardFile = known ?? {
+      let shardFile = known ?? {
         replica: typeof replica === "number" ? replica : await replica(),
         configuration: initial,
         log: undefined,
@@ -236,8 +241,9 @@ export class ShardStore implements LogStorage {
       log = await SegmentedLog.open(files, logDirectory, logOptions, index, neededIndex);
       const extent = extentOf(log, log.archive);
       checkSnapshot(extent, snapshots, logDirectory);
-      checkLog(extent, hardStateFiles.current, directory);
+      checkLog(extent, hardStateFiles.current, directory, shardFile.tailIndex);
       if (known === undefined) await writeShardFile(files, directory, shardFile);
+      shardFile = await raiseTail(files, directory, shardFile, log.tailIndex);
       restoredFiles.push(...restoreSnapshot(files, logDirectory, snapshots));
       const current = new ShardLog(files, logDirectory, logOptions, log, {
         archived: log.archive,
@@ -539,7 +545,7 @@ export class ShardStore implements LogStorage {
       restored.push(...await this.#hardStateFiles.restore(files));
       restored.push(...await configurationFile(files, directory).equalize());
       if (isIntact(() => readShardFile(files, directory))) return;
-      await writeShardFile(files, directory, shardFile);
+      await writeShardFile(files, directory, { ...shardFile, tailIndex: this.#tailIndex });
       restored.push(joinPath(directory, "configuration"));
     } catch (error) {
       // The next check tries again.
@@ -824,7 +830,13 @@ export class ShardStore implements LogStorage {
       try {
         if (group.hardState !== undefined) await this.#writeHardState(group.hardState);
         if (group.replaced.length > 0) await this.#replace(group, shardFile, log);
+        if (plan.keptIndex < this.#tailIndex) {
+          await this.#recordLog(shardFile, plan.keptIndex, [log]);
+        }
         await log.perform(plan);
+        if (plan.tailIndex > this.#tailIndex && plan.steps.length > 0) {
+          await this.#recordLog(shardFile, plan.tailIndex, [log]);
+        }
         if (group.restored !== undefined) await this.#restoreSmallFiles(group.restored, shardFile);
         group.resolve();
       } catch (error) {
@@ -837,7 +849,7 @@ export class ShardStore implements LogStorage {
 
   /** Switches to a new log on disk and deletes its predecessors. */
   async #replace({ replaced }: Group, shardFile: ShardFile, next: SegmentedLog): Promise<void> {
-    await this.#recordLogLocation(shardFile, replaced);
+    await this.#recordLog(shardFile, 0, replaced.map(({ log }) => log));
     this.#installing -= replaced.length;
     this.#durableBefore = next.durableIndex;
     for (const { log, directory } of replaced) {
@@ -849,18 +861,24 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Records the log's location in `configuration`. Waits if the disk is full, as log writes do. If
-   * it failed instead, the next start would resume with the old log and fill the disk with the new
-   * one again.
+   * Records the log's location and tail in `configuration`. On a full disk, deletes the spares of
+   * `logs` and waits, as log writes do. If a replacement failed instead, the next start would resume
+   * with the old log and fill the disk with the new one again.
    */
-  async #recordLogLocation(shardFile: ShardFile, replaced: Group["replaced"]): Promise<void> {
+  async #recordLog(
+    shardFile: ShardFile,
+    tailIndex: number,
+    logs: readonly SegmentedLog[],
+  ): Promise<void> {
     const { whenFull } = resolveLogOptions(this.#logOptions);
     for (;;) {
       try {
-        return await writeShardFile(this.#files, this.#directory, shardFile);
+        await writeShardFile(this.#files, this.#directory, { ...shardFile, tailIndex });
+        this.#tailIndex = tailIndex;
+        return;
       } catch (error) {
         if (!(error instanceof DiskFullError)) throw error;
-        for (const { log } of replaced) log.spares.removeAll();
+        for (const log of logs) log.spares.removeAll();
         await whenFull(error);
       }
     }
@@ -880,6 +898,26 @@ export class ShardStore implements LogStorage {
     group.reject(this.#failure);
     this.#waiting?.reject(this.#failure);
     this.#waiting = undefined;
+  }
+}
+
+/**
+ * Records a tail that a crash or an older version left unrecorded. On a full disk the next append
+ * does, because only a running node can free space.
+ */
+async function raiseTail(
+  files: FileSystem,
+  directory: string,
+  shardFile: ShardFile,
+  tailIndex: number,
+): Promise<ShardFile> {
+  if (tailIndex <= (shardFile.tailIndex ?? 0)) return shardFile;
+  try {
+    await writeShardFile(files, directory, { ...shardFile, tailIndex });
+    return { ...shardFile, tailIndex };
+  } catch (error) {
+    if (error instanceof DiskFullError) return shardFile;
+    throw error;
   }
 }
 

@@ -25,6 +25,7 @@ import {
 } from "../files/errors.ts";
 import { InvariantError } from "../files/invariant.ts";
 import { afterSends, soon } from "../../lib/runtime/soon.ts";
+import { readShardFile, writeShardFile } from "./shard_file.ts";
 import { ShardStore, type ShardStoreOptions } from "./shard_store.ts";
 
 const directory = "data/shard-0";
@@ -376,4 +377,70 @@ Deno.test("ShardStore.changeIndexes() returns the membership changes found at st
   assertEquals(again.changeIndexes(1), [2]);
   assertEquals(again.changeIndexes(3), []);
   await rig.clock.run(again.close());
+});
+
+/** Seven entries fit into a segment. */
+const SMALL_SEGMENTS = { segmentBytesMax: 500 };
+
+/** Deletes the last segment that has entries, and checks that the store does not open without it. */
+async function assertMissesLastSegment(rig: Rig): Promise<void> {
+  for (const path of rig.segments().reverse()) {
+    const isEmpty = rig.disk.readFile(path).subarray(64).every((byte) => byte === 0);
+    rig.disk.remove(path);
+    if (!isEmpty) break;
+  }
+  await assertRejects(() => rig.open(), CorruptFileError, "its tail is missing");
+}
+
+Deno.test("a missing last segment is detected, although no commit index was stored", async () => {
+  for (const count of [1, 7, 8, 20]) {
+    const rig = new Rig();
+    const store = await rig.open(SMALL_SEGMENTS);
+    await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, count + 1)));
+    rig.disk = rig.disk.crash();
+    await assertMissesLastSegment(rig);
+  }
+});
+
+Deno.test("a missing last segment is detected if it was created empty", async () => {
+  const rig = new Rig();
+  const store = await rig.made();
+  await rig.clock.run(store.persist(undefined, entriesFrom(1, 4)));
+  await rig.clock.run(store.roll());
+  await rig.clock.run(store.persist(undefined, entriesFrom(4, 5)));
+  rig.disk = rig.disk.crash();
+  await assertMissesLastSegment(rig);
+});
+
+Deno.test("a crash at any step of a truncation leaves a log that opens and records its tail", async () => {
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    for (let seed = 0; seed < 8; seed++) {
+      const rig = new Rig();
+      const store = await rig.open(SMALL_SEGMENTS);
+      await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, 24)));
+      void store.persist({ term: 2, vote: 0, commit: 0 }, entriesFrom(5, 12, 2))
+        .then(() => isDone = true, () => {});
+      for (let step = 0; step < steps; step++) await rig.clock.step();
+      rig.disk = rig.disk.crash(randomFrom(seed));
+      assert((await rig.open()).lastIndex() >= 4);
+      rig.disk = rig.disk.crash(randomFrom(seed));
+      await assertMissesLastSegment(rig);
+    }
+  }
+});
+
+Deno.test("a log whose tail was never recorded opens on a full disk, and the next append records it", async () => {
+  const rig = new Rig();
+  const store = await rig.made();
+  await rig.clock.run(store.persist(undefined, entriesFrom(1, 4)));
+  await rig.clock.run(store.close());
+  const { tailIndex: _, ...released } = readShardFile(rig.disk, directory)!;
+  await rig.clock.run(writeShardFile(rig.disk, directory, released));
+  rig.disk.capacityBytes = rig.disk.usedBytes;
+  const again = await rig.open();
+  await rig.clock.run(again.persist({ term: 2, vote: 2, commit: 0 }, []));
+  rig.disk.capacityBytes = Infinity;
+  await rig.clock.run(again.persist(undefined, entriesFrom(4, 5, 2)));
+  rig.disk = rig.disk.crash();
+  await assertMissesLastSegment(rig);
 });

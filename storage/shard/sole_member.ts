@@ -98,6 +98,7 @@ export function findLogEnd(
     end.term = Math.max(end.term, term);
   };
   note(newest?.index ?? 0, newest?.term);
+  note(readIntactShardFile(files, directory)?.tailIndex ?? 0);
   for (const { name } of files.list(logDirectory)) note((segmentFirstIndex(name) ?? 1) - 1);
   const coveredIndex = newest?.index ?? 0;
   const options = { shard: undefined, salt, skipsCorruption: true, coveredIndex };

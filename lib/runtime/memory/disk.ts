@@ -130,6 +130,13 @@ export class SimulatedDisk implements FileSystem {
     node.write(Uint8Array.of(node.bytes[offset]! ^ 1 << bit), offset);
   }
 
+  /** Makes a file's writes durable, as the kernel may at any time. Ignores a missing file. */
+  writeBack(path: string): void {
+    if (!this.exists(path)) return;
+    const node = this.#file(path);
+    node.persist(new Set(node.changes));
+  }
+
   /** Makes reads of a byte fail, until it is overwritten. */
   breakSector(path: string, offset: number): void {
     this.#file(path).badOffset = offset;

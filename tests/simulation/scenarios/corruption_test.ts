@@ -128,7 +128,7 @@ Deno.test("a corrupt header, a truncated file and an empty one under the snapsho
   const stage = await startStage(5, covered);
   for (const node of stage.cluster.nodes) node.kill();
   for (const node of stage.cluster.nodes) {
-    const { path, offset } = locate(node, [2, 10, 18][node.id - 1]!);
+    const { path, offset } = locate(node, [2, 10, 14][node.id - 1]!);
     node.isForgetful = true;
     const file = node.disk.open(path, { write: true });
     if (node.id === 1) node.disk.flipBit(path, 20, 0);

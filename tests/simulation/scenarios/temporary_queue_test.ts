@@ -71,7 +71,7 @@ Deno.test("ifEmpty never deletes a confirmed message, and a crash leaves no half
     await stage.wait(client.createQueue(name));
     await stage.wait(publisher.queue(name).info());
     const after = (ms: number) => timeline.pass(random.between(0, ms));
-    const published = after(10)
+    const published = after(30)
       .then(() => publisher.queue(name).publish(name, { create: false }))
       .then(() => true, () => false);
     const deleted = after(10)

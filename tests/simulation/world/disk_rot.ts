@@ -10,15 +10,21 @@
  * - the gaps in the term-and-vote files, which are never read;
  * - one of those two files: corruption of both copies of the newest slot looks like a torn write.
  *
+ * A truncation of the log removes at least one entry that another file records. A later cut leaves
+ * what a rolled-back disk has, which only peers can detect (`rollback_test.ts`).
+ *
  * @module
  */
 
-import { joinPath } from "../../../lib/runtime/file_system.ts";
+import { joinPath, parentPath } from "../../../lib/runtime/file_system.ts";
 import { metaNames, readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
 import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
 import { readIntactParts } from "../../../storage/files/failures.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
-import { logDirectoryOf } from "../../../storage/shard/shard_file.ts";
+import { walkLog } from "../../../storage/log/log_walk.ts";
+import { RecordEntry } from "../../../storage/files/record.ts";
+import { hardStateNames, readIntactHardState } from "../../../storage/shard/hard_state.ts";
+import { logDirectoryOf, readIntactShardFile } from "../../../storage/shard/shard_file.ts";
 import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import type { Random } from "./random.ts";
 
@@ -71,9 +77,29 @@ export function damage(disk: SimulatedDisk, { path, offset }: DiskLocation, way:
     return "a deletion";
   }
   const file = disk.open(path, { write: true });
-  file.truncateSync(offset);
+  file.truncateSync(Math.min(offset, lastRecordedPosition(disk, path) ?? offset));
   file.close();
   return "a truncation";
+}
+
+/** The position of the last entry that a synced file records, if it is in the segment at `path`. */
+function lastRecordedPosition(disk: SimulatedDisk, path: string): number | undefined {
+  if (!path.endsWith(".seg")) return undefined;
+  const log = parentPath(path);
+  const shard = log.replace(/\/log-\d+$/, "");
+  // The commit index is written ahead, and a power cut must not take it back.
+  for (const name of hardStateNames) disk.writeBack(joinPath(shard, name));
+  const index = Math.max(
+    readIntactHardState(disk, shard)?.commit ?? 0,
+    readIntactShardFile(disk, shard)?.tailIndex ?? 0,
+  );
+  for (const found of walkLog(disk, log, { shard: undefined, salt: 0 })) {
+    if (found.kind !== "records" || found.path !== path) continue;
+    const { bytes, position, offsets } = found.chunk;
+    const offset = offsets.find((offset) => new RecordEntry(bytes, offset).index === index);
+    if (offset !== undefined) return position + offset;
+  }
+  return undefined;
 }
 
 /** Whether a byte of a segment may rot. */
