@@ -29,8 +29,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "segment, firstGroup!);\n    await syncDirectory(this.#files, this.#directory);",
       replace: "segment, firstGroup!);",
     }],
-    foundBy: "cluster",
-    needs: ["shortLog"],
+    foundBy: STORE_CRASH_TEST,
+    why: "recording the tail syncs the same directory, unless the log came from another node",
   },
   {
     name: "begins-a-segment-before-the-last-is-synced",
