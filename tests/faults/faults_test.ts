@@ -141,12 +141,14 @@ powerTest(
 );
 
 powerTest("a power cut loses data if syncs are disabled", async () => {
-  const faults = [{ kind: "power", at: 150 }] as const;
+  const faults = [{ kind: "power", at: 300 }] as const;
   const isLoss = /was confirmed .* and never came|are both at offset/;
   // The kernel may write the data back by itself just before a cut.
   for (let cut = 1;; cut++) {
     await using disk = await LoopDisk.make();
-    const { violations } = await runTrial({ program, disk, faults, noSyncs: true, stuckMs: 2_000 });
+    const trial = { program, disk, faults, noSyncs: true, stuckMs: 2_000 };
+    const { violations, confirmedBefore } = await runTrial(trial);
+    assertGreater(confirmedBefore, 0, "Nothing was confirmed before the cut: choose a later call");
     if (violations.some((text) => isLoss.test(text))) return;
     assert(violations.length === 0 && cut < 3, `Cut ${cut} lost nothing. ${violations.join("\n")}`);
   }
