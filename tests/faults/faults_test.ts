@@ -4,15 +4,14 @@
  * Skipped, with the reason, if the machine lacks the prerequisites.
  */
 
-import { assert, assertEquals, assertGreater } from "@std/assert";
+import { assertEquals, assertGreater } from "@std/assert";
 import { lockMounts } from "../process/file_lock.ts";
 import { program } from "../process/program.ts";
-import { LoopDisk } from "./disks.ts";
+import { loseUnsyncedMessage } from "./control.ts";
 import { fillDisks } from "./full_disk.ts";
 import { cutPower } from "./power_cuts.ts";
 import { mountsUnavailableReason, shimUnavailableReason } from "./requirements.ts";
 import { runSweep, sweeps } from "./sweep.ts";
-import { runTrial } from "./trial.ts";
 
 /** Registers a test with prerequisites. `missing` is the reason to skip it. */
 function faultTest(name: string, missing: string | undefined, body: () => Promise<void>): void {
@@ -141,15 +140,5 @@ powerTest(
 );
 
 powerTest("a power cut loses data if syncs are disabled", async () => {
-  const faults = [{ kind: "power", at: 300 }] as const;
-  const isLoss = /was confirmed .* and never came|are both at offset/;
-  // The kernel may write the data back by itself just before a cut.
-  for (let cut = 1;; cut++) {
-    await using disk = await LoopDisk.make();
-    const trial = { program, disk, faults, noSyncs: true, stuckMs: 2_000 };
-    const { violations, confirmedBefore } = await runTrial(trial);
-    assertGreater(confirmedBefore, 0, "Nothing was confirmed before the cut: choose a later call");
-    if (violations.some((text) => isLoss.test(text))) return;
-    assert(violations.length === 0 && cut < 3, `Cut ${cut} lost nothing. ${violations.join("\n")}`);
-  }
+  await loseUnsyncedMessage(program);
 });

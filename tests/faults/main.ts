@@ -15,14 +15,13 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { LoopDisk } from "./disks.ts";
+import { loseUnsyncedMessage } from "./control.ts";
 import { fillDisks } from "./full_disk.ts";
 import { cutPower, type PowerCutOptions } from "./power_cuts.ts";
 import { program } from "../process/program.ts";
 import { selectPart } from "../tool_flags.ts";
 import { runSweep, sweeps } from "./sweep.ts";
 import { compareWithStrace } from "./traced.ts";
-import { runTrial } from "./trial.ts";
 
 interface Settings {
   readonly stride: number;
@@ -153,10 +152,7 @@ const studies: readonly Study[] = [
     name: "control-1",
     title: "control: a power cut of one node, syncs disabled",
     async run() {
-      await using disk = await LoopDisk.make();
-      const faults = [{ kind: "power", at: 150 }] as const;
-      const options = { program, disk, faults, noSyncs: true, stuckMs: 2_000 };
-      return controlOutcome("a node", (await runTrial(options)).violations);
+      return controlOutcome("a node", [await loseUnsyncedMessage(program)]);
     },
   },
   {
