@@ -115,7 +115,7 @@ export function findFatalDamage(
     if (hardState === undefined) {
       return new CorruptFileError(joinPath(directory, hardStateNames[0]), "both copies are lost");
     }
-    checkLog(extent, hardState, directory, shardFile?.tailIndex);
+    checkLog(extent, hardState, directory, shardFile);
     if (shardFile !== undefined) return undefined;
     return new CorruptFileError(joinPath(directory, "configuration"), "both copies are lost");
   } catch (error) {

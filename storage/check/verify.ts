@@ -187,7 +187,7 @@ class ShardVerifier {
       if (hardState === undefined) {
         throw new CorruptFileError(this.#directory, "the term and vote are missing");
       }
-      checkLog(extent, hardState, this.#directory, shardFile?.tailIndex);
+      checkLog(extent, hardState, this.#directory, shardFile);
     });
     return { findings: this.#findings, records };
   }

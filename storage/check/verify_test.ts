@@ -1,11 +1,13 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { entriesFrom, newDisk, soloConfiguration } from "../_testing.ts";
-import { DataDirectory } from "../shard/data_dir.ts";
+import { DataDirectory, readMeta, saltOf } from "../shard/data_dir.ts";
 import type { Finding } from "./findings.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import { ShardStore } from "../shard/shard_store.ts";
 import { markBytes } from "../files/record.ts";
+import { findLogEnd } from "../shard/sole_member.ts";
+import { findFatalDamage } from "./inspect.ts";
 import { ReadOnlyView } from "./read_only_view.ts";
 import { verifyDataDirectory } from "./verify.ts";
 
@@ -13,7 +15,7 @@ const directory = "data";
 const needsNothing = () => new IndexSet();
 
 /** A healthy data directory with one shard, several segments and a snapshot. */
-async function written(end: "closed" | "killed" = "closed"): Promise<SimulatedDisk> {
+async function written(end: "closed" | "killed" = "closed", commit = 18): Promise<SimulatedDisk> {
   const { disk, clock } = newDisk();
   const data = await clock.run(DataDirectory.open(disk, directory, {
     nodeId: 1,
@@ -38,7 +40,7 @@ async function written(end: "closed" | "killed" = "closed"): Promise<SimulatedDi
   });
   snapshot.write(new Uint8Array(100).fill(7));
   await clock.run(snapshot.finish(new IndexSet(), () => Promise.resolve()));
-  await clock.run(store.persist({ term: 2, vote: 1, commit: 18 }, []));
+  await clock.run(store.persist({ term: 2, vote: 1, commit }, []));
   if (end === "killed") return disk.kill();
   await clock.run(store.close());
   data.close();
@@ -162,6 +164,16 @@ Deno.test("verifyDataDirectory() detects a lost log tail even if its marks are l
   assertEquals(verify(disk).map(({ kind, reason }) => [kind, reason]), [
     ["damage", "the log ends at 14, but 18 was committed: its tail is missing"],
   ]);
+});
+
+Deno.test("the offline tools detect a missing last segment that the commit index does not reveal", async () => {
+  const disk = await written("killed", 14);
+  disk.remove(newest);
+  const reason = "the log ends at 14, but 15 was synced: its tail is missing";
+  assertEquals(verify(disk).map(({ kind, reason }) => [kind, reason]), [["damage", reason]]);
+  const shard = "data/shard-0";
+  assertStringIncludes(findFatalDamage(disk, shard)!.message, reason);
+  assertEquals(findLogEnd(disk, shard, saltOf(readMeta(disk, directory)!)).index, 15);
 });
 
 Deno.test("verifyDataDirectory() reports invalid snapshot state", async () => {

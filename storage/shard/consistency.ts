@@ -8,6 +8,7 @@ import type { HardState } from "../../raft/state/types.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { joinPath } from "../../lib/runtime/file_system.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
+import type { ShardFile } from "./shard_file.ts";
 import { snapshotName } from "./snapshot_file.ts";
 import type { FoundSnapshots } from "./snapshot_files.ts";
 
@@ -103,7 +104,7 @@ export function checkLog(
   log: LogExtent,
   hardState: HardState,
   directory: string,
-  tailIndex = 0,
+  shardFile: ShardFile | undefined,
 ): void {
   if (log.lastIndex < hardState.commit) {
     throw new CorruptFileError(
@@ -112,6 +113,7 @@ export function checkLog(
         `missing`,
     );
   }
+  const tailIndex = shardFile?.tailIndex ?? 0;
   if (log.lastIndex < tailIndex) {
     throw new CorruptFileError(
       directory,

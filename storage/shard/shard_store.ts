@@ -100,8 +100,8 @@ export class ShardStore implements LogStorage {
   #current: ShardLog;
   readonly #hardStateFiles: HardStateFiles;
   readonly incidents: IncidentFile;
-  /** The contents of `configuration` for the current log, except for the tail index. */
-  #shardFile: ShardFile;
+  /** The contents of `configuration` for the current log. */
+  #shardFile: Omit<ShardFile, "tailIndex">;
   /** The tail index on disk. */
   #tailIndex: number;
   /** Files of snapshots that could not be read when the store was opened. */
@@ -137,7 +137,7 @@ export class ShardStore implements LogStorage {
     logOptions: SegmentedLogOptions,
     current: ShardLog,
     hardStateFiles: HardStateFiles,
-    shardFile: ShardFile,
+    { tailIndex = 0, ...shardFile }: ShardFile,
     damagedSnapshots: readonly string[],
     restoredFiles: readonly string[],
   ) {
@@ -149,7 +149,7 @@ export class ShardStore implements LogStorage {
     this.#hardState = hardStateFiles.current;
     this.incidents = new IncidentFile(files, directory);
     this.#shardFile = shardFile;
-    this.#tailIndex = shardFile.tailIndex ?? 0;
+    this.#tailIndex = tailIndex;
     this.#logNumber = logNumber(shardFile.log);
     this.damagedSnapshots = damagedSnapshots;
     this.restoredFiles = restoredFiles;
@@ -241,7 +241,7 @@ export class ShardStore implements LogStorage {
       log = await SegmentedLog.open(files, logDirectory, logOptions, index, neededIndex);
       const extent = extentOf(log, log.archive);
       checkSnapshot(extent, snapshots, logDirectory);
-      checkLog(extent, hardStateFiles.current, directory, shardFile.tailIndex);
+      checkLog(extent, hardStateFiles.current, directory, shardFile);
       if (known === undefined) await writeShardFile(files, directory, shardFile);
       shardFile = await raiseTail(files, directory, shardFile, log.tailIndex);
       restoredFiles.push(...restoreSnapshot(files, logDirectory, snapshots));
