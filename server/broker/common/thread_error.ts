@@ -4,14 +4,16 @@
  * @module
  */
 
+/** How a node recovers from damage to its own data, if other nodes have copies. */
+export type Remedy = "restart" | "discard";
+
 export class ThreadError extends Error {
   override readonly name: string;
-  /** Whether this node's data is corrupt. Other nodes may have intact copies. */
-  readonly isDamage: boolean;
+  readonly remedy: Remedy | undefined;
 
-  constructor(name: string, message: string, isDamage: boolean) {
+  constructor(name: string, message: string, remedy: Remedy | undefined) {
     super(message);
     this.name = name;
-    this.isDamage = isDamage;
+    this.remedy = remedy;
   }
 }

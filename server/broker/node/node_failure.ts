@@ -15,7 +15,7 @@ import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { DuplicateNodeError } from "../peers/duplicates.ts";
 import { DivergedLogError, DivergedNodeError } from "../replication/divergence.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
-import { isCorruption } from "../shard/replica_opener.ts";
+import { remedyFor } from "../shard/replica_opener.ts";
 import { ReplicaRepairedError } from "../snapshots/replica_repair.ts";
 import { formerEntry } from "./copy_check.ts";
 
@@ -85,12 +85,11 @@ export class NodeFailure {
       const report = () => this.#report(failure);
       return void this.#host.directory.setOrigin({ divergedShard: shard.id }).then(report, report);
     }
-    if (shard === undefined || !this.#host.members.hasCopies || !isCorruption(error)) {
+    const remedy = remedyFor(error);
+    if (shard === undefined || !this.#host.members.hasCopies || remedy === undefined) {
       return this.#report(error);
     }
-    // The next start finds the record again, and can repair it. Setting the replica aside now would
-    // separate it from its writes in the journal.
-    if (error.name === "CorruptRecordError") {
+    if (remedy === "restart") {
       return this.#report(new RestartError(error.message, { cause: error }));
     }
     this.#host.discard(shard).then(

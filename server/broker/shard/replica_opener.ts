@@ -14,6 +14,7 @@ import {
   type DiskFullHandler,
   ForgottenEntriesError,
   ForgottenTermError,
+  isUnreadable,
   Journal,
   ShardStore,
 } from "../../../storage/mod.ts";
@@ -31,7 +32,7 @@ import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
-import { ThreadError } from "../common/thread_error.ts";
+import { type Remedy, ThreadError } from "../common/thread_error.ts";
 
 export class ReplicaOpener {
   readonly #config: NodeConfig;
@@ -189,8 +190,17 @@ export class ReplicaOpener {
  * Whether an error means that this node's data is corrupt or outdated. Other nodes may have intact
  * copies.
  */
-export function isCorruption(error: unknown): error is Error {
+function isCorruption(error: unknown): error is Error {
   return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
     error instanceof ForgottenEntriesError || error instanceof ForgottenTermError ||
-    error instanceof StaleReplicaError || error instanceof ThreadError && error.isDamage;
+    error instanceof StaleReplicaError;
+}
+
+/** What an error of a running replica calls for; `undefined` unless its data is damaged. */
+export function remedyFor(error: Error): Remedy | undefined {
+  if (error instanceof ThreadError) return error.remedy;
+  // The next start finds the damage again, and can repair it. Setting the replica aside now would
+  // separate it from its writes in the journal.
+  if (error instanceof CorruptRecordError || isUnreadable(error)) return "restart";
+  return isCorruption(error) ? "discard" : undefined;
 }

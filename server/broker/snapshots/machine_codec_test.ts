@@ -9,7 +9,7 @@ import {
   MalformedStateError,
   openMachine,
 } from "./machine_codec.ts";
-import { isCorruption } from "../shard/replica_opener.ts";
+import { remedyFor } from "../shard/replica_opener.ts";
 
 /** A state machine with a sample of every kind of state. */
 function busyMachine(): ShardMachine {
@@ -148,7 +148,7 @@ Deno.test("openMachine() rejects the state of another version without treating i
   state[0] = 3;
   const error = assertThrows(() => openMachine(0, [state]), ForeignStateError);
   // Otherwise every node that is downgraded would discard its replica.
-  assertEquals(isCorruption(error), false);
+  assertEquals(remedyFor(error), undefined);
 });
 
 Deno.test("a header named settings survives a snapshot", () => {

@@ -35,7 +35,7 @@ import type { LocalNodeState } from "../peers/node_state_announcer.ts";
 import { ConnectionHandler } from "../dispatch/connection_handler.ts";
 import { isForNode, readRequest } from "../dispatch/request_handler.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
-import { isCorruption } from "../shard/replica_opener.ts";
+import { remedyFor } from "../shard/replica_opener.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
 import { statusOf } from "../shard/shard_status.ts";
@@ -374,7 +374,7 @@ class ShardThread {
   #fail(error: Error, shard?: ReplicaName): void {
     const { name, message } = error;
     const failed = shard && { id: shard.id, replica: shard.replica };
-    this.#post({ kind: "failed", name, message, isDamage: isCorruption(error), shard: failed });
+    this.#post({ kind: "failed", name, message, remedy: remedyFor(error), shard: failed });
   }
 
   #logger(): Logger {

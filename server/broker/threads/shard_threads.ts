@@ -255,7 +255,7 @@ class Thread {
         return host.log[message.level](message.message, message.fields);
       case "failed":
         return this.#failed(
-          new ThreadError(message.name, message.message, message.isDamage),
+          new ThreadError(message.name, message.message, message.remedy),
           message.shard,
         );
       case "closed":

@@ -103,7 +103,7 @@ Deno.test("a failed thread may keep writing until it reports closed or exits", a
     const opening = threads.open([1], order);
     deliver!({ kind: "opened", replicas: new Map() });
     await opening;
-    deliver!({ kind: "failed", name: "Error", message: "the disk fails", isDamage: true });
+    deliver!({ kind: "failed", name: "Error", message: "the disk fails", remedy: "discard" });
     const closing = threads.close().then(() => calls.push("closed"));
     await new Promise((resolve) => setTimeout(resolve));
     assertEquals(calls, ["open", "the disk fails", "close"]);

@@ -18,6 +18,7 @@ import type { NodeConfig, PeerTls } from "../common/config.ts";
 import type { LogFields, Logger } from "../common/logger.ts";
 import type { ReplicaId } from "../common/replica_id.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
+import type { Remedy } from "../common/thread_error.ts";
 import type { LocalNodeState } from "../peers/node_state_announcer.ts";
 import type { MeasureRequest } from "../shard/shard_measures.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
@@ -131,8 +132,7 @@ export type MessageFromShards =
     readonly kind: "failed";
     readonly name: string;
     readonly message: string;
-    /** Whether this node's data is corrupt. Other nodes may have intact copies. */
-    readonly isDamage: boolean;
+    readonly remedy: Remedy | undefined;
     readonly shard: ReplicaName | undefined;
   }
   | {

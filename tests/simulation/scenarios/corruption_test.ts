@@ -12,6 +12,7 @@ import { FEATURES } from "../../../server/queue/mod.ts";
 import { readShardRecords } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";
+import { damage } from "../world/disk_rot.ts";
 import { Random } from "../world/random.ts";
 import { EPOCH_MS } from "../world/world.ts";
 import { replicaOf } from "./disks.ts";
@@ -107,6 +108,29 @@ Deno.test("running nodes that read recent corrupt records restart and repair eac
   assertEquals(await peek(stage, stage.leader), upTo(MESSAGES));
   assertEquals(stage.cluster.nodes.map((node) => replicaOf(node, 0)), [1, 2, 3]);
 });
+
+for (const [name, way] of [["a flipped bit", 0], ["a bad sector", 5], ["a deletion", 6]] as const) {
+  Deno.test(`a running node restarts itself after ${name} among entries that it has not applied`, async () => {
+    const stage = await startStage(8, { storage: { ...storage, recentBytesMax: 2_000 } });
+    const { leader } = stage;
+    const followers = stage.cluster.nodes.filter((node) => node !== leader);
+    const { client } = await stage.connect([leader], { name: "late" });
+    await stage.wait(stage.publish(client, "queue", 30_000, 800));
+    for (const node of followers) node.kill();
+    for (let i = 0; i < 20; i++) {
+      stage.publish(client, "queue", 500, 800).catch(() => {});
+      await stage.pass(5);
+    }
+    await stage.pass(3_000);
+    const { path, offset } = locate(leader, MESSAGES + 1);
+    assertEquals(damage(leader.disk, { path, offset: offset + 300 }, way), name);
+    leader.isForgetful = true;
+    for (const node of followers) node.start();
+    await stage.until(() => stage.world.counters.get("replica: found lost while running") > 0);
+    await stage.until(() => stage.cluster.converged && stage.cluster.leaders.length === 1);
+    assertEquals(await peek(stage, stage.leader), upTo(MESSAGES + 1));
+  });
+}
 
 Deno.test("replicas that lack the same record stay out of the quorum until a copy returns", async () => {
   const stage = await startStage(4);
