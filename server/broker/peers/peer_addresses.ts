@@ -6,6 +6,9 @@
  * moved while none was running. Last comes the address at which another node reports reaching it.
  * So after all nodes have moved, each needs to reach only one peer to find the rest.
  *
+ * A change of the list takes priority over an earlier announcement, but never removes it: a node that
+ * is catching up can learn an address that the peer has already left.
+ *
  * @module
  */
 
@@ -51,6 +54,7 @@ export class PeerAddresses {
     const addresses = [
       isCurrent ? announced.address : undefined,
       this.#avoided.includes(textOf(listed)) ? undefined : listed,
+      announced?.address,
       addressIn(this.#configured, node),
       this.#hints.get(node),
     ].filter((place) => place !== undefined);
@@ -70,9 +74,10 @@ export class PeerAddresses {
   /** Records a peer's announced address. Returns whether it has changed. */
   recordAnnounced(node: NodeId, text: string): boolean {
     const address = parseIfAddress(text);
-    if (address === undefined || textOf(this.of(node)[0]) === text) return false;
+    if (address === undefined) return false;
+    const hasChanged = textOf(this.of(node)[0]) !== text;
     this.#announced.set(node, { address, listed: textOf(addressIn(this.#members.nodes, node)) });
-    return true;
+    return hasChanged;
   }
 }
 

@@ -22,6 +22,16 @@ Deno.test("an announced address takes priority over the member list, and the lis
 
   const nodes = [{ id: 1, peerAddress: "node-1:7402" }, { id: 2, peerAddress: "newest:7402" }];
   members.follow({ uid: "u", revision: 1, nodes, lastId: 2, followed: [1] });
-  assertEquals(ofTwo(), ["newest:7402", "old:7402"], "the node has moved again since then");
+  assertEquals(ofTwo(), ["newest:7402", "new:7402", "old:7402"], "it may have moved again");
   assertEquals(places.of(3), []);
+});
+
+Deno.test("an announced address survives a late change of the list, even if it was the listed one", () => {
+  const members = membersOf(1, 2);
+  const places = new PeerAddresses(members, []);
+  // Node 2 has moved away and back, and this node has yet to learn of either move.
+  assertEquals(places.recordAnnounced(2, "node-2:7402"), false);
+  const nodes = [{ id: 1, peerAddress: "node-1:7402" }, { id: 2, peerAddress: "away:7402" }];
+  members.follow({ uid: "u", revision: 1, nodes, lastId: 2, followed: [1] });
+  assertEquals(places.of(2).map(formatAddress), ["away:7402", "node-2:7402"]);
 });
