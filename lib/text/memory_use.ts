@@ -155,7 +155,9 @@ export function withLargestQueues(
 /** Shortens a refusal to its problem and its most specific advice. */
 export function withoutSizes(refusal: string): string {
   const sizes = /: (?:it|queues|\d+) [^"]*? has for them\. (?:.*Largest queues: .*\)\. (?!None))?/;
-  return refusal.replace(sizes, ". ");
+  // Without a list of the largest queues, the reader must first find them.
+  const unlisted = new RegExp(`Free [\\w ]+ in the largest queues.*(?=${OTHERS})`);
+  return refusal.replace(sizes, ". ").replace(unlisted, "");
 }
 
 /** Combines the reports of several shards, largest owner first. */

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { ErrorCode, FlowMQError } from "../../../../client/mod.ts";
+import { withLargestQueues } from "../../../../lib/text/memory_use.ts";
 import { amqpErrorOf } from "./errors.ts";
 
 Deno.test("a refusal keeps its advice within the length of a reply text", () => {
@@ -13,5 +14,11 @@ Deno.test("a refusal keeps its advice within the length of a reply text", () => 
   assertEquals(
     textOf(`${refusal}. Largest queues: "a" (78.0 MiB), "b" (2.00 MiB). Consume or purge "a"`),
     `${problem}. Consume or purge "a"`,
+  );
+  // A leader lists no queue if the backlog is in another shard.
+  assertEquals(
+    textOf(withLargestQueues(refusal, [], { totalBytes: 1_000, isComplete: false })),
+    `${problem}. Other queues or shards use most of it. An admin can see which with: ` +
+      "flowmq cluster status",
   );
 });
