@@ -34,14 +34,15 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   const { partitionId } = (await bad.info()).partitions[0]!;
   await client.close();
   const sample = sampleOf(kind, partitionId);
-  // The nodes balance their leaders, so the shard may have none for a moment.
-  const propose = async (): Promise<RunningShard> => {
-    for (;; await cluster.advance(10)) {
+  // An election can happen at any time, and the new leader's own command may halt the shard first.
+  const propose = async (): Promise<RunningShard | undefined> => {
+    for (; !stage.status(1).isHalted; await cluster.advance(10)) {
       const leader = stage.replicas.get(stage.status(1).leader);
       if (leader === undefined) continue;
       const outcome = new Promise<Outcome>((done) => leader.propose(sample.slice(), done));
       if ((await cluster.advanceDuring(outcome)).kind !== "notLeader") return leader;
     }
+    return undefined;
   };
   const text = JSON.stringify(decodeCommand(sample));
   const isSample = (command: Command) => command.kind === kind && JSON.stringify(command) === text;
@@ -49,7 +50,7 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   using _ = bug === "exception"
     // The entries that built the stage must not fail in a replay.
     ? plantCommandBug((command, machine) =>
-      machine.appliedIndex > appliedIndex && isSample(command)
+      machine.shard === stage.shard && machine.appliedIndex > appliedIndex && isSample(command)
     )
     : plantMiscount(
       partitionId,
@@ -59,7 +60,7 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   const leader = await propose();
   if (bug === "miscount") {
     // A handler that deletes the partition leaves nothing to miscount.
-    if (!leader.machine.isActive(partitionId)) return;
+    if (!leader!.machine.isActive(partitionId)) return;
     await using publisher = await cluster.connect();
     await cluster.advanceDuring(publisher.queue(bad.name).publish("detects").catch(() => {}));
   }
