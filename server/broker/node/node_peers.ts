@@ -114,7 +114,7 @@ export class NodePeers {
         if (listed === undefined || formatAddress(listed) === address) return;
         this.#receivers.thread.announcer.announce();
       },
-      calledByMember: () => bootstrap.calledByMember(),
+      calledByMember: () => members.list !== undefined || bootstrap.calledByMember(),
       calledByOtherCluster: (peer, peerAddress) => failure.calledByOtherCluster(peer, peerAddress),
       duplicated: (reason) => void failure.duplicated(reason),
       removed: (peer, notice) => this.#receivers.split.onRemovalNotice(peer, notice),

@@ -372,13 +372,13 @@ export class PeerListener {
       const reason = `The first frame must be a peer hello, but has type ${frame.type}`;
       return this.#reject(connection, reason);
     }
-    const { proofs, outgoing } = this.#host;
+    const { identity: { cluster }, proofs, outgoing } = this.#host;
     const hello = decodePeerHello(frame.payload);
     connection.hello = hello;
     if (this.#isUnknownMember(hello)) {
       const address = this.#trustedAddress(hello);
-      if (address === undefined) return this.#reject(connection, needsJoin(hello));
-      this.#host.invite(hello.nodeId, address);
+      if (address !== undefined) this.#host.invite(hello.nodeId, address);
+      else if (cluster.hello.uid === undefined) return this.#reject(connection, needsJoin(hello));
     }
     const reason = this.#rejectionReason(hello);
     if (hello.probeOf !== undefined) this.#host.events.probed?.(hello.probeOf, hello);
@@ -411,14 +411,15 @@ export class PeerListener {
   }
 
   /**
-   * Whether the caller is a member of an existing cluster that this node, having lost its data, has
-   * no record of.
+   * Whether the caller is a member that this node has no record of, because it has lost its data or
+   * missed the join. No other node may be left to supply the member list.
    */
   #isUnknownMember(hello: PeerHello): boolean {
     const { identity: { nodeId: self, cluster }, outgoing, events } = this.#host;
-    return hello.uid !== undefined && cluster.hello.uid === undefined && hello.to === self &&
-      hello.nodeId !== self && !outgoing.has(hello.nodeId) &&
-      cluster.problemWith(hello) === undefined && events.calledByMember?.(hello.nodeId) === true;
+    const { nodeId, uid, to } = hello;
+    return uid !== undefined && uid === (cluster.hello.uid ?? uid) && to === self &&
+      nodeId !== self && !outgoing.has(nodeId) && !this.#members!.isRemoved(nodeId) &&
+      cluster.problemWith(hello) === undefined && events.calledByMember?.(nodeId) === true;
   }
 
   #reportOtherCluster(hello: PeerHello): void {

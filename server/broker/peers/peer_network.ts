@@ -126,10 +126,7 @@ export class PeerNetwork implements PeerConnections {
   readonly #outgoing = new Map<NodeId, OutgoingStream>();
   readonly #listener: PeerListener;
   readonly #connectionErrors: PeerConnectionErrors;
-  /**
-   * Members that have connected while this node has no member list. They are dialed back until it
-   * has one.
-   */
+  /** Unknown members that have connected. They are dialed back until the member list covers them. */
   readonly #invited = new Map<NodeId, Address>();
   #followMembers = (): void => {};
   #closed = false;
@@ -183,7 +180,7 @@ export class PeerNetwork implements PeerConnections {
     const invited = this.#invited;
     const addresses = (id: NodeId) => invited.has(id) ? [invited.get(id)!] : addressesOf(id);
     this.#followMembers = () => {
-      if (members.list !== undefined) invited.clear();
+      for (const id of invited.keys()) if (id <= (members.list?.lastId ?? 0)) invited.delete(id);
       if (!this.#closed) this.#follow([...members.others, ...invited.keys()], addresses);
     };
     this.#followMembers();

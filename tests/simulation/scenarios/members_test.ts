@@ -247,6 +247,27 @@ Deno.test("a node removed while partitioned does not disrupt the cluster when it
   await stage.end();
 });
 
+for (const isSecured of [false, true]) {
+  const peers = isSecured ? "with a peer secret" : "without a peer secret";
+  Deno.test(`a node that missed a join forms a majority with the new node, ${peers}`, async () => {
+    const { stage, publish } = await startStage(12, { isSecured });
+    const [first, second, third] = stage.cluster.nodes;
+    await stage.pass(1_000);
+    second!.kill();
+    stage.cluster.addNode().start();
+    await stage.until(() => leaderOf(stage, 0)?.machine.members?.lastId === 4);
+    await remove(stage, first!);
+    await stage.until(() => voters(stage) === "2,3,4" && first!.isGone);
+    // Node 2 knows only nodes 1 and 3.
+    third!.kill();
+    second!.start();
+    await stage.until(() => leaders(stage).length === 3);
+    await publish();
+    third!.start();
+    await stage.end();
+  });
+}
+
 Deno.test("the fourth of four nodes is a healthy non-voter", async () => {
   const { stage, publish } = await startStage(5, { nodes: 4, raft: { quiesceTicks: 50 } });
   await stage.until(() => voters(stage) === "1,2,3");
