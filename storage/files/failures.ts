@@ -4,7 +4,12 @@
  * @module
  */
 
-import { CorruptFileError, DiskFullError, StorageFailedError } from "./errors.ts";
+import {
+  CorruptFileError,
+  CorruptRecordError,
+  DiskFullError,
+  StorageFailedError,
+} from "./errors.ts";
 import {
   errorCode,
   type FileHandle,
@@ -69,6 +74,12 @@ export function isUnreadable(error: unknown): error is StorageFailedError {
   if (!(error instanceof StorageFailedError)) return false;
   const code = errorCode(error.cause);
   return ["open", "read"].includes(error.operation) && (code === "EIO" || code === "ENOENT");
+}
+
+/** Whether a file is corrupt, missing or on a bad sector. */
+export function isDamage(error: unknown): error is Error & { readonly path: string } {
+  return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
+    isUnreadable(error);
 }
 
 /** Converts a bad sector in a file to the error of a wrong checksum. Returns other errors unchanged. */

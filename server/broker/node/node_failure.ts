@@ -15,7 +15,7 @@ import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { DuplicateNodeError } from "../peers/duplicates.ts";
 import { DivergedLogError, DivergedNodeError } from "../replication/divergence.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
-import { remedyFor } from "../shard/replica_opener.ts";
+import { remedyFor } from "../replication/damage.ts";
 import { ReplicaRepairedError } from "../snapshots/replica_repair.ts";
 import { formerEntry } from "./copy_check.ts";
 

@@ -9,12 +9,8 @@
 import { bootstrapConfiguration } from "../../../raft/mod.ts";
 import {
   CorruptFileError,
-  CorruptRecordError,
   type DataDirectory,
   type DiskFullHandler,
-  ForgottenEntriesError,
-  ForgottenTermError,
-  isUnreadable,
   Journal,
   ShardStore,
 } from "../../../storage/mod.ts";
@@ -25,14 +21,13 @@ import {
   shardLimits,
   storageLimits,
 } from "../common/config.ts";
-import { StaleReplicaError } from "../replication/replacement.ts";
+import { isCorruption } from "../replication/damage.ts";
 import { newReplica, type ReplicaId } from "../common/replica_id.ts";
 import type { NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
-import { type Remedy, ThreadError } from "../common/thread_error.ts";
 
 export class ReplicaOpener {
   readonly #config: NodeConfig;
@@ -184,23 +179,4 @@ export class ReplicaOpener {
     await directory.setNewestReplica(replica);
     await directory.discardReplica(id);
   }
-}
-
-/**
- * Whether an error means that this node's data is corrupt or outdated. Other nodes may have intact
- * copies.
- */
-function isCorruption(error: unknown): error is Error {
-  return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
-    error instanceof ForgottenEntriesError || error instanceof ForgottenTermError ||
-    error instanceof StaleReplicaError;
-}
-
-/** What an error of a running replica calls for; `undefined` unless its data is damaged. */
-export function remedyFor(error: Error): Remedy | undefined {
-  if (error instanceof ThreadError) return error.remedy;
-  // The next start finds the damage again, and can repair it. Setting the replica aside now would
-  // separate it from its writes in the journal.
-  if (error instanceof CorruptRecordError || isUnreadable(error)) return "restart";
-  return isCorruption(error) ? "discard" : undefined;
 }

@@ -9,7 +9,7 @@ import {
   MalformedStateError,
   openMachine,
 } from "./machine_codec.ts";
-import { remedyFor } from "../shard/replica_opener.ts";
+import { remedyFor } from "../replication/damage.ts";
 
 /** A state machine with a sample of every kind of state. */
 function busyMachine(): ShardMachine {

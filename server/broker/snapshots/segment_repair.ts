@@ -17,9 +17,8 @@ import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
   copyOf,
-  CorruptFileError,
   CorruptRecordError,
-  isUnreadable,
+  isDamage,
   type RecordEntry,
   type RepairWork,
   type StoredSnapshot,
@@ -315,11 +314,6 @@ export class SegmentRepair {
     const { store } = this.#shard;
     return this.#damages = this.#damages.filter(({ segment }) => store.hasSegment(segment));
   }
-}
-
-function isDamage(error: unknown): error is Error & { readonly path: string } {
-  return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
-    isUnreadable(error);
 }
 
 function* indexesAfter(index: number, lastIndex: number): Generator<number> {

@@ -35,7 +35,7 @@ import type { LocalNodeState } from "../peers/node_state_announcer.ts";
 import { ConnectionHandler } from "../dispatch/connection_handler.ts";
 import { isForNode, readRequest } from "../dispatch/request_handler.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
-import { remedyFor } from "../shard/replica_opener.ts";
+import { remedyFor } from "../replication/damage.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
 import { statusOf } from "../shard/shard_status.ts";
