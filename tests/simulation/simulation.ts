@@ -95,6 +95,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     world.violated("no unhandled rejection", text);
   };
   globalThis.addEventListener("unhandledrejection", onRejection);
+  const { prepareStackTrace } = Error;
+  Error.prepareStackTrace = stackWithFixedFrame;
   let violation: Error | undefined;
   try {
     await play(world, options);
@@ -102,6 +104,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     violation = error instanceof Error ? error : new Error(String(error));
   } finally {
     globalThis.removeEventListener("unhandledrejection", onRejection);
+    Error.prepareStackTrace = prepareStackTrace;
   }
   return {
     seed,
@@ -111,6 +114,15 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
     counters: world.counters,
     violation,
   };
+}
+
+/**
+ * Clients send the "at" lines of a stack trace with a failed job. Real ones contain paths and line
+ * numbers, which would make a run depend on the checkout, so they get another prefix.
+ */
+function stackWithFixedFrame(error: Error, frames: readonly object[]): string {
+  const lines = frames.map((frame) => `    in ${frame}`);
+  return [error, ...lines, "    at simulation (file:///simulation.ts:1:1)"].join("\n");
 }
 
 /** A seed's result, in a form that can be posted between threads. */

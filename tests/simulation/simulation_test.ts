@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { runSeeds } from "./seed_pool.ts";
-import { runSeed } from "./simulation.ts";
+import { planOf, runSeed } from "./simulation.ts";
 
 /** Long enough for elections, restarts and redeliveries, and short enough for routine test runs. */
 const faultsMs = 8_000;
@@ -10,6 +10,20 @@ Deno.test("a seed produces the same run every time", async () => {
   const second = await runSeed(4, { faultsMs });
   assertEquals(first.violation, undefined);
   assertEquals([second.hash, second.events], [first.hash, first.events]);
+});
+
+Deno.test("a run does not depend on the stack traces of failed jobs", async () => {
+  const [seed, options] = [155, { faultsMs: 3_000 }];
+  const { jobs, nackChance } = planOf(seed, options).workload;
+  assert(jobs.areUsed && jobs.workers > 0 && nackChance > 0, "Choose a seed whose jobs fail");
+  const { hash } = await runSeed(seed, options);
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 1;
+  try {
+    assertEquals((await runSeed(seed, options)).hash, hash);
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
 });
 
 Deno.test("tracing does not change a run", async () => {
