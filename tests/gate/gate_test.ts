@@ -37,6 +37,26 @@ Deno.test("a suite fails if its exit code or its summary says so, or if no test 
   assertEquals(countTests("ok | 1 passed | 0 failed | 2 ignored (1s)", true).skipped.length, 2);
 });
 
+Deno.test("the report ends with the causes of failures, wherever they are in the log", async () => {
+  using directory = temporaryDirectory();
+  const results = new Results(directory.path);
+  const suites = [
+    { name: "tests", command: "printf 'a_test.ts:1: sums\\nerror: 1 is not 2\\n'; seq 99; false" },
+    { name: "seeds", command: "printf 'seed 7 FAILED\\n  no leader\\n'; seq 99; false" },
+    { name: "other", command: "seq 99; false" },
+    { name: "passes", command: "printf 'a test\\nerror: expected\\n'" },
+  ];
+  for (const suite of suites) {
+    const result = await runSuite(suite, results.nextLog(suite), new AbortController().signal);
+    results.add(suite, result!);
+  }
+  assertEquals(results.report(suites).slice(-7), [
+    ...["tests: a_test.ts:1: sums", "tests: error: 1 is not 2"],
+    ...["seeds: seed 7 FAILED", "seeds: no leader"],
+    ...["other: 97", "other: 98", "other: 99"],
+  ]);
+});
+
 Deno.test("a resumed run keeps its seed and results, and shows earlier failures", () => {
   using directory = temporaryDirectory();
   const suite = { name: "search", command: "search 1" };

@@ -21,6 +21,8 @@ export interface Result extends Counts {
   readonly seconds: number;
   /** The requirements whose absence can explain the skips. */
   readonly missing: readonly RequirementName[];
+  /** The first failures, if there are any. */
+  readonly causes?: readonly string[];
 }
 
 export type Status = "passed" | "FAILED" | "skipped" | "pending";
@@ -39,6 +41,13 @@ export function countTests(output: string, hasSucceeded: boolean): Counts {
   const passed = summary === undefined ? Number(hasSucceeded) : count("passed");
   const isBroken = !hasSucceeded || passed + skipped.length === 0;
   return { passed, failed: Math.max(count("failed"), Number(isBroken)), skipped };
+}
+
+/** The names and messages of the first failed tests or seeds, or else the end of the output. */
+export function causesOf(output: string): string[] {
+  const found = output.match(/^.+\nerror: .*|^seed \d+ FAILED.*\n.*/gm)?.slice(0, 3).join("\n");
+  const lines = found?.split("\n") ?? output.trimEnd().split("\n").slice(-3);
+  return lines.map((line) => line.trim().slice(0, 200));
 }
 
 function statusOf(result: Result | undefined): Status {
@@ -101,7 +110,10 @@ export class Results {
     return `${this.#directory}/${suite.name.replace(":", "-")}.${this.#of(suite).length + 1}.log`;
   }
 
-  /** The table, the skipped tests, and the missing programs. */
+  /**
+   * The table, the skipped tests, the missing programs and the failures. Those come last, because a
+   * CI service may keep only the end of the output.
+   */
   report(suites: readonly Suite[]): string[] {
     const rows = suites.map((suite) => {
       const last = this.#deciding(suite);
@@ -125,6 +137,9 @@ export class Results {
         ? [`Missing: ${missing.join(", ")}. See docs/internals/testing.md`]
         : [],
       ...installCommands(missing).map((line) => `  ${line}`),
+      ...suites.flatMap((suite) =>
+        this.#deciding(suite)?.causes?.map((line) => `${suite.name}: ${line}`) ?? []
+      ),
     ];
   }
 

@@ -8,7 +8,7 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 import { runProgram } from "../../packaging/run_program.ts";
 import { repositoryRoot } from "../paths.ts";
 import { missing } from "./requirements.ts";
-import { countTests, type Result } from "./results.ts";
+import { causesOf, countTests, type Result } from "./results.ts";
 import type { Suite } from "./suites.ts";
 
 /** The time that an interrupted suite has to unmount its disks and stop its nodes. */
@@ -81,9 +81,15 @@ export async function runSuite(
   await stopped;
   await child.stdin.close();
   if (signal.aborted) return undefined;
-  const counts = countTests(await Deno.readTextFile(log), success);
+  const output = await Deno.readTextFile(log);
+  const counts = countTests(output, success);
   const seconds = Math.round((performance.now() - startMs) / 1_000);
-  return { ...counts, seconds, missing: counts.skipped.length > 0 ? missing(suite.uses) : [] };
+  return {
+    ...counts,
+    seconds,
+    missing: counts.skipped.length > 0 ? missing(suite.uses) : [],
+    causes: counts.failed > 0 ? causesOf(output) : [],
+  };
 }
 
 /** Stops a process and its descendants. Tests start many of those in their own process groups. */
