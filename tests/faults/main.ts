@@ -187,7 +187,9 @@ if (import.meta.main) {
   for (const { name, title, run } of selectPart(studies, given.part)) {
     if (given._.length > 0 && !given._.includes(name)) continue;
     const startedAt = performance.now();
-    const { summary, violations } = await run(settings);
+    const { summary, violations } = await run(settings).catch((error): Outcome => {
+      return { summary: "it did not finish", violations: [Deno.inspect(error)] };
+    });
     const seconds = Math.round((performance.now() - startedAt) / 1_000);
     const verdict = violations.length === 0 ? "ok" : `${violations.length} VIOLATIONS`;
     console.log(`${name} (${title}): ${summary}; ${verdict} (${seconds} s)`);
