@@ -320,8 +320,8 @@ export class OutboxModel {
       this.#waiting.delete(id);
       this.#dropped.set(id, inTransit);
     }
-    // Time passes before a command, so the purge's own entry can have added dead letters.
-    const fresh = [...this.#leaving].filter(([, one]) => one.isDead && one.target.queue === queue);
+    // Time passes before a command, so the purge's own entry can have added transfers.
+    const fresh = [...this.#leaving].filter(([, one]) => one.target.queue === queue);
     for (const [origin] of fresh) this.#leaving.delete(origin);
     this.#purgedIds += fresh.length;
     return [...lost, ...fresh].map(([, { name }]) => name);

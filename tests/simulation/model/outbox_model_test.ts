@@ -87,3 +87,12 @@ Deno.test("OutboxModel lets a transfer omit purged messages, and no others", () 
   assertThrows(() => outbox.arrive(entry, target, 2, 4, ["b", "c"]), Error, "in transit arrive");
   outbox.arrive(entry, target, 2, 4, ["d"]);
 });
+
+Deno.test("OutboxModel purges the replays that became due in the purge's own entry", () => {
+  const outbox = setUp();
+  outbox.revive("d", { ...target, offset: 5 });
+  assertEquals(outbox.purge("mail").length, 3);
+  outbox.compare(entry, []);
+  outbox.post(9, 2, "e", target);
+  outbox.compare(entry, [postedTransfer(5, 2)]);
+});
