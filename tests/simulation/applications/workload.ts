@@ -45,6 +45,7 @@ import {
   SHARED_DEAD_QUEUE,
   type WorkloadSettings,
 } from "./workload_settings.ts";
+import { isEphemeral } from "../model/fan_out_model.ts";
 import { Machine, type Process, type World } from "../world/world.ts";
 
 /** Timeout of a publish after the faults end, in virtual milliseconds. */
@@ -56,6 +57,8 @@ const encoder = new TextEncoder();
 
 /** All applications of a run. */
 export class Workload {
+  /** The queues that a manager may have given a length limit. */
+  readonly limitedQueues: Set<string> = new Set();
   readonly cluster: SimulatedCluster;
   readonly settings: WorkloadSettings;
   readonly applications: Application[] = [];
@@ -423,8 +426,13 @@ async function manageQueues(application: Application, client: Client): Promise<v
       const queue = client.queue(name);
       try {
         if (what === "pause") await queue.pause();
-        else if (what === "resume") await queue.resume();
-        else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
+        else if (what === "resume") {
+          await queue.resume();
+          // Nothing consumes these queues, so a limit would block messages in transit forever.
+          if (workload.diligent && isEphemeral(name) && workload.limitedQueues.has(name)) {
+            queueChecker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
+          }
+        } else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
         else if (what === "remove") await removeOne(application, client);
         else if (what === "promote") await promoteSome(application, client, name);
         else if (what === "grow") {
@@ -463,6 +471,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
             { feeds: drawFanOutTargets(random, own.indexOf(name), own.length) },
           ]);
           if ("feeds" in change && !own.includes(name)) continue;
+          if (change.maxMessages || change.maxBytes) workload.limitedQueues.add(name);
           queueChecker.edited(await client.editQueue(name, change));
         }
         world.counters.add(`client: queues managed: ${what}`);
