@@ -155,6 +155,7 @@ export class SnapshotFileReader {
   readonly #file: FileHandle;
   readonly #start: number;
   readonly #bytes: number;
+  readonly #crc: number;
 
   constructor(files: FileSystem, path: string, stored: StoredSnapshot) {
     this.#path = path;
@@ -163,6 +164,7 @@ export class SnapshotFileReader {
     // The header may be corrupt, which `check()` reports.
     this.#start = Math.max(0, this.#file.size() - stored.bytes);
     this.#bytes = stored.bytes;
+    this.#crc = stored.crc;
   }
 
   /** Reads up to `length` bytes of the state. */
@@ -184,10 +186,21 @@ export class SnapshotFileReader {
     return checkSnapshot(this.#file, this.#path, undefined);
   }
 
-  /** Yields the state in chunks, then closes the file. */
+  /**
+   * Yields the state in chunks, then closes the file. An earlier check says nothing about this read.
+   *
+   * @throws {CorruptFileError} in place of the last chunk, when the state is corrupt.
+   */
   *pieces(): Generator<Uint8Array> {
     try {
-      for (let at = 0; at < this.#bytes; at += chunkBytes) yield this.read(at, chunkBytes);
+      for (let at = 0, crc = 0; at < this.#bytes; at += chunkBytes) {
+        const piece = this.read(at, chunkBytes);
+        crc = crc32c(piece, crc);
+        if (at + chunkBytes >= this.#bytes && crc !== this.#crc) {
+          throw new CorruptFileError(this.#path, "the state has a wrong checksum");
+        }
+        yield piece;
+      }
     } finally {
       this.close();
     }
