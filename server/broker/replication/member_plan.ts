@@ -103,23 +103,14 @@ export function nextMemberStep(group: Group): MemberStep {
   const isCurrent = (id: ReplicaId) => id === self || paces.get(id) === "current";
   const responds = (id: ReplicaId) => isCurrent(id) || paces.get(id) === "behind";
   if (2 * voters.filter(isCurrent).length <= voters.length) return { kind: "wait" };
-  // Do not shrink the quorum while another node is about to become a voter.
-  const isVoterPending = staying.some(({ newest, voter, pace }) =>
-    newest !== voter && pace === "behind"
-  );
   const { voters: before } = configuration;
-  if (isVoterPending && voters.length < before.length && before.every(responds)) {
-    return { kind: "wait" };
-  }
-  // Do not shrink the quorum during a non-voting member's short outage either, as long as the
-  // voters to be demoted still respond.
-  const isMemberDue = staying.some(({ node, voter, pace }) =>
-    voter === 0 && pace !== "current" && group.absent?.includes(node) === false &&
-    nodes?.some(({ id, change }) => id === node && change === undefined)
-  );
-  const dropped = before.filter((id) => !voters.some((one) => nodeOf(one) === nodeOf(id)));
-  if (isMemberDue && voters.length < before.length && dropped.every(responds)) {
-    return { kind: "wait" };
+  if (voters.length < before.length && staying.some((seat) => isVoteDue(group, seat))) {
+    // Fewer voters survive fewer lost disks, so shrinking must gain something. A voter may be silent
+    // only because the leader is new.
+    const tolerance = (ids: readonly ReplicaId[]): number =>
+      ids.filter(responds).length - Math.floor(ids.length / 2) - 1;
+    const removesDeadVoter = before.some((id) => !responds(id) && !stays(nodes, nodeOf(id)));
+    if (!removesDeadVoter && tolerance(voters) <= tolerance(before)) return { kind: "wait" };
   }
   const movesVotes = before.map(nodeOf).sort().join() !== voters.map(nodeOf).sort().join();
   if (voters.includes(self)) return { kind: "change", steps, movesVotes };
@@ -151,6 +142,13 @@ export function unreachableNodes(group: Group): NodeId[] {
 
 function stays(nodes: readonly ListedNode[] | undefined, node: NodeId): boolean {
   return nodes?.some(({ id, change }) => id === node && change !== "leaving") ?? true;
+}
+
+/** Whether a replica can soon vote: it is catching up, or is a non-voting member in a short outage. */
+function isVoteDue({ list, absent }: Group, { node, newest, voter, pace }: Seat): boolean {
+  if (newest === voter || pace === "current") return false;
+  const isMember = list?.nodes.some(({ id, change }) => id === node && change === undefined);
+  return pace === "behind" || voter === 0 && isMember === true && absent?.includes(node) === false;
 }
 
 /** Admits a joining replica as a learner, replacing earlier learners of its node. */

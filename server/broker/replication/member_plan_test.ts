@@ -381,3 +381,34 @@ Deno.test("nextMemberStep() keeps the vote of a slow leaving node until the stan
   assertEquals(stepWith(away, slow), "wait");
   assertEquals(stepWith(slow, away), "change");
 });
+
+Deno.test("nextMemberStep() keeps five voters unless three would tolerate more failures", () => {
+  const shard = new FollowedList(6);
+  shard.settle();
+  shard.remove(2);
+  const status = shard.leader!.status();
+  const stepWith = (...changes: [NodeId, object][]) => {
+    const byNode = new Map(changes);
+    const progress = status.progress.map((one) => ({ ...one, ...byNode.get(nodeOf(one.id)) }));
+    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent: [] }).kind;
+  };
+  const away = { answers: false };
+  for (const standby of [away, { nextIndex: 1 }]) {
+    // Nodes 1, 3 and 4 would remain.
+    for (const voter of [3, 5]) assertEquals(stepWith([6, standby], [voter, away]), "wait");
+    assertEquals(stepWith([6, standby], [2, away]), "change");
+  }
+});
+
+Deno.test("nextMemberStep() does not wait for a standby to replace two lost replicas", () => {
+  const shard = new FollowedList(6);
+  shard.settle();
+  shard.away.add(6);
+  shard.remove(2);
+  for (const node of [3, 4]) shard.renew(node);
+  const asking = [3, 4].map((node) => shard.replicas.get(node)!);
+  for (const _ of asking) assertEquals(shard.step(), "change");
+  shard.group.tick(40);
+  const step = nextMemberStep({ ...shard.leader!.status(), list: shard.list, asking, absent: [] });
+  assertEquals(step.kind, "change");
+});
