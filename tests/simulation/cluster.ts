@@ -143,6 +143,8 @@ export class SimulatedNode {
    * Whether it is started with the initial members in `--cluster` even after a disk replacement.
    */
   keepsFirstCluster = false;
+  /** The `--cluster` of its last start. */
+  #startedWith: NodeConfig["cluster"] = [];
   /** How long it waits for an existing cluster when its disk is empty, in milliseconds. */
   bootstrapDelayMs = 0;
   /** A graceful shutdown has begun. */
@@ -175,9 +177,12 @@ export class SimulatedNode {
     // A removal notice is signed with the cluster id, which an empty node derives from its --cluster.
     const hasOtherId = this.#isBlank && this.#told.some((node) => !node.#isInitialMember);
     if (settings.isSecured === true && hasOtherId) return true;
-    // Only initial members recognize a removed node with an empty disk, because it is in their
+    // A removed node with an empty disk is recognized only by its address in an initial member's
     // --cluster.
-    const known = this.meta?.members?.nodes ?? this.#told.filter((node) => node.#isInitialMember);
+    const isThis = ({ id, peerAddress }: NodeConfig["cluster"][number]): boolean =>
+      id === this.id && peerAddress.hostname === this.machine.name;
+    const known = this.meta?.members?.nodes ??
+      this.#told.filter((node) => node.#isInitialMember && node.#startedWith.some(isThis));
     return known.every(({ id }) => id === this.id || nodes[id - 1]!.hasLeft);
   }
 
@@ -228,9 +233,10 @@ export class SimulatedNode {
       startThread: () => startThread(process, (port) => runShardThread(port, runtime, observer)),
     };
     const observer = this.#cluster.observer(this.id);
+    this.#startedWith = this.#told.map(({ id, peerAddress }) => ({ id, peerAddress }));
     const config: NodeConfig = {
       nodeId: this.id,
-      cluster: this.#told.map(({ id, peerAddress }) => ({ id, peerAddress })),
+      cluster: this.#startedWith,
       dataDirectory: DATA_DIRECTORY,
       listen: { hostname: this.machine.name, port: CLIENT_PORT },
       peerListen: { hostname: this.machine.name, port: PEER_PORT },

@@ -268,6 +268,31 @@ for (const isSecured of [false, true]) {
   });
 }
 
+for (const hasMoved of [false, true]) {
+  const outcome = hasMoved ? "waits to be stopped if it has moved" : "learns of its removal";
+  Deno.test(`a removed node with an empty disk ${outcome}`, async () => {
+    const { stage, publish } = await startStage(13);
+    const { world, network, nodes } = stage.cluster;
+    const third = nodes[2]!;
+    await stage.pass(1_000);
+    third.replaceDisk();
+    await remove(stage, third);
+    await stage.until(() => leaderOf(stage, 0)?.machine.members?.nodes.length === 2);
+    if (hasMoved) {
+      const elsewhere = new Machine(world, "10.0.9.3");
+      network.add(elsewhere);
+      network.swapAddresses(third.machine, elsewhere);
+    }
+    third.start();
+    assertEquals(third.isForgotten, hasMoved);
+    await stage.pass(5_000);
+    assertEquals([third.isGone, voters(stage)], [!hasMoved, "1,2"]);
+    await publish();
+    if (hasMoved) third.destroy();
+    await stage.end();
+  });
+}
+
 Deno.test("the fourth of four nodes is a healthy non-voter", async () => {
   const { stage, publish } = await startStage(5, { nodes: 4, raft: { quiesceTicks: 50 } });
   await stage.until(() => voters(stage) === "1,2,3");
