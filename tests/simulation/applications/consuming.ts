@@ -166,6 +166,8 @@ async function handle(
     if (!(error instanceof FlowMQError)) throw error;
     counters.add(`client: settle: ${error.name} ${error.code}`);
     if (error instanceof JobCanceledError) cluster.queueChecker.jobs.notified(delivery, "settle");
+    // A refused ack leaves the message leased, and during wind-down the consumer never closes.
+    if (workload.diligent && delivery.isHeld) await delivery.nack();
   }
 }
 
