@@ -100,10 +100,9 @@ export function ciSuites(commit: string): Suite[] {
     { name: "lint", command: "deno task lint", runs: "background" },
     { name: "types", command: "deno task check", runs: "background" },
     simulator("simulator:commit", Number.parseInt(commit.slice(0, 7), 16), 50),
-    // Long suites start first, so that none is left to run by itself.
+    ...processSuites(true),
     { name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] },
     { name: "install", command: "deno task test:install" },
-    ...processSuites(true),
     // Some released tests depend on timing, and cannot be changed.
     { name: "previous", command: "deno task test:previous", runs: "alone" },
     { name: "outbox", command: "deno task test:outbox", needs: ["postgresql"] },
