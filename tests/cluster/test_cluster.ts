@@ -308,7 +308,10 @@ export class TestCluster implements AsyncDisposable {
   }
 }
 
-/** A raw protocol connection that records the frames it receives. */
+/**
+ * A raw protocol connection that records the frames it receives. It does not reconnect, and an
+ * election closes it if its requests are relayed. Use `ignoreStalls()` to prevent those.
+ */
 export class TestClient implements Disposable {
   readonly pushes: Frame[] = [];
   /** Resolves when the broker has closed the connection. */
@@ -342,15 +345,14 @@ export class TestClient implements Disposable {
 
   /** Sends a request. @returns The response, of any kind. */
   request(request: ClientRequest, shard = 0): Promise<ServerReply> {
-    const id = ++this.#correlationId;
-    this.#writer.send(encodeRequest(request, shard, id));
-    return new Promise((resolve) => this.#waiting.set(id, resolve));
+    this.#writer.send(encodeRequest(request, shard, ++this.#correlationId));
+    return this.#response();
   }
 
   /** Sends a request with a raw payload. @returns The response, of any kind. */
   requestBytes(type: number, payload: Uint8Array): Promise<ServerReply> {
     this.sendFrame(type, payload);
-    return new Promise((resolve) => this.#waiting.set(this.#correlationId, resolve));
+    return this.#response();
   }
 
   /**
@@ -384,6 +386,18 @@ export class TestClient implements Disposable {
     if (this.#closed) return;
     this.#closed = true;
     this.#connection.close();
+  }
+
+  /** Waits for the response to the last request. Fails if the node closes the connection first. */
+  #response(): Promise<ServerReply> {
+    // Created here so that the stack trace names the request.
+    const error = new Error("The node closed the connection without a response");
+    const { promise, resolve, reject } = Promise.withResolvers<ServerReply>();
+    this.#waiting.set(this.#correlationId, resolve);
+    void this.ended.then(() => this.#closed || reject(error));
+    // A test that expects the close does not await the response.
+    promise.catch(() => {});
+    return promise;
   }
 
   #receive(frame: Frame): void {

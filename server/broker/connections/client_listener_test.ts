@@ -99,7 +99,7 @@ Deno.test("clients beyond the limit are rejected immediately, and logged once", 
   for (;;) {
     using next = await TestClient.connectSilently(server.address);
     const welcome = next.request({ kind: "hello", protocol: 1, clientName: "test" });
-    if (await Promise.race([welcome.then(() => true), next.ended.then(() => false)])) break;
+    if (await welcome.then(() => true, () => false)) break;
   }
 });
 

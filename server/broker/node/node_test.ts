@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import type { FileSystem, OpenOptions } from "../../../lib/runtime/file_system.ts";
 import { allocateAddresses } from "../../../tests/loopback.ts";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
@@ -103,7 +103,8 @@ Deno.test("a consumer that reattaches gets only the deliveries that it lacks", a
 });
 
 Deno.test("any node serves any client", async () => {
-  await using cluster = await TestCluster.startOnDisk(3, { shards: 2 });
+  await using cluster = await TestCluster.start(3, { shards: 2 });
+  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -127,7 +128,8 @@ Deno.test("any node serves any client", async () => {
 });
 
 Deno.test("a cluster survives the stop of its leader, and the node catches up", async () => {
-  await using cluster = await TestCluster.startOnDisk(3);
+  await using cluster = await TestCluster.start(3);
+  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -143,11 +145,10 @@ Deno.test("a cluster survives the stop of its leader, and the node catches up", 
 
   await cluster.startNode(leader);
   using late = await TestClient.connect(cluster.address(leader));
-  for (;;) {
+  await until("the node has caught up", async () => {
     const { shards } = await late.ask({ kind: "nodeStatus" }, "nodeStatusReply");
-    if (shards[0]!.appliedIndex >= published.index) break;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+    return shards[0]!.appliedIndex >= published.index;
+  });
 });
 
 Deno.test("a malformed or oversized frame closes only its own connection", async () => {
@@ -188,10 +189,8 @@ Deno.test("a liveness ping needs no login, and reveals nothing else", async () =
   await using cluster = await TestCluster.startOnDisk(1, { adminTokenHash: "somebody's" });
   using stranger = await TestClient.connectSilently(cluster.address(1));
   assertEquals((await stranger.request({ kind: "ping" })).kind, "pong");
-  void stranger.request({ kind: "hello", protocol: 1, clientName: "test" }).then(() => {
-    throw new Error("The connection goes on");
-  });
-  await stranger.ended;
+  const hello = stranger.request({ kind: "hello", protocol: 1, clientName: "test" });
+  await assertRejects(() => hello, Error, "closed the connection");
   using admin = await TestClient.connectSilently(cluster.address(1));
   const refused = await admin.request({ kind: "hello", protocol: 1, clientName: "test" });
   assertEquals(refused.kind === "error" && refused.code, ErrorCode.loginRequired);
@@ -333,7 +332,8 @@ Deno.test("a node on a wildcard address advertises the address that the client c
 });
 
 Deno.test("a node relays status requests for a node that the client cannot reach", async () => {
-  await using cluster = await TestCluster.startOnDisk(3);
+  await using cluster = await TestCluster.start(3);
+  cluster.ignoreStalls();
   using client = await TestClient.connect(cluster.address(1));
   for (const nodeId of [1, 2, 3]) {
     const status = await client.request({ kind: "nodeStatus", nodeId });
