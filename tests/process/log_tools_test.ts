@@ -13,7 +13,9 @@ processTest("flowmq log inspects nodes under load, and shows confirmed messages"
     return stdout.split("\n").filter(Boolean).map((one) => JSON.parse(one));
   };
   const connect = (name: string) => test.connect(name);
-  await using workload = await Workload.start(connect, { ratePerSecond: 1_000 });
+  // The consumers' window exceeds the publishers', so no backlog grows even on a slow machine. It
+  // would add a thousand segments, and each command has to open all of them between two changes.
+  await using workload = await Workload.start(connect, { ratePerSecond: 1_000, prefetch: 1_000 });
   let firstIndex = 1;
   for (let round = 0; round < 6; round++) {
     const node = test.cluster.nodes[round % 3]!;
