@@ -35,12 +35,14 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   await client.close();
   const sample = sampleOf(kind, partitionId);
   // An election can happen at any time, and the new leader's own command may halt the shard first.
+  // Once that leader has begun its term, an earlier attempt is either applied or lost.
+  const isHalted = () => cluster.nodes.keys().some((node) => stage.status(node).isHalted);
   const propose = async (): Promise<RunningShard | undefined> => {
-    for (; !stage.status(1).isHalted; await cluster.advance(10)) {
+    for (; !isHalted(); await cluster.advance(10)) {
       const leader = stage.replicas.get(stage.status(1).leader);
-      if (leader === undefined) continue;
+      if (!leader?.hasBegunTerm) continue;
       const outcome = new Promise<Outcome>((done) => leader.propose(sample.slice(), done));
-      if ((await cluster.advanceDuring(outcome)).kind !== "notLeader") return leader;
+      if ((await cluster.advanceDuring(outcome)).kind === "applied") return leader;
     }
     return undefined;
   };
@@ -60,7 +62,7 @@ async function check(nodes: number, kind: string, bug: "exception" | "miscount")
   const leader = await propose();
   if (bug === "miscount") {
     // A handler that deletes the partition leaves nothing to miscount.
-    if (!leader!.machine.isActive(partitionId)) return;
+    if (leader?.machine.isActive(partitionId) === false) return;
     await using publisher = await cluster.connect();
     await cluster.advanceDuring(publisher.queue(bad.name).publish("detects").catch(() => {}));
   }
