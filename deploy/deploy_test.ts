@@ -79,16 +79,14 @@ Deno.test({
       const [all] = await ask('sum(up{job=~"flowmq.*"})').catch(() => []);
       return all?.value[1] === "6";
     });
-    let unanswered: (typeof queries)[number][] = [];
-    const lookAgain = async () => {
-      const results = await Promise.all(queries.map(([, query]) => ask(query)));
-      unanswered = queries.filter((_, at) => results[at]!.length === 0);
-      return unanswered.length === 0;
-    };
-    await until("there are two values of each rate", lookAgain, 20).catch(() => {});
-    assertEquals(unanswered, []);
-    const [ready] = await ask("sum(flowmq_messages_ready)");
-    assertEquals(ready?.value[1], "2");
+    // On a busy machine, a scrape can exceed its second, which hides that target's series until the next.
+    for (const [panel, query] of queries) {
+      await until(`"${panel}" has data for ${query}`, async () => (await ask(query)).length > 0);
+    }
+    await until("two messages are ready", async () => {
+      const [ready] = await ask("sum(flowmq_messages_ready)");
+      return ready?.value[1] === "2";
+    });
     const { groups: [{ rules }] } = await prometheus.get<RuleGroups>("rules");
     assert(rules.length > 0);
     for (const { name, health, lastError } of rules) {
