@@ -45,6 +45,7 @@ import {
   SHARED_DEAD_QUEUE,
   type WorkloadSettings,
 } from "./workload_settings.ts";
+import type { QueueChecker } from "../checkers/queue_checker.ts";
 import { isEphemeral } from "../model/fan_out_model.ts";
 import { Machine, type Process, type World } from "../world/world.ts";
 
@@ -57,8 +58,6 @@ const encoder = new TextEncoder();
 
 /** All applications of a run. */
 export class Workload {
-  /** The queues that a manager may have given a length limit. */
-  readonly limitedQueues: Set<string> = new Set();
   readonly cluster: SimulatedCluster;
   readonly settings: WorkloadSettings;
   readonly applications: Application[] = [];
@@ -428,10 +427,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
         if (what === "pause") await queue.pause();
         else if (what === "resume") {
           await queue.resume();
-          // Nothing consumes these queues, so a limit would block messages in transit forever.
-          if (workload.diligent && isEphemeral(name) && workload.limitedQueues.has(name)) {
-            queueChecker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
-          }
+          if (workload.diligent) await allowDraining(queueChecker, client, name);
         } else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
         else if (what === "remove") await removeOne(application, client);
         else if (what === "promote") await promoteSome(application, client, name);
@@ -471,7 +467,6 @@ async function manageQueues(application: Application, client: Client): Promise<v
             { feeds: drawFanOutTargets(random, own.indexOf(name), own.length) },
           ]);
           if ("feeds" in change && !own.includes(name)) continue;
-          if (change.maxMessages || change.maxBytes) workload.limitedQueues.add(name);
           queueChecker.edited(await client.editQueue(name, change));
         }
         world.counters.add(`client: queues managed: ${what}`);
@@ -481,6 +476,18 @@ async function manageQueues(application: Application, client: Client): Promise<v
       }
     }
     await application.sleep(random.wait(workload.diligent ? 1_000 : settings.managePauseMs));
+  }
+}
+
+/** Removes the settings with which a correct cluster could not drain a queue in time. */
+async function allowDraining(checker: QueueChecker, client: Client, name: string): Promise<void> {
+  const limited = checker.settingsOf(name).filter((one) => one.maxMessages || one.maxBytes);
+  if (limited.length > 0 && isEphemeral(name)) {
+    // Nothing consumes this queue, so a limit would block messages in transit forever.
+    checker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
+  } else if (limited.some(({ delayMs }) => delayMs > 0)) {
+    // If the queue holds one message at a time, the delays of all messages in transit add up.
+    checker.edited(await client.editQueue(name, { delayMs: 0 }));
   }
 }
 

@@ -10,7 +10,13 @@
  */
 
 import type { Entry } from "../../../raft/mod.ts";
-import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../server/queue/mod.ts";
+import type {
+  QueueInfo,
+  QueueSettings,
+  Reply,
+  ShardMachine,
+  Transfer,
+} from "../../../server/queue/mod.ts";
 import { deadLetterTargetOf } from "../../../server/queue/routing/dead_letter_route.ts";
 import type { Shard } from "../../../server/broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
@@ -301,6 +307,13 @@ export class QueueChecker {
 
   #wasPosted(id: string): boolean {
     return this.shards.some(({ posted }) => posted.has(id));
+  }
+
+  /** The settings of each partition of a queue. They differ while an edit is in progress. */
+  settingsOf(name: string): QueueSettings[] {
+    return this.shards.flatMap(({ partitions }) => [...partitions.values()])
+      .filter(({ queue }) => queue === name)
+      .map(({ settings }) => settings);
   }
 
   /** Number of messages that the shards must still deliver or transfer. */
