@@ -15,7 +15,7 @@ import { HTTP_SAMPLES } from "./http_samples.ts";
 import { isChargeAccurate, MemoryMeter } from "./memory_meter.ts";
 import { NATIVE_SAMPLES } from "./native_samples.ts";
 import { SQS_SAMPLES } from "./sqs_samples.ts";
-import { inMiB, LIMIT_MIB, type Stage, Trial } from "./trial.ts";
+import { despiteElections, inMiB, LIMIT_MIB, type Stage, Trial } from "./trial.ts";
 
 const USAGE = `Usage: deno task test:repeat [FLAGS]
   --only REGEXP         the operations, such as "^amqp" or "native publish"
@@ -60,6 +60,20 @@ if (!Deno.env.has("FLOWMQ_PROGRAM")) Deno.env.set("FLOWMQ_PROGRAM", "bundle");
 const { program } = await import("../../process/program.ts");
 const { SharedCluster } = await import("../shared_cluster.ts");
 
+/** The first few hundred queues add some MiB once, which later ones do not. */
+const WARM_UP_QUEUES = 400;
+
+async function createAndDeleteQueues(app: Application, count: number): Promise<void> {
+  await Promise.all(Array.from({ length: 8 }, async () => {
+    while (count-- > 0) {
+      await despiteElections(async () => {
+        const { name } = await app.createQueue();
+        await app.request({ kind: "deleteQueue", name });
+      });
+    }
+  }));
+}
+
 async function startStage(stack: AsyncDisposableStack): Promise<Stage> {
   const meter = stack.use(new MemoryMeter());
   const cluster = stack.use(
@@ -81,6 +95,7 @@ async function startStage(stack: AsyncDisposableStack): Promise<Stage> {
     }
     await app.sqs("ListQueues", {});
     await app.connectAmqp();
+    await createAndDeleteQueues(app, Math.ceil(WARM_UP_QUEUES / options.nodes));
   }));
   return { cluster, meter, noisy, calm, calmLoad, bound: options.bound };
 }

@@ -237,7 +237,7 @@ export class Trial {
 }
 
 /** A busy machine causes elections, after which every client retries. */
-async function despiteElections(action: () => Promise<void>): Promise<void> {
+export async function despiteElections(action: () => Promise<void>): Promise<void> {
   await action().catch((error) => {
     if (asRejection(error).kind !== "interrupted") throw error;
     return action();
