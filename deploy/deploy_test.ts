@@ -28,10 +28,13 @@ const board: Board = JSON.parse(
   await Deno.readTextFile(`${repositoryRoot}deploy/grafana/flowmq.json`),
 );
 
-/** Each dashboard query by panel title, adapted to a scrape interval of one second. */
+/** Long enough for a scrape on a busy machine. */
+const SCRAPE_SECONDS = 4;
+
+/** Each dashboard query by panel title, adapted to the scrape interval. */
 const queries = board.panels.flatMap(({ title, targets }) =>
   targets.map(({ expr }) => {
-    const query = expr.replaceAll("$job", "flowmq").replaceAll("$__rate_interval", "10s");
+    const query = expr.replaceAll("$job", "flowmq").replaceAll("$__rate_interval", "40s");
     return [title, query] as const;
   })
 );
@@ -73,20 +76,22 @@ Deno.test({
       node.announceHttpPort(port.address.port);
       return formatAddress(port.address);
     });
-    await using prometheus = await startPrometheus(targets);
+    await using prometheus = await startPrometheus(targets, undefined, SCRAPE_SECONDS);
     const ask = prometheus.query;
     await until("Prometheus has read all nodes", async () => {
       const [all] = await ask('sum(up{job=~"flowmq.*"})').catch(() => []);
       return all?.value[1] === "6";
     });
-    // On a busy machine, a scrape can exceed its second, which hides that target's series until the next.
-    for (const [panel, query] of queries) {
-      await until(`"${panel}" has data for ${query}`, async () => (await ask(query)).length > 0);
-    }
-    await until("two messages are ready", async () => {
-      const [ready] = await ask("sum(flowmq_messages_ready)");
-      return ready?.value[1] === "2";
-    });
+    let unanswered: (typeof queries)[number][] = [];
+    const lookAgain = async () => {
+      const results = await Promise.all(queries.map(([, query]) => ask(query)));
+      unanswered = queries.filter((_, at) => results[at]!.length === 0);
+      return unanswered.length === 0;
+    };
+    await until("there are two values of each rate", lookAgain, 20).catch(() => {});
+    assertEquals(unanswered, []);
+    const [ready] = await ask("sum(flowmq_messages_ready)");
+    assertEquals(ready?.value[1], "2");
     const { groups: [{ rules }] } = await prometheus.get<RuleGroups>("rules");
     assert(rules.length > 0);
     for (const { name, health, lastError } of rules) {

@@ -25,15 +25,20 @@ export interface Prometheus extends AsyncDisposable {
  * intervals.
  *
  * @param token Is added wherever the configuration's comment says.
+ * @param scrapeSeconds Is also the timeout of a scrape, after which the target's series are hidden.
  */
 export async function startPrometheus(
   targets: readonly string[],
   token?: string,
+  scrapeSeconds: number = 1,
 ): Promise<Prometheus> {
   const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
   let settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
     .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
-    .replace(/scrape_interval: .*/, "scrape_interval: 1s\n  evaluation_interval: 1s");
+    .replace(
+      /scrape_interval: .*/,
+      `scrape_interval: ${scrapeSeconds}s\n  evaluation_interval: 1s`,
+    );
   if (token !== undefined) {
     await Deno.writeTextFile(`${directory}/flowmq-token`, token);
     const line = /# (authorization: .*)/.exec(settings)![1]!.replace("/etc/prometheus", directory);
