@@ -177,8 +177,8 @@ const clusterUpgradeFinish = clusterCommand({
         return {
           json: { featureLevel: next, lost },
           text:
-            `the upgrade is final: all shards reach feature level ${next} once flowmq cluster replace or remove ` +
-            `has taken out ${formatNodeIds(lost)}`,
+            `the upgrade to feature level ${next} is final: now take out ${formatNodeIds(lost)} ` +
+            "with flowmq cluster replace or remove",
         };
       }
       const endMs = performance.now() + timeout;

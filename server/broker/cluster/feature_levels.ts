@@ -2,8 +2,8 @@
  * Computes the feature level that all nodes accept (`server/queue/format/feature_level.ts`).
  *
  * A node's level is valid only while it is connected, because it may return with an older version.
- * A disconnected node that is joining or leaving is not waited for: if it returns too old, its
- * peers reject it.
+ * A disconnected node that is joining or leaving is not waited for, nor is any for a level that a
+ * shard has already reached: if it returns too old, its peers reject it.
  *
  * A node with `--hold-upgrade` supports the newest level but announces the previous one. That holds
  * back all peers, even versions that do not know the flag. Once any log has the newest level, a
@@ -62,7 +62,12 @@ export class FeatureLevels {
    * or leaving.
    */
   get common(): number {
-    const levels = this.#counted.map((node) => this.#peerLevels.get(node)?.level ?? 0);
+    return this.commonAfter(0);
+  }
+
+  /** Like `common`, given a level that a shard has `reached`, which disconnected nodes must support. */
+  commonAfter(reached: number): number {
+    const levels = this.#counted.map((node) => this.#peerLevels.get(node)?.level ?? reached);
     return Math.min(this.#own(), ...levels);
   }
 

@@ -20,6 +20,14 @@ Deno.test("a cluster has the level of its oldest node, and 0 while a node is dis
   assertMatch(levels.blocker!, /^Node 2 runs a version older/);
 });
 
+Deno.test("only a connected node can hold back a level that a shard has reached", () => {
+  const levels = new FeatureLevels(membersOf(1, 2, 3), () => FEATURE_LEVEL);
+  levels.record(2, newest);
+  assertEquals([levels.commonAfter(2), levels.commonAfter(FEATURE_LEVEL)], [2, FEATURE_LEVEL]);
+  levels.record(2, { level: 2 });
+  assertEquals(levels.commonAfter(FEATURE_LEVEL), 2);
+});
+
 Deno.test("a single node has its own level", () => {
   assertEquals(new FeatureLevels(membersOf(1), () => FEATURE_LEVEL).common, FEATURE_LEVEL);
 });

@@ -38,6 +38,11 @@ export class UpgradeGate {
     return this.#levelMax;
   }
 
+  /** The highest level that a shard of this node has reached, as of the last check. */
+  get highestLevel(): number {
+    return this.#highestLevel;
+  }
+
   /** Whether a raise must wait until the size of the state is known. `retry` is called then. */
   delays(level: number, retry: () => void): boolean {
     if (this.#isKnown || level <= this.#highestLevel) return false;

@@ -46,7 +46,8 @@ export class ClusterFacts {
   }
 
   readonly #proposeLevel = (): void => {
-    const { levels: { common: level }, upgradeGate } = this.#host;
+    const { levels, upgradeGate } = this.#host;
+    const level = levels.commonAfter(upgradeGate.highestLevel);
     const { hasBegunTerm, machine } = this.#shard;
     if (!hasBegunTerm || machine.level >= level) return;
     // A new shard must not serve its first requests at level 0.

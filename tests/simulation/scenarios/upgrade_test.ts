@@ -13,8 +13,8 @@ import { ScenarioHarness } from "./harness.ts";
  * A cluster in which a follower defers finalization, and the feature level of each shard on each
  * node.
  */
-async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1) {
-  const stage = new ScenarioHarness(seed, { shards: 2 });
+async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1, threads = 1) {
+  const stage = new ScenarioHarness(seed, { shards: 2, threads });
   const { cluster } = stage;
   const opened = new Map<string, Shard>();
   const note = cluster.raftChecker.opened.bind(cluster.raftChecker);
@@ -30,7 +30,7 @@ async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1) {
   const { client } = await stage.connect(cluster.nodes, { name: "operator" });
   const isAt = (level: number) => () => levels().join() === String(level);
   await stage.until(isAt(heldLevel));
-  return { stage, client, holder: holder!, levels, isAt };
+  return { stage, client, holder: holder!, levels, isAt, opened };
 }
 
 /** Stops the leader of shard 0 and restarts it after the failover. */
@@ -70,6 +70,31 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
     await stage.pass(3_000);
     await stage.until(isAt(FEATURE_LEVEL));
     await stage.wait(client.finishUpgrade());
+    await stage.end();
+    await stage.wait(client.close());
+  }
+});
+
+Deno.test("while a node is down, shards rise to the level that another has reached, and no further", async () => {
+  for (const threads of [1, 2]) {
+    const before = FEATURE_LEVEL - 1;
+    const { stage, client, holder, levels, isAt, opened } = await setUp(1, before, threads);
+    holder.kill();
+    await stage.pass(10_000);
+    assertEquals(levels(), [before]);
+
+    holder.start();
+    await stage.pass(3_000);
+    const finished = client.finishUpgrade();
+    await stage.until(() => levels().includes(FEATURE_LEVEL));
+    // It has not announced the new level, so only shard 0 has it.
+    holder.kill();
+    for (const shard of [0, 1]) opened.delete(`${holder.id}/${shard}`);
+    await stage.wait(finished);
+    await stage.until(isAt(FEATURE_LEVEL));
+
+    holder.start();
+    await stage.until(() => opened.size === 6 && isAt(FEATURE_LEVEL)());
     await stage.end();
     await stage.wait(client.close());
   }
