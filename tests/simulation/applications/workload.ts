@@ -334,9 +334,13 @@ export class Application {
   }
 }
 
-/** Creates the workload's queues, then keeps creating and deleting extra ones. */
+/**
+ * Creates the workload's queues, then keeps creating and deleting extra ones. During wind-down, it
+ * lets all of them drain.
+ */
 async function createQueues(application: Application, client: Client): Promise<void> {
-  const { reads } = application.workload.cluster.queueChecker;
+  const { queueChecker } = application.workload.cluster;
+  const { reads } = queueChecker;
   if (application.workload.settings.usesQueueOptions) await createRouteTargets(client);
   for (const { name, ...plan } of application.workload.settings.queues) {
     const queue = await client.createQueue(name, plan).catch((error) => {
@@ -363,6 +367,35 @@ async function createQueues(application: Application, client: Client): Promise<v
       application.world.counters.add(`client: extra queue: ${error.name} ${error.code}`);
     }
     await application.sleep(random.wait(2_000));
+  }
+  // An old edit may arrive late, so one pass is not enough.
+  while (!application.closed) {
+    for (const name of editableQueues(application.workload.settings)) {
+      await allowDraining(queueChecker, client, name).catch((error) => {
+        if (!(error instanceof FlowMQError)) throw error;
+        application.world.counters.add(`client: allow draining: ${error.name} ${error.code}`);
+      });
+    }
+    await application.sleep(1_000);
+  }
+}
+
+/** The queues whose settings the plan or the manager chooses. */
+function editableQueues({ queues }: WorkloadSettings): string[] {
+  const own = queues.map(({ name }) => name);
+  const dead = own.map((name) => deadLetterQueueOf(name));
+  return [...own, ...dead, SHARED_DEAD_QUEUE, "extra-0", "extra-1"];
+}
+
+/** Removes the settings with which a correct cluster could not drain a queue in time. */
+async function allowDraining(checker: QueueChecker, client: Client, name: string): Promise<void> {
+  const limited = checker.settingsOf(name).filter((one) => one.maxMessages || one.maxBytes);
+  if (limited.length > 0 && isEphemeral(name)) {
+    // Nothing consumes this queue, so a limit would block messages in transit forever.
+    checker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
+  } else if (limited.some(({ delayMs }) => delayMs > 0)) {
+    // If the queue holds one message at a time, the delays of all messages in transit add up.
+    checker.edited(await client.editQueue(name, { delayMs: 0 }));
   }
 }
 
@@ -397,13 +430,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
   const { random, workload, world } = application;
   const { settings, cluster: { queueChecker } } = workload;
   const own = settings.queues.map(({ name }) => name);
-  const names = [
-    ...own,
-    ...own.map((name) => deadLetterQueueOf(name)),
-    SHARED_DEAD_QUEUE,
-    "extra-0",
-    "extra-1",
-  ];
+  const names = editableQueues(settings);
   let replays = 0;
   while (!application.closed) {
     // During wind-down, resume all queues repeatedly, because an old pause request may arrive late.
@@ -425,10 +452,8 @@ async function manageQueues(application: Application, client: Client): Promise<v
       const queue = client.queue(name);
       try {
         if (what === "pause") await queue.pause();
-        else if (what === "resume") {
-          await queue.resume();
-          if (workload.diligent) await allowDraining(queueChecker, client, name);
-        } else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
+        else if (what === "resume") await queue.resume();
+        else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
         else if (what === "remove") await removeOne(application, client);
         else if (what === "promote") await promoteSome(application, client, name);
         else if (what === "grow") {
@@ -476,18 +501,6 @@ async function manageQueues(application: Application, client: Client): Promise<v
       }
     }
     await application.sleep(random.wait(workload.diligent ? 1_000 : settings.managePauseMs));
-  }
-}
-
-/** Removes the settings with which a correct cluster could not drain a queue in time. */
-async function allowDraining(checker: QueueChecker, client: Client, name: string): Promise<void> {
-  const limited = checker.settingsOf(name).filter((one) => one.maxMessages || one.maxBytes);
-  if (limited.length > 0 && isEphemeral(name)) {
-    // Nothing consumes this queue, so a limit would block messages in transit forever.
-    checker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
-  } else if (limited.some(({ delayMs }) => delayMs > 0)) {
-    // If the queue holds one message at a time, the delays of all messages in transit add up.
-    checker.edited(await client.editQueue(name, { delayMs: 0 }));
   }
 }
 
