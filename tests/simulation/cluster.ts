@@ -11,6 +11,7 @@ import { joinCluster } from "../../server/broker/node/join.ts";
 import { DuplicateNodeError } from "../../server/broker/peers/duplicates.ts";
 import { inspectExcluded, undoRecovery } from "../../server/broker/recovery/undo_recovery.ts";
 import { INCIDENT_LOG_MESSAGES } from "../../server/broker/replication/incidents.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import type { AdminRequest } from "../../server/broker/common/config.ts";
 import type { StorageLimits } from "../../server/broker/common/config.ts";
@@ -145,6 +146,8 @@ export class SimulatedNode {
   keepsFirstCluster = false;
   /** The `--cluster` of its last start. */
   #startedWith: NodeConfig["cluster"] = [];
+  /** The nodes that an operator has added to its `--cluster`. */
+  readonly #introduced = new Set<SimulatedNode>();
   /** How long it waits for an existing cluster when its disk is empty, in milliseconds. */
   bootstrapDelayMs = 0;
   /** A graceful shutdown has begun. */
@@ -184,6 +187,31 @@ export class SimulatedNode {
     const known = this.meta?.members?.nodes ??
       this.#told.filter((node) => node.#isInitialMember && node.#startedWith.some(isThis));
     return known.every(({ id }) => id === this.id || nodes[id - 1]!.hasLeft);
+  }
+
+  /**
+   * An initial member without data is known only by its address. If no peer has that, this restarts
+   * one with the address in `--cluster`, as the manual tells an operator to. Returns whether it did.
+   */
+  introduce(): boolean {
+    const isWaiting = this.#isInitialMember && this.isForgetful && this.alive && !this.isLeaving;
+    if (!isWaiting || !this.#isBlank) return false;
+    const peers = this.#cluster.nodes.filter((node) =>
+      node.alive && !node.isLeaving && node.meta?.members !== undefined
+    );
+    const address = formatAddress(this.peerAddress);
+    const knowsAddress = (peer: SimulatedNode): boolean =>
+      peer.meta!.members!.nodes.some((one) => one.id === this.id && one.peerAddress === address) ||
+      peer.#startedWith.some((one) =>
+        one.id === this.id && formatAddress(one.peerAddress) === address
+      );
+    const peer = peers.at(-1);
+    if (peer === undefined || peers.some(knowsAddress)) return false;
+    this.#cluster.world.note(`OPERATOR node ${peer.id} gets the address of node ${this.id}`);
+    peer.#introduced.add(this);
+    peer.kill();
+    peer.start();
+    return true;
   }
 
   /** Whether its process runs, paused or not. */
@@ -299,11 +327,11 @@ export class SimulatedNode {
 
   /**
    * The nodes to list in its `--cluster`: usually the initial members, or the current members if
-   * its disk is empty. A node that joined later lists only itself.
+   * its disk is empty. A node that joined later lists only itself, unless others were introduced.
    */
   get #told(): SimulatedNode[] {
     const { nodes } = this.#cluster;
-    if (!this.#isInitialMember) return [this];
+    if (!this.#isInitialMember) return [this, ...this.#introduced];
     const initialMembers = nodes.filter((node) => node.#isInitialMember);
     if (this.keepsFirstCluster) return initialMembers;
     if (nodes.length === initialMembers.length || !this.#isBlank) return initialMembers;

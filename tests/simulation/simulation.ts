@@ -233,6 +233,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
   workload.windDown();
   const restarts = () => {
     for (const node of cluster.nodes) if (!broken.includes(node) && !node.hasLeft) node.start();
+    for (const node of cluster.nodes) node.introduce();
     for (const application of workload.applications) application.start();
     operator?.insist();
   };

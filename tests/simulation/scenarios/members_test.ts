@@ -293,6 +293,30 @@ for (const hasMoved of [false, true]) {
   });
 }
 
+for (const peer of ["an initial member", "a joined node"]) {
+  Deno.test(`a moved node with an empty disk rejoins once ${peer} has its address`, async () => {
+    for (const isSecured of [false, true]) {
+      const { stage, publish } = await startStage(14, { isSecured });
+      const { world, network, nodes } = stage.cluster;
+      const third = nodes[2]!;
+      if (peer === "a joined node") stage.cluster.addNode().start();
+      await stage.pass(3_000);
+      third.replaceDisk();
+      const elsewhere = new Machine(world, "10.0.9.3");
+      network.add(elsewhere);
+      network.swapAddresses(third.machine, elsewhere);
+      third.start();
+      await stage.pass(10_000);
+      assertEquals(third.meta?.members, undefined);
+
+      assertEquals([third.introduce(), third.introduce()], [true, false]);
+      await stage.until(() => third.meta?.members !== undefined && voters(stage) === "1,2,3");
+      await publish();
+      await stage.end();
+    }
+  });
+}
+
 Deno.test("the fourth of four nodes is a healthy non-voter", async () => {
   const { stage, publish } = await startStage(5, { nodes: 4, raft: { quiesceTicks: 50 } });
   await stage.until(() => voters(stage) === "1,2,3");
