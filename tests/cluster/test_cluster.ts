@@ -46,6 +46,13 @@ const STEP_MS = 50;
 /** A single node has no elections. Its clients only have to keep their sessions. */
 const SINGLE_NODE_STEP_MS = 500;
 
+/**
+ * An election timeout of 2 to 4 s, for nodes on the system clock. They share one thread, so on a
+ * busy machine a heartbeat round can exceed the default, and then no leader lasts. A node that
+ * stops is still replaced at once, because its peers see the disconnect.
+ */
+const ON_DISK_TIMINGS = { electionTicks: 100 };
+
 /** Returns a node's additional settings, given its host. */
 type SettingsFor = (host: string) => Promise<Partial<NodeConfig>>;
 
@@ -101,7 +108,8 @@ export class TestCluster implements AsyncDisposable {
     settingsFor?: SettingsFor,
   ): Promise<TestCluster> {
     const directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
-    return new TestCluster(directory).#start(count, settings, settingsFor);
+    const raft = { ...ON_DISK_TIMINGS, ...settings.raft };
+    return new TestCluster(directory).#start(count, { ...settings, raft }, settingsFor);
   }
 
   async #start(

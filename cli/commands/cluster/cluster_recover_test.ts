@@ -60,6 +60,7 @@ Deno.test("status and recover explain a majority that restarted with empty direc
     await machines.has(3, 6);
   }
   await machines.stop(1, 2);
+  await machines.lostQuorum(3);
   for (const id of [1, 2]) Deno.removeSync(machines.path(id), { recursive: true });
   await Promise.all([1, 2].map((id) => machines.cluster.startNode(id)));
   const server = machines.cluster.server(3);
@@ -92,6 +93,8 @@ Deno.test("two survivors of five are recovered by following the printed steps", 
     await machines.has(2, 12);
   }
   await machines.stop(3, 4, 5);
+  // A leader may still append entries, which would outdate the text that node 2 prints below.
+  await machines.lostQuorum(2);
 
   // The first run omits node 2, which is still running.
   const premature = await recover(machines.path(1));

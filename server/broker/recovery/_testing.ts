@@ -65,6 +65,14 @@ export class Machines implements AsyncDisposable {
     });
   }
 
+  /** Waits until a node knows no leader, itself included, and has synced its whole log. */
+  async lostQuorum(id: number): Promise<void> {
+    await until(`node ${id} knows no leader`, () => {
+      const { shards } = this.cluster.nodes.get(id)!.status();
+      return shards.every((one) => one.leader === 0 && one.durableIndex === one.lastIndex);
+    });
+  }
+
   async stop(...ids: number[]): Promise<void> {
     await Promise.all(ids.map((id) => this.cluster.stopNode(id)));
   }
