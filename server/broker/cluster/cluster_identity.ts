@@ -139,7 +139,10 @@ export class ClusterIdentity implements PeerAdmission {
     if (isCompatible && isNew === this.isEstablished) return undefined;
     const ours = this.#firstShards;
     if (!isCompatible || shardCount === ours) {
-      return `${nodes} were started with different --cluster lists`;
+      const problem = `${nodes} were started with different --cluster lists`;
+      if (!isNew || !list?.nodes.some(({ id }) => id === nodeId)) return problem;
+      return `${problem}. If node ${nodeId} has moved and lost its data, restart node ` +
+        `${this.#nodeId} with the new address of node ${nodeId} in --cluster`;
     }
     const counts = inOrder(shardCount, ours);
     return isNew

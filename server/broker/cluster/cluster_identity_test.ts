@@ -119,8 +119,13 @@ Deno.test("a node with an empty disk and an old --cluster list is known by its p
   const clusterId = clusterIdOf([member(2, 7412), member(9)], 4);
   const lost = { clusterId, shardCount: 4, isNew: true };
   assertEquals(meet(lost), undefined);
-  assertStringIncludes(meet(lost, "h:1")!, "different --cluster lists");
-  assertStringIncludes(meet({ ...lost, isNew: false })!, "different --cluster lists");
+  const problem = "Nodes 1 and 2 were started with different --cluster lists";
+  assertEquals(
+    meet(lost, "h:1"),
+    `${problem}. If node 2 has moved and lost its data, restart node 1 with the new address of ` +
+      "node 2 in --cluster",
+  );
+  assertEquals(meet({ ...lost, isNew: false }), problem);
 
   const { identity, meet: meetAsNew, directory, clock } = await newIdentity(8);
   const sure = { clusterId: "0123", shardCount: 2, uid: "red" };
