@@ -208,10 +208,16 @@ Deno.test("upgrade finish --lost skips a node that was lost before there was a m
     return /--hold-upgrade.*upgrade finish --lost 3/.test(stderr.join("\n"));
   });
   assertEquals((await call("upgrade finish --lost 2")).code, ExitCode.refused);
-  assertEquals((await call("upgrade finish --lost 3")).code, ExitCode.ok);
+  const { code, stdout } = await call("upgrade finish --lost 3");
+  assertEquals(code, ExitCode.ok);
+  assertStringIncludes(stdout, `level ${FEATURE_LEVEL} is final: now take out node 3 with`);
+  await until("all shards follow, while node 3 is still a member", () => {
+    const { shards } = cluster.nodes.get(1)!.status();
+    return shards.every(({ featureLevel }) => featureLevel === FEATURE_LEVEL);
+  });
   assertEquals((await call("remove 3")).code, ExitCode.ok);
   await until(
-    "all shards follow",
+    "the status shows the level",
     async () => (await call("status")).stdout.includes(`feature level ${FEATURE_LEVEL}`),
   );
 });
