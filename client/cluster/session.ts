@@ -137,7 +137,7 @@ export class Session {
   #attaching: Attempt | undefined;
   #isRunning = false;
   /** The next sequence numbers of partitions that currently have no producer. */
-  readonly #sequences = new Map<number, number>();
+  readonly #sequences = new Map<number, number | "unknown">();
   /** A named producer's next sequence numbers when the session was opened, by partition. */
   #positions: readonly ProducerPosition[] = [];
 
@@ -208,15 +208,20 @@ export class Session {
   }
 
   /** Saves a departing producer's next sequence number for the partition's next producer. */
-  saveSequence(partitionId: number, next: number): void {
+  saveSequence(partitionId: number, next: number | "unknown"): void {
     this.#sequences.set(partitionId, next);
+  }
+
+  /** Whether a new producer of a partition can continue in this session. */
+  knowsSequence(partitionId: number): boolean {
+    return this.#sequences.get(partitionId) !== "unknown";
   }
 
   /** Returns the first sequence number for a new producer of a partition. */
   takeSequence(partitionId: number): number {
-    const next = this.#sequences.get(partitionId) ?? 0;
+    const next = this.#sequences.get(partitionId);
     this.#sequences.delete(partitionId);
-    return next;
+    return typeof next === "number" ? next : 0;
   }
 
   get memberCount(): number {

@@ -7,6 +7,7 @@
 import { translateId } from "../../lib/wire/mod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FlowMQError } from "../common/errors.ts";
+import type { PartitionLocation } from "./partitions.ts";
 import { Session, type SessionLostListener } from "./session.ts";
 
 export type SessionPurpose = "producers" | "consumers";
@@ -43,6 +44,14 @@ export class SessionPool {
       sessions.set(shard, session);
     }
     return session;
+  }
+
+  /** The session for a new producer of a partition: one that knows its next sequence number. */
+  forProducerOf({ shard, partitionId }: PartitionLocation): Session {
+    const session = this.get(shard, "producers");
+    if (session.knowsSequence(partitionId)) return session;
+    this.replace(session);
+    return this.get(shard, "producers");
   }
 
   /** Opens a session of its own, as for a named producer. It closes when its last member leaves. */

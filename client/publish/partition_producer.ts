@@ -29,7 +29,8 @@
  *
  * **Deleted queues.** Batches that are definitely not stored return to the publisher, for the next
  * queue with that name. Batches that may be stored may also have been consumed, so they fail with
- * `maybeApplied`.
+ * `maybeApplied`. The response does not prove a deletion: a partition is also "not found" while the
+ * user has no permission on its queue. So the next queue may be the same one.
  *
  * @module
  */
@@ -169,6 +170,8 @@ export class PartitionProducer implements SessionMember {
   #partitionCount: number;
   /** While set, the producer is on hold: it only resends batches and sends no new ones. */
   #isSuspended = false;
+  /** Set after "not found", which may or may not have consumed the batch's sequence numbers. */
+  #isSequenceUnknown = false;
   readonly #batchCountSoft: number;
 
   /**
@@ -390,7 +393,7 @@ export class PartitionProducer implements SessionMember {
     } else if (
       error.code === ErrorCode.partitionNotFound || error.code === ErrorCode.queueNotFound
     ) {
-      this.#handlePartitionLost(error, this.#window.batches.indexOf(batch));
+      this.#handleNotFound(batch, error);
     } else if (error.code === ErrorCode.permissionDenied && !batch.isInDoubt) {
       this.#failFrom(batch, error);
     } else {
@@ -464,7 +467,8 @@ export class PartitionProducer implements SessionMember {
 
   /** Leaves the session while idle. The partition's next producer continues the sequence. */
   leaveSession(): void {
-    this.session.saveSequence(this.partition.partitionId, this.#window.nextSequence);
+    const next = this.#isSequenceUnknown ? "unknown" : this.#window.nextSequence;
+    this.session.saveSequence(this.partition.partitionId, next);
     this.session.remove(this);
   }
 
@@ -694,14 +698,23 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
+   * Handles "not found". The rejection covers later batches only if it leaves a gap, so behind a
+   * batch that may be stored, they wait for their own responses.
+   */
+  #handleNotFound(batch: Batch, cause: FlowMQError): void {
+    const at = this.#window.batches.indexOf(batch);
+    if (!batch.isInDoubt || !this.#window.batches[at + 1]?.isInFlight) {
+      return this.#handlePartitionLost(cause, at);
+    }
+    this.#window.remove(batch);
+    this.#failInDoubt([batch], cause);
+  }
+
+  /**
    * Handles a deleted partition. Earlier batches may have been stored and even consumed. The
    * in-flight attempts from index `rejectedFrom` on were rejected.
    */
-  #handlePartitionLost(
-    cause: FlowMQError,
-    rejectedFrom: number,
-    detail = "it was deleted while the message was in flight",
-  ): void {
+  #handlePartitionLost(cause: FlowMQError, rejectedFrom: number, detail?: string): void {
     const sent = this.#window.takeSent();
     const inDoubt = sent.filter(({ attemptsInDoubt, isInFlight }, i) =>
       attemptsInDoubt > Number(isInFlight && i >= rejectedFrom)
@@ -712,7 +725,18 @@ export class PartitionProducer implements SessionMember {
       ...sent.filter((one) => !one.isAbandoned && !inDoubt.includes(one)),
     );
     this.#isSuspended = true;
+    this.#isSequenceUnknown = true;
     this.#events.partitionLost(this);
+    this.#failInDoubt(inDoubt, cause, detail);
+    this.#pump();
+  }
+
+  /** Fails batches that may have been stored in a partition that is now lost. */
+  #failInDoubt(
+    inDoubt: readonly Batch[],
+    cause: FlowMQError,
+    detail = "it was deleted while the message was in flight",
+  ): void {
     const error = new QueueNotFoundError(this.partition.queue, {
       maybeApplied: true,
       cause,
@@ -720,7 +744,6 @@ export class PartitionProducer implements SessionMember {
     });
     if (inDoubt.length > 0) this.session.lossReported();
     for (const batch of inDoubt) this.#fail(batch, error);
-    this.#pump();
   }
 
   /** Retires this producer: it finishes its sent batches, and a successor takes the unsent ones. */

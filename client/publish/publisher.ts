@@ -37,7 +37,7 @@ import {
 } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
-import { groupsOf, RedistributedBatches, type Unsent } from "./redistribution.ts";
+import { groupsOf, inCallOrder, RedistributedBatches, type Unsent } from "./redistribution.ts";
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 import { dependsOnSettings, withSettingWarnings } from "./setting_warnings.ts";
@@ -95,8 +95,8 @@ const messageNames: OptionNames<OutgoingMessage> = ["body", ...propertyNames];
  * The messages of one call that wait in the client, for space in the window or for a queue lookup.
  */
 interface Waiting {
-  /** The messages, or a batch that was left over from a deleted queue. */
-  readonly messages: readonly CheckedMessage[] | Batch;
+  /** The messages, or a batch that was left over from a queue that may be deleted. */
+  readonly messages: readonly CheckedMessage[] | Unsent;
   readonly call: Pick<Completion, "timeoutMs" | "create" | "failed">;
   readonly deadlineMs: number;
   /** Set if the messages must fail when the name belongs to a plain queue. */
@@ -601,8 +601,9 @@ export class Publisher implements ProducerEvents, ClientPart {
         call.failed(new QueueNotFoundError(this.#queue));
         continue;
       }
-      if (messages instanceof Batch) {
-        this.#distribute([{ batch: messages, partition: this.#nextPartition }]);
+      if ("batch" in messages) {
+        const { batch, partition } = messages;
+        this.#distribute([{ batch, partition: partition % this.#producers.length }]);
         continue;
       }
       // Round the remaining time up to sweep intervals, because only messages with the same
@@ -629,7 +630,7 @@ export class Publisher implements ProducerEvents, ClientPart {
         ? await this.#core.queues.findOrCreate(this.#queue, options, "publish")
         : await this.#core.queues.find(this.#queue, options, "publish");
       // A batch that is left over from a deleted topic may have routing keys.
-      const expectsTopic = this.expectsTopic || this.isTopic && first.messages instanceof Batch;
+      const expectsTopic = this.expectsTopic || this.isTopic && "batch" in first.messages;
       if (expectsTopic && !first.call.create && info.topic === undefined) {
         this.#core.queues.evict(this.#queue);
         throw new QueueNotFoundError(this.#queue);
@@ -668,7 +669,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     partitionCount: number,
   ): PartitionProducer {
     const { sessions, runtime } = this.#core;
-    const session = sessions.get(partition.shard, "producers");
+    const session = sessions.forProducerOf(partition);
     const producer = new PartitionProducer(partition, session, runtime, this, partitionCount);
     session.add(producer);
     return producer;
@@ -769,13 +770,13 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#producers = [];
     this.#retired.clear();
     this.#growthBuffer = undefined;
-    const left = new RedistributedBatches();
-    for (const group of groupsOf(unsent, 1)) left.add(group);
-    this.#waiting.unshift(...left.batches.map((batch): Waiting => {
-      const { timeoutMs, deadlineMs, create } = batch;
-      const failed = (error: unknown) => batch.fail(error as FlowMQError);
-      return { messages: batch, call: { timeoutMs, create, failed }, deadlineMs };
-    }));
+    this.#waiting.unshift(
+      ...inCallOrder(unsent).map((left): Waiting => {
+        const { timeoutMs, deadlineMs, create } = left.batch;
+        const failed = (error: unknown) => left.batch.fail(error as FlowMQError);
+        return { messages: left, call: { timeoutMs, create, failed }, deadlineMs };
+      }),
+    );
     this.#drain();
     this.#notifyIdle();
   }

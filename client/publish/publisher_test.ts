@@ -910,6 +910,60 @@ Deno.test("messages sent to a deleted queue go to the re-created one, in order",
   await client.close();
 });
 
+/** Makes the broker hide the partition of the next batch, as it does from a user without access. */
+function hideOnce(server: FakeServer): void {
+  const { publish = (received: ReceivedPublish) => server.published(received) } = server.behavior;
+  server.behavior.publish = () => {
+    server.behavior.publish = publish;
+    return errorReply(ErrorCode.partitionNotFound, "no such partition");
+  };
+}
+
+Deno.test("a message keeps its partition if its queue was not deleted after all", async () => {
+  const { network, server, client, queue } = await startClient({ shards: 2, partitions: 2 });
+  await queue.publish("zero");
+  hideOnce(server);
+  // Once this batch is sent, it is the other partition's turn.
+  const sent = outcomeOf(queue.publish("one"));
+  await network.clock.advance(1_000);
+  const [, hidden, resent] = server.publishes.map(({ command }) => command.partitionId);
+  assertEquals([sent.error, resent], [undefined, hidden]);
+  await client.close();
+});
+
+Deno.test("publishing continues when a hidden partition is visible again", async () => {
+  const { network, server, client, queue } = await startClient();
+  const stored = takeInOrder(server, new Map());
+  await queue.publish("zero");
+  hideOnce(server);
+  const hidden = outcomeOf(queue.publish("one"));
+  await network.clock.advance(1_000);
+  assertEquals([hidden.error, stored], [undefined, ["zero", "one"]]);
+  await client.close();
+});
+
+Deno.test("a batch behind a hidden duplicate is stored once", async () => {
+  const { network, server, client, queue } = await startClient();
+  const stored = takeInOrder(server, new Map());
+  await queue.publish("zero");
+  const store = server.behavior.publish!;
+  server.behavior.publish = (received) => {
+    store(received);
+    return "silence";
+  };
+  const sent = outcomeOf(queue.publish("one"));
+  await runMicrotasks();
+  server.behavior.publish = store;
+  hideOnce(server);
+  server.dropConnections();
+  const behind = outcomeOf(queue.publish("two"));
+  await network.clock.advance(1_000);
+  assertInstanceOf(sent.error, QueueNotFoundError);
+  assertEquals([sent.error?.maybeApplied, behind.error], [true, undefined]);
+  assertEquals(stored, ["zero", "one", "two"]);
+  await client.close();
+});
+
 Deno.test("close() waits for pending publishes, ends the session, and rejects later ones", async () => {
   const { network, server, client, queue } = await startClient();
   const receipt = queue.publish("last words");

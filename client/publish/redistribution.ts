@@ -14,7 +14,6 @@ import {
   readMessageDetails,
 } from "../../lib/wire/mod.ts";
 import type { Batch } from "./batch.ts";
-import type { Completion } from "./completions.ts";
 import { clientLimits } from "../common/options.ts";
 
 /** A batch that was not sent. */
@@ -51,26 +50,48 @@ export interface Group {
 
 /** Divides the messages of batches into groups, in the order of the calls. */
 export function* groupsOf(unsent: readonly Unsent[], partitionCount: number): Generator<Group> {
-  const messages = unsent.flatMap((one) => messagesOf(one, partitionCount));
-  messages.sort((a, b) => a.batch.orderOf(a.at) - b.batch.orderOf(b.at));
-  let call: Completion | undefined;
-  let groups = new Map<number, Message[]>();
-  for (const message of messages) {
-    const { partition, batch, at } = message;
-    if (batch.callOf(at) !== call) {
-      yield* groupsIn(groups);
-      groups = new Map();
-      call = batch.callOf(at);
+  for (const call of callsOf(unsent, partitionCount)) {
+    const groups = new Map<number, Message[]>();
+    for (const message of call) {
+      const group = groups.get(message.partition);
+      if (group === undefined) groups.set(message.partition, [message]);
+      else group.push(message);
     }
-    const group = groups.get(partition);
-    if (group === undefined) groups.set(partition, [message]);
-    else group.push(message);
+    for (const [partition, messages] of groups) yield { partition, messages };
   }
-  yield* groupsIn(groups);
 }
 
-function* groupsIn(groups: ReadonlyMap<number, Message[]>): Generator<Group> {
-  for (const [partition, messages] of groups) yield { partition, messages };
+/**
+ * Rebatches messages in call order, for a queue that must be looked up again. Messages without a
+ * key keep their partition: it may be the same queue, whose other partitions have later messages.
+ */
+export function inCallOrder(unsent: readonly Unsent[]): Unsent[] {
+  const runs: { partition: number; rebatched: RedistributedBatches }[] = [];
+  for (const messages of callsOf(unsent, 1)) {
+    let run = runs.at(-1);
+    const unkeyed = messages.find(({ place }) => place === undefined);
+    const partition = (unkeyed ?? run ?? messages[0]!).partition;
+    if (run?.partition !== partition) {
+      runs.push(run = { partition, rebatched: new RedistributedBatches() });
+    }
+    run.rebatched.add({ partition, messages });
+  }
+  return runs.flatMap(({ partition, rebatched }) =>
+    rebatched.batches.map((batch) => ({ batch, partition }))
+  );
+}
+
+/** The messages of each call, in order. */
+function* callsOf(unsent: readonly Unsent[], partitionCount: number): Generator<Message[]> {
+  const messages = unsent.flatMap((one) => messagesOf(one, partitionCount));
+  messages.sort((a, b) => a.batch.orderOf(a.at) - b.batch.orderOf(b.at));
+  let first = 0;
+  for (const [i, { batch, at }] of messages.entries()) {
+    const next = messages[i + 1];
+    if (next?.batch.callOf(next.at) === batch.callOf(at)) continue;
+    yield messages.slice(first, i + 1);
+    first = i + 1;
+  }
 }
 
 function messagesOf({ batch, partition }: Unsent, partitionCount: number): Message[] {
