@@ -179,11 +179,13 @@ export class Operator {
 
   /**
    * Whether a node may be removed: only a minority of the remaining nodes may be unreliable, and no
-   * other change may be in progress, including the promotion of a standby.
+   * other change may be in progress. That includes the promotion of a standby, and a removal whose
+   * request was lost: the cluster still relies on that node.
    */
   #mayGo(node: SimulatedNode, staying: readonly SimulatedNode[], list: MemberList): boolean {
     const isChanging = list.nodes.some(({ id, change }) =>
-      change !== undefined && !this.#failedJoins.some((one) => one.id === id)
+      (change !== undefined || !staying.some((one) => one.id === id)) &&
+      !this.#failedJoins.some((one) => one.id === id)
     );
     if (staying.length === 1 || isChanging || !this.#hasAllVoters(staying)) return false;
     const left = staying.filter((one) => one !== node);
