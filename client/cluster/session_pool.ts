@@ -7,7 +7,6 @@
 import { translateId } from "../../lib/wire/mod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FlowMQError } from "../common/errors.ts";
-import type { PartitionLocation } from "./partitions.ts";
 import { Session, type SessionLostListener } from "./session.ts";
 
 export type SessionPurpose = "producers" | "consumers";
@@ -47,7 +46,7 @@ export class SessionPool {
   }
 
   /** The session for a new producer of a partition: one that knows its next sequence number. */
-  forProducerOf({ shard, partitionId }: PartitionLocation): Session {
+  forProducer(shard: number, partitionId: number): Session {
     const session = this.get(shard, "producers");
     if (session.knowsSequence(partitionId)) return session;
     this.replace(session);

@@ -669,7 +669,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     partitionCount: number,
   ): PartitionProducer {
     const { sessions, runtime } = this.#core;
-    const session = sessions.forProducerOf(partition);
+    const session = sessions.forProducer(partition.shard, partition.partitionId);
     const producer = new PartitionProducer(partition, session, runtime, this, partitionCount);
     session.add(producer);
     return producer;
