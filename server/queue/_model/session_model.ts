@@ -128,8 +128,10 @@ export class SessionListModel {
   close({ sessionId }: CommandOf<"closeSession">): void {
     const session = this.find(sessionId);
     if (session === undefined) return;
+    // Decided first, because the end of a consumer can delete a partition (`autoDelete`).
+    const isKept = session.producer !== undefined && session.published.size > 0;
     this.#endConsumers(session);
-    if (session.producer === undefined || session.published.size === 0) this.#forget(session);
+    if (!isKept) this.#forget(session);
     else if (session.state !== "ended") this.#end(session);
   }
 

@@ -634,3 +634,18 @@ Deno.test("a partition that an expired session deletes sends no more copies", ()
   pair.take({ kind: "transferDone", count: 1, passMs: 500 });
   assertEquals([pair.machine.retired.has(1), pair.machine.outbox.size], [true, 0]);
 });
+
+Deno.test("a named producer stays ended if closing it deletes its only partition", () => {
+  const pair = new Pair();
+  for (const command of setUp(queueSettings({ autoDelete: true }))) pair.apply(command);
+  pair.apply({ kind: "openSession", timeoutMs: 300, clientName: "three", producer: "p" });
+  const { sessionId } = pair.machine.sessions().at(-1)!;
+  const ids = { sessionId, partitionId: 2 };
+  pair.apply({ kind: "publish", ...ids, baseSequence: 0, count: 1, bytes: 10 });
+  pair.apply({ kind: "attachConsumer", ...ids, consumerId: 1, prefetch: 1, drain: false });
+  pair.apply({ kind: "closeSession", sessionId });
+  const { state, producers } = pair.machine.sessions().at(-1)!;
+  assertEquals([pair.machine.retired.has(2), state, producers], [true, "ended", 0]);
+  pair.take({ kind: "passToDeadline", lessMs: 0 });
+  assertEquals(pair.machine.sessions().map(({ producer }) => producer), [undefined, undefined]);
+});
