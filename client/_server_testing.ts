@@ -426,3 +426,21 @@ export function errorReply(
 ): ServerReply {
   return { kind: "error", code, name: "test", message, maybeApplied: false, ...extra };
 }
+
+/**
+ * Makes a broker accept only batches with the session's next sequence number. Returns the stored
+ * bodies.
+ */
+export function takeInOrder(server: FakeServer, next: Map<number, number>): string[] {
+  const stored: string[] = [];
+  server.behavior.publish = (received) => {
+    const { sessionId, baseSequence, count } = received.command;
+    if (baseSequence !== (next.get(sessionId) ?? 0)) {
+      return errorReply(ErrorCode.sequenceGap, "a batch before is missing");
+    }
+    next.set(sessionId, baseSequence + count);
+    stored.push(...received.bodies);
+    return server.published(received);
+  };
+  return stored;
+}
