@@ -123,6 +123,23 @@ Deno.test("a message keeps its partition if its queue was not deleted after all"
   await client.close();
 });
 
+Deno.test("a message keeps its partition if its session has expired", async () => {
+  const { network, server, client, queue } = await startClient({ partitions: 2 });
+  await queue.publish("zero");
+  const forgotten = errorReply(ErrorCode.sessionNotFound, "forgotten");
+  const { sessionId } = server.publishes[0]!.command;
+  server.behavior.publish = (received) =>
+    received.command.sessionId === sessionId ? forgotten : server.published(received);
+  server.behavior.attachSession = () => forgotten;
+  server.dropConnections();
+  await runMicrotasks();
+  const sent = outcomeOf(queue.publish("one"));
+  await network.clock.advance(1_000);
+  const [, rejected, resent] = server.publishes.map(({ command }) => command.partitionId);
+  assertEquals([sent.error, rejected, resent], [undefined, 101, 101]);
+  await client.close();
+});
+
 Deno.test("publishing continues when a hidden partition is visible again", async () => {
   const { network, server, client, queue } = await startClient();
   const stored = takeInOrder(server, new Map());
