@@ -597,8 +597,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Marks a delivery that the application will not handle. It is released when the consumer
-   * detaches.
+   * Marks a delivery that the application will not settle. Its lease expires, or is released when
+   * the consumer detaches.
    *
    * @ignore
    */

@@ -111,6 +111,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
    * never reach the application.
    */
   #surplus: Map<number, number> | undefined;
+  /** Deliveries that left `held` while the cluster may still lease them, and so resend them. */
+  #abandoned: LeasedOffsets | undefined;
   #canceled: CanceledDeliveries | undefined;
   #incarnation = 1;
   /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
@@ -189,6 +191,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   receive(payload: Uint8Array): void {
     const memory = new MessageMemory(payload);
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
+      if (this.#abandoned?.get(offset) === deliveryCount) return;
       if (!this.held.receive(offset, deliveryCount)) return;
       this.#events.received(
         new Delivery(
@@ -270,12 +273,11 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.#events.canceled?.();
   }
 
-  /**
-   * Marks a delivery that will not reach the application. It is released when the consumer
-   * detaches.
-   */
-  releaseOnDetach({ offset, deliveryCount }: Delivery): void {
+  /** Stops extending a lease without settling it. It expires, or the detach releases it. */
+  releaseOnDetach({ offset, deliveryCount, isHeld }: Delivery): void {
     this.held.remove(offset, deliveryCount);
+    if (isHeld) (this.#abandoned ??= new LeasedOffsets()).receive(offset, deliveryCount);
+    this.#abandoned?.dropOldest(this.#heldMax);
     this.#owner.closeIfLingeringDone();
   }
 
@@ -567,7 +569,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.#incarnation++;
     this.held.clear();
     // Offsets may be reused if the cluster was restored meanwhile.
-    this.#canceled = undefined;
+    this.#canceled = this.#abandoned = undefined;
   }
 }
 

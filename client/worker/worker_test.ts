@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
-import { errorReply } from "../_server_testing.ts";
+import { type Behavior, errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 import type { Delivery } from "../consume/delivery.ts";
@@ -222,6 +222,40 @@ Deno.test("an ack is retried through an outage that exceeds every timeout", asyn
   assertEquals(await end(), { ...nothing, acked: 1 });
   await client.close();
 });
+
+/** Ways in which a worker ends a job although the cluster still has its lease. */
+const FAILED_SETTLES: Record<string, [JobHandler, Behavior["settle"]]> = {
+  "the handler's release times out": [(job) => job.release({ delayMs: 60_000 }), () => "silence"],
+  "the worker's nack is rejected": [
+    () => Promise.reject(new Error("failed")),
+    () => errorReply(ErrorCode.invalidArgument, "rejected"),
+  ],
+};
+
+for (const [cause, [handler, settle]] of Object.entries(FAILED_SETTLES)) {
+  Deno.test(`a resent delivery does not run again after ${cause}`, async () => {
+    const attempts: number[] = [];
+    const { clock, server, client, deliver, end } = await startWorker((job, signal) => {
+      attempts.push(job.deliveryCount);
+      return job.deliveryCount === 1 ? handler(job, signal) : undefined;
+    });
+    const { settle: confirm } = server.behavior;
+    server.behavior.settle = settle;
+    await deliver(0);
+    await clock.advance(60_000);
+    server.behavior.settle = confirm;
+    server.dropConnections();
+    await clock.advance(1_000);
+    // The cluster resends every leased delivery that an attach does not list.
+    const { consumerId, held } = server.requestsOf("attachConsumer").at(-1)!;
+    assertEquals(held, []);
+    await deliver(0);
+    server.deliver(consumerId, 100, [{ offset: 0, body: "job 0", deliveryCount: 2 }]);
+    await clock.advance(0);
+    assertEquals([attempts, await end()], [[1, 2], { ...nothing, lost: 1, acked: 1 }]);
+    await client.close();
+  });
+}
 
 Deno.test("a worker creates its queue unless create is false, and waits for the cluster", async () => {
   const network = new FakeNetwork(1);
