@@ -11,14 +11,16 @@
  * - one of those two files: corruption of both copies of the newest slot looks like a torn write.
  *
  * A truncation of the log removes at least one entry that another file records. A later cut leaves
- * what a rolled-back disk has, which only peers can detect (`rollback_test.ts`).
+ * what a rolled-back disk has, which only peers can detect (`rollback_test.ts`). So does a cut after
+ * which a journal restores the recorded entries, but not the rest.
  *
  * @module
  */
 
 import { joinPath, parentPath } from "../../../lib/runtime/file_system.ts";
 import { metaNames, readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
-import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
+import { isJournal, readJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
+import { isIntact } from "../../../storage/files/checked_file.ts";
 import { readIntactParts } from "../../../storage/files/failures.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
 import { walkLog } from "../../../storage/log/log_walk.ts";
@@ -76,15 +78,20 @@ export function damage(disk: SimulatedDisk, { path, offset }: DiskLocation, way:
     disk.remove(path);
     return "a deletion";
   }
+  const limit = truncationLimit(disk, path);
+  if (limit === undefined) return damage(disk, { path, offset }, 0);
   const file = disk.open(path, { write: true });
-  file.truncateSync(Math.min(offset, lastRecordedPosition(disk, path) ?? offset));
+  file.truncateSync(Math.min(offset, limit));
   file.close();
   return "a truncation";
 }
 
-/** The position of the last entry that a synced file records, if it is in the segment at `path`. */
-function lastRecordedPosition(disk: SimulatedDisk, path: string): number | undefined {
-  if (!path.endsWith(".seg")) return undefined;
+/**
+ * The greatest length at which a file lacks an entry that a synced file records. `undefined` if a
+ * journal would restore that entry, but not the last one.
+ */
+function truncationLimit(disk: SimulatedDisk, path: string): number | undefined {
+  if (!path.endsWith(".seg")) return Infinity;
   const log = parentPath(path);
   const shard = log.replace(/\/log-\d+$/, "");
   // The commit index is written ahead, and a power cut must not take it back.
@@ -93,13 +100,29 @@ function lastRecordedPosition(disk: SimulatedDisk, path: string): number | undef
     readIntactHardState(disk, shard)?.commit ?? 0,
     readIntactShardFile(disk, shard)?.tailIndex ?? 0,
   );
+  let recorded = Infinity;
+  let last = 0;
   for (const found of walkLog(disk, log, { shard: undefined, salt: 0 })) {
     if (found.kind !== "records" || found.path !== path) continue;
     const { bytes, position, offsets } = found.chunk;
-    const offset = offsets.find((offset) => new RecordEntry(bytes, offset).index === index);
-    if (offset !== undefined) return position + offset;
+    for (const offset of offsets) {
+      last = position + offset;
+      if (new RecordEntry(bytes, offset).index === index) recorded = Math.min(recorded, last);
+    }
   }
-  return undefined;
+  const end = replayedEnd(disk, parentPath(shard), path);
+  return end <= recorded || end > last ? recorded : undefined;
+}
+
+/** Where the last write to a file ends that the journals of a data directory would replay. */
+function replayedEnd(disk: SimulatedDisk, directory: string, path: string): number {
+  if (!isIntact(() => readMeta(disk, directory))) return 0;
+  const salt = saltOf(readMeta(disk, directory)!);
+  const writes = disk.list(directory).filter(({ name }) => isJournal(name)).flatMap(({ name }) =>
+    readJournal(disk, joinPath(directory, name), salt, () => {})
+      .get(path.slice(directory.length + 1)) ?? []
+  );
+  return Math.max(0, ...writes.map(({ position, parts }) => position + parts[0]!.length));
 }
 
 /** Whether a byte of a segment may rot. */
