@@ -2,8 +2,9 @@
  * Reads single messages from the log. If they are out of log order, it reads only the parts of their
  * entries that it needs (`storage/segments/page_checksums.ts`).
  *
- * A message of a few bytes can still cost a read of megabytes, so the size of the messages does not
- * bound the work. The time spent on the disk is therefore measured, and callers pause by it.
+ * The limits on bytes sent do not bound this work: a message of a few bytes can cost a read of
+ * megabytes, and each connection has its own limit. The time spent on the disk is therefore
+ * measured, and callers pause by it.
  *
  * @module
  */
@@ -24,12 +25,6 @@ import { TimeShare } from "./slices.ts";
 
 /** The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog. */
 export const READ_SLICE_MS = 16;
-
-/** The read of a small entry loads about this much. */
-const BLOCK_BYTES = 256 << 10;
-
-/** A message of at least this fraction of its read is not charged. */
-const LARGE_FRACTION = 1 / 10;
 
 /**
  * Consecutive messages usually share an entry, so the reader keeps the last one. That entry is
@@ -63,8 +58,7 @@ export class MessageReader {
    */
   read(index: number, position: number): Uint8Array {
     const time = this.#timeFor(index);
-    if (time === undefined) return this.#read(index, position);
-    return time.measureUnless(() => this.#read(index, position), () => this.#wasLarge);
+    return time ? time.measure(() => this.#read(index, position)) : this.#read(index, position);
   }
 
   /** Reads the JSON of a checkpoint. Call it before the read of its message, which it would end. */
@@ -72,13 +66,6 @@ export class MessageReader {
     this.#entry = undefined;
     const read = () => checkpointIn(this.#store.entry(index).data);
     return this.#timeFor(index)?.measure(read) ?? read();
-  }
-
-  /** Whether the last message was a large part of its read. The limits on bytes sent bound those. */
-  get #wasLarge(): boolean {
-    const bytes = this.bounds.end - this.bounds.start;
-    const readBytes = Math.max(this.#entry?.data.length ?? 0, BLOCK_BYTES);
-    return bytes >= LARGE_FRACTION * readBytes;
   }
 
   #timeFor(index: number): TimeShare | undefined {

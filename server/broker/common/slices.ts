@@ -104,14 +104,6 @@ export class TimeShare {
     return result;
   }
 
-  /** Like `measure()`, but the step is not charged if `isFree()` holds afterward. */
-  measureUnless<T>(step: () => T, isFree: () => boolean): T {
-    const [busyMs, lastEndMs] = [this.#busyMs, this.#lastEndMs];
-    const result = this.measure(step);
-    if (isFree()) [this.#busyMs, this.#lastEndMs] = [busyMs, lastEndMs];
-    return result;
-  }
-
   async #runLater(step: () => void): Promise<void> {
     while (this.pause() !== undefined) await this.#pause;
     this.measure(step);
