@@ -108,7 +108,7 @@ export function ciSuites(commit: string): Suite[] {
     { name: "outbox", command: "deno task test:outbox", needs: ["postgresql"] },
     on("bundle", {
       name: "tenants:short",
-      command: "deno task test:tenants --seconds 5",
+      command: "deno task test:tenants --seconds 5 --allow-failovers",
       runs: "alone",
     }),
   ];

@@ -1,6 +1,6 @@
 /**
  * The loads of a tenant that uses as much as it can, through every port. Each runs until its process
- * is killed, and ignores errors.
+ * is killed, and ignores errors. The process prints `STARTED` when the load's setup is complete.
  *
  * `deno run -A floods.ts NAME TENANT_JSON`
  *
@@ -16,6 +16,8 @@ import { Buffer } from "node:buffer";
 
 const DAY_MS = 86_400_000;
 const BATCH = 1_000;
+
+export const STARTED = "started";
 
 /** Runs `count` loops at once. Each call gets a new number. */
 function repeat(count: number, step: (n: number) => Promise<unknown>): void {
@@ -271,8 +273,8 @@ export const FLOODS: Record<string, (ports: Ports) => Promise<void>> = {
     );
     await sleep(1_000);
     await client.queue("noisy.large").resume();
-    // The process now reads from none of its connections.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    // The process then reads from none of its connections.
+    setTimeout(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
   },
 };
 
@@ -281,4 +283,5 @@ if (import.meta.main) {
   await FLOODS[Deno.args[0]!]!(
     new Ports(tenant, await connect(tenant.servers, { token: tenant.token })),
   );
+  console.log(STARTED);
 }

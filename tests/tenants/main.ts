@@ -1,34 +1,41 @@
 /**
  * One tenant floods three nodes in several ways, while another measures its latency. The run fails
- * if a node exceeds its memory limit, if the calm tenant sees an error, or if the cluster does not
- * restart and empty afterward.
+ * if a node exceeds its memory limit, if the calm tenant sees an error, if a flood causes a failover,
+ * or if the cluster does not restart and empty afterward.
  *
  * ```text
- * --memory-limit N  per node, in MiB; 512 by default
- * --seconds N       per flood; 30 by default
- * --policy          limits the noisy tenant with a policy
- * --only NAME       this flood of floods.ts; can be repeated
+ * --memory-limit N   per node, in MiB; 512 by default
+ * --seconds N        per flood, after its setup; 30 by default
+ * --policy           limits the noisy tenant with a policy
+ * --only NAME        this flood of floods.ts; can be repeated
+ * --allow-failovers  only reports them, for a shared machine that may stall a node by itself
  * ```
  *
  * @module
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { TextLineStream } from "@std/streams/text-line-stream";
 import { sleep } from "../../cli/terminal/waiting.ts";
-import type { Client } from "../../mod.ts";
+import type { Client, NodeStatus } from "../../mod.ts";
+import { until } from "../waiting.ts";
 import { CalmTenant } from "./calm_tenant.ts";
-import { FLOODS } from "./floods.ts";
+import { FLOODS, STARTED } from "./floods.ts";
 import { SharedCluster, type Tenant } from "./shared_cluster.ts";
+
+/** One flood first publishes 800 MB. */
+const SETUP_SECONDS_MAX = 300;
 
 const flags = parseArgs(Deno.args, {
   string: ["memory-limit", "seconds", "only"],
-  boolean: ["policy"],
+  boolean: ["policy", "allow-failovers"],
   collect: ["only"],
   default: { "memory-limit": "512", seconds: "30" },
 });
 const limitMiB = Number(flags["memory-limit"]);
 const floodMs = Number(flags.seconds) * 1_000;
 const failures: string[] = [];
+let lastTerm: number | undefined;
 
 /** Runs a flood in its own process, and returns the kinds of errors that it got. */
 async function flood(name: string, tenant: Tenant): Promise<string[]> {
@@ -37,23 +44,47 @@ async function flood(name: string, tenant: Tenant): Promise<string[]> {
     args: ["run", "-A", "--no-check", script, name, JSON.stringify(tenant)],
     stdout: "piped",
   }).spawn();
-  const output = child.output();
-  if (await Promise.race([output, sleep(floodMs)])) failures.push(`${name}: the flood ended early`);
-  else child.kill("SIGKILL");
-  return new TextDecoder().decode((await output).stdout).split("\n").filter((line) => line !== "");
+  const lines: string[] = [];
+  const output = child.stdout.pipeThrough(new TextDecoderStream()).pipeThrough(new TextLineStream())
+    .pipeTo(new WritableStream<string>({ write: (line) => void lines.push(line) }));
+  let hasEnded = false;
+  const ended = child.status.then(() => hasEnded = true);
+  try {
+    await until(
+      `${name} has started`,
+      () => hasEnded || lines.includes(STARTED),
+      SETUP_SECONDS_MAX,
+    );
+    if (await Promise.race([ended, sleep(floodMs)])) {
+      failures.push(`${name}: the flood ended early`);
+    }
+  } finally {
+    if (!hasEnded) child.kill("SIGKILL");
+  }
+  await output;
+  return lines.filter((line) => line !== STARTED);
+}
+
+/** A status request is not retried, and a failover can close its connection. */
+function nodeStatus({ cluster }: Client): Promise<NodeStatus> {
+  return cluster.nodeStatus().catch(() => cluster.nodeStatus());
 }
 
 async function report(name: string, cluster: SharedCluster, calm: CalmTenant): Promise<void> {
   const { p99Ms, errors } = calm.report();
   const peaks = cluster.memoryMiB("VmHWM");
-  const { stateBytes = 0, stateBytesMax = 0 } = await cluster.admin.cluster.nodeStatus();
+  const { stateBytes = 0, stateBytesMax = 0, shards } = await nodeStatus(cluster.admin);
+  const { term } = shards[0]!;
+  const elections = term - (lastTerm ?? term);
+  lastTerm = term;
   console.log(
     `${name}: peak ${peaks.join(", ")} MiB; state ${
       Math.round(100 * stateBytes / stateBytesMax)
-    }%; ` +
+    }%; ${elections} elections; ` +
       `p99 publish ${p99Ms.publish} ms, topic ${p99Ms.topic} ms, redrive ${p99Ms.redrive} ms`,
   );
   if (Math.max(...peaks) > limitMiB) failures.push(`${name}: a node exceeded its memory limit`);
+  if (elections > 0 && !flags["allow-failovers"]) failures.push(`${name}: the leader failed over`);
   failures.push(...errors.map((error) => `${name}: ${error}`));
   cluster.resetPeaks();
 }
