@@ -14,6 +14,7 @@ import { findLeader } from "../../cli/messages/cluster_view.ts";
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
+import { diskBytes } from "../disk_usage.ts";
 import { until } from "../waiting.ts";
 import { SmallDisk } from "./disks.ts";
 import { Load } from "./load.ts";
@@ -77,7 +78,7 @@ const filesLeft = 12;
 const shortages = {
   bytes: {
     segmentBytes: "64KiB",
-    begin: (disk) => disk.resize(kibibytesIn(disk.directory) + spareKibibytes),
+    begin: (disk) => disk.resize(diskBytes(disk.directory, 4_096) / 1_024 + spareKibibytes),
     takeRest: (directory) => fillUp(`${directory}/bytes`),
     end: (disk) => disk.resize(enoughKibibytes),
   },
@@ -105,15 +106,6 @@ function makeFiles(directory: string): void {
   } catch (error) {
     if ((error as { code?: string }).code !== "ENOSPC") throw error;
   }
-}
-
-function kibibytesIn(directory: string): number {
-  let kibibytes = 0;
-  for (const { name, isDirectory } of Deno.readDirSync(directory)) {
-    const path = `${directory}/${name}`;
-    kibibytes += isDirectory ? kibibytesIn(path) : Math.ceil(Deno.statSync(path).size / 4_096) * 4;
-  }
-  return kibibytes;
 }
 
 /** Fills disks, and checks how the cluster behaves. */

@@ -11,6 +11,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { Histogram } from "../../cli/bench/histogram.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { connect } from "../../mod.ts";
+import { diskBytes } from "../disk_usage.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { program } from "./program.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
@@ -26,21 +27,6 @@ const LOOK_MS = 3_000;
 
 /** How long to keep measuring after the load ends, because log rewriting continues for a moment. */
 const QUIET_MS = 8_000;
-
-/** The total size of the files in a directory. */
-function bytesIn(directory: string): number {
-  let bytes = 0;
-  for (const { name, isDirectory } of Deno.readDirSync(directory)) {
-    const path = `${directory}/${name}`;
-    try {
-      bytes += isDirectory ? bytesIn(path) : Deno.statSync(path).size;
-    } catch (error) {
-      // The file has just been removed.
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    }
-  }
-  return bytes;
-}
 
 const mebibytes = (bytes: number): string => `${Math.round(bytes / 2 ** 20)} MiB`;
 
@@ -62,7 +48,7 @@ async function measure(gigabytes: number, nodes: number): Promise<void> {
     for await (const delivery of consumer) void delivery.ack().then(() => acked++);
   })();
   const onDisk: number[] = [];
-  const looking = setInterval(() => onDisk.push(bytesIn(dataDirectory)), LOOK_MS);
+  const looking = setInterval(() => onDisk.push(diskBytes(dataDirectory)), LOOK_MS);
   const startedMs = performance.now();
   await Promise.all(Array.from({ length: IN_FLIGHT }, async () => {
     while (published < total) {
@@ -89,7 +75,7 @@ async function measure(gigabytes: number, nodes: number): Promise<void> {
       `${nodes} nodes: publishing took ${p50Ms} ms (p50), ${p99Ms} ms (p99), ${maxMs} ms (longest)`,
   );
   console.log(`on disk every ${LOOK_MS / 1_000} s: ${onDisk.map(mebibytes).join(", ")}`);
-  console.log(`in the end: ${mebibytes(bytesIn(dataDirectory))}`);
+  console.log(`in the end: ${mebibytes(diskBytes(dataDirectory))}`);
   await head.ack();
 }
 

@@ -16,6 +16,7 @@ import { processUsage } from "../../cli/local_cluster/local_processes.ts";
 import { selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect } from "../../mod.ts";
+import { diskBytes } from "../disk_usage.ts";
 import { allocateAddresses } from "../loopback.ts";
 
 const QUEUE = "jobs";
@@ -61,13 +62,6 @@ async function readSamples(client: Client): Promise<number> {
   return (performance.now() - startMs) / SAMPLES;
 }
 
-function diskBytesOf(path: string): number {
-  const info = Deno.statSync(path);
-  if (!info.isDirectory) return info.size;
-  return Array.from(Deno.readDirSync(path), ({ name }) => diskBytesOf(`${path}/${name}`))
-    .reduce((sum, size) => sum + size, 0);
-}
-
 if (import.meta.main) {
   console.log(`Deno ${Deno.version.deno}`);
   const source = selfCommand(false);
@@ -95,7 +89,7 @@ if (import.meta.main) {
   };
   await measure(`${count} jobs`, completeJobs);
   await node.stop();
-  console.log(`disk: ${(diskBytesOf(cluster.directory) / count).toFixed(0)} bytes per job`);
+  console.log(`disk: ${(diskBytes(cluster.directory) / count).toFixed(0)} bytes per job`);
   await node.start();
   await measure("first read after a restart", (client) => client.job(`${QUEUE}/0/0`));
 }

@@ -13,6 +13,7 @@ import * as amqplib from "npm:amqplib@2.4.4";
 import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect } from "../../mod.ts";
+import { diskBytes } from "../disk_usage.ts";
 import { CalmTenant } from "./calm_tenant.ts";
 import { SharedCluster, type Tenant } from "./shared_cluster.ts";
 
@@ -168,20 +169,6 @@ async function startPorts({ httpUrls, amqpUrls, token, sqsKey }: Tenant): Promis
     for (let i = 0; i < 10; i++) channel.sendToQueue("soak.amqp", Buffer.from(BODY));
     return channel.waitForConfirms();
   });
-}
-
-function diskBytes(path: string): number {
-  try {
-    const info = Deno.statSync(path);
-    if (!info.isDirectory) return info.size;
-    return [...Deno.readDirSync(path)].reduce(
-      (sum, { name }) => sum + diskBytes(`${path}/${name}`),
-      0,
-    );
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return 0;
-    throw error;
-  }
 }
 
 /** The highest value of any node for each resource. */
