@@ -42,7 +42,7 @@ export class Slices {
    * Call after each step. Returns a promise to await if the slice has ended, otherwise `undefined`.
    */
   step(): Promise<void> | undefined {
-    return ++this.#steps >= STEPS_MAX || this.#isTimeUp ? this.pause() : undefined;
+    return ++this.#steps >= STEPS_MAX || this.isTimeUp ? this.pause() : undefined;
   }
 
   /** Ends the slice, and yields to other work. */
@@ -58,12 +58,12 @@ export class Slices {
         this.#startedAtMs = clock.monotonic();
         resolve();
       };
-      if (this.#isTimeUp) waitForTurn(clock, resume);
+      if (this.isTimeUp) waitForTurn(clock, resume);
       else clock.setTimeout(resume, 0);
     });
   }
 
-  get #isTimeUp(): boolean {
+  get isTimeUp(): boolean {
     return this.#clock.monotonic() - this.#startedAtMs >= SLICE_MS_MAX;
   }
 }

@@ -80,7 +80,10 @@ const INTERVALS_MAX_WITH_MANY_PARTS = 4;
  */
 const REPLAY_STEPS_MAX = 250_000;
 
-/** Small parts are encoded in one step until they total this size. */
+/**
+ * Small parts are encoded in one step until they total this size, or the time is up: a part of a
+ * few bytes can describe millions of messages.
+ */
 const STEP_BYTES = 4 << 10;
 
 /** The minimum ratio of the log between two snapshots to the state size. */
@@ -351,7 +354,7 @@ export class SnapshotManager {
       bytes += piece.length;
       stepBytes += piece.length;
       if (bytes >= PIECE_BYTES) flush();
-      if (stepBytes >= STEP_BYTES) {
+      if (stepBytes >= STEP_BYTES || slices.isTimeUp) {
         stepBytes = 0;
         await slices.step();
       }

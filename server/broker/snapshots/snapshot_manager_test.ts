@@ -108,6 +108,38 @@ Deno.test("a snapshot that is abandoned for another node's is due again immediat
   });
 });
 
+Deno.test("a snapshot pauses after each slow part, however few bytes it has", async () => {
+  let [nowMs, inARow, most] = [0, 0, 0];
+  const clock = {
+    ...denoClock,
+    monotonic: () => nowMs,
+    setTimeout: (run: () => void) => (inARow = 0, eagerClock.setTimeout(run)),
+  };
+  const { promise: isWritten, resolve } = Promise.withResolvers<void>();
+  const store = {
+    term: () => 1,
+    firstIndex: () => 1,
+    beginSnapshot: () => ({ write: () => {}, finish: () => Promise.resolve(true) }),
+    compact: () => resolve(),
+    rewriteSegments: () => {},
+  } as unknown as ShardStore;
+  const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
+  const events = { taken() {}, blocked() {}, compacted() {}, rewritten() {}, failed() {} };
+  const manager = new SnapshotManager(store, raft, clock, 1_000, events, ampleSpace());
+  function* parts() {
+    for (let i = 0; i < 20; i++) {
+      nowMs += 10;
+      most = Math.max(most, ++inARow);
+      yield { kind: "outbox" };
+    }
+  }
+  const machine = { lowestLiveEntryIndex: () => undefined, capture: () => ({ parts }) };
+  manager.applied(0, 1_000);
+  manager.check(machine as unknown as ShardMachine, false);
+  await isWritten;
+  assertEquals(most, 1);
+});
+
 /** Whether a snapshot is due after one of `parts` parts, with an interval of 1,000 bytes. */
 async function isDueAfter(parts: number, entries: number, bytes: number): Promise<boolean> {
   let begun = 0;

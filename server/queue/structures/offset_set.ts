@@ -25,6 +25,13 @@ function makePage(_: number, generation: number, old: BitPage | undefined): BitP
   return { generation, words, size: old?.size ?? 0 };
 }
 
+function countBits(word: number): number {
+  if (word === ~0) return 32;
+  let count = 0;
+  for (; word !== 0; word &= word - 1) count++;
+  return count;
+}
+
 // Shared, because most of the many sets are never used.
 const NO_PAGES = new Pages(makePage);
 
@@ -198,14 +205,14 @@ export class OffsetSet {
   /** Adds the offsets of a snapshot part. */
   restore(runs: OffsetRuns): void {
     for (const [start, end] of offsetRanges(runs)) {
+      const sizeBefore = this.#size;
       for (let offset = start; offset < end;) {
-        if (offset % PAGE_BITS === 0 && end - offset >= PAGE_BITS) {
-          this.#fill(offset / PAGE_BITS);
-          offset += PAGE_BITS;
-        } else {
-          this.add(offset++);
-        }
+        const endInPage = Math.min(end, offset - offset % PAGE_BITS + PAGE_BITS);
+        if (endInPage - offset === PAGE_BITS) this.#fill(offset / PAGE_BITS);
+        else this.addRange(offset, endInPage);
+        offset = endInPage;
       }
+      invariant(this.#size - sizeBefore === end - start, "An offset is added once");
     }
   }
 
@@ -213,7 +220,7 @@ export class OffsetSet {
     let size = 0;
     for (const [, { words, size: pageSize }] of this.#pages) {
       let bits = 0;
-      for (let word of words) for (; word !== 0; word &= word - 1) bits++;
+      for (const word of words) bits += countBits(word);
       invariant(
         bits > 0 && bits === pageSize,
         "A page is not empty, and its size matches its bits",
@@ -224,8 +231,7 @@ export class OffsetSet {
   }
 
   #addBits(page: BitPage, at: number, bits: number): void {
-    let count = 0;
-    for (let fresh = bits & ~page.words[at]!; fresh !== 0; fresh &= fresh - 1) count++;
+    const count = countBits(bits & ~page.words[at]!);
     page.words[at]! |= bits;
     page.size += count;
     this.#size += count;
@@ -260,7 +266,10 @@ export class OffsetSet {
     return Infinity;
   }
 
-  /** Yields the offsets in ascending order, with each full page as one piece. */
+  /**
+   * Yields the runs of consecutive offsets in ascending order, split between pages. It never visits
+   * single offsets: one snapshot part can cover millions, and is generated without a pause.
+   */
   *#pieces(): Generator<readonly [start: number, count: number]> {
     if (this.#size === 0) return;
     for (const [number, { words, size }] of this.#pages) {
@@ -269,11 +278,22 @@ export class OffsetSet {
         yield [first, PAGE_BITS];
         continue;
       }
+      let [start, end] = [0, 0];
       for (let at = 0; at < PAGE_WORDS; at++) {
-        for (let word = words[at]!; word !== 0; word &= word - 1) {
-          yield [first + at * 32 + 31 - Math.clz32(word & -word), 1];
+        for (let word = words[at]! | 0; word !== 0;) {
+          const lowest = word & -word;
+          // The carry of the sum clears the lowest run of ones.
+          const run = word & ~(word + lowest);
+          const bit = at * 32 + 31 - Math.clz32(lowest);
+          if (bit !== end) {
+            if (end > start) yield [first + start, end - start];
+            start = bit;
+          }
+          end = at * 32 + 32 - Math.clz32(run);
+          word ^= run;
         }
       }
+      if (end > start) yield [first + start, end - start];
     }
   }
 

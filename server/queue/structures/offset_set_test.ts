@@ -1,8 +1,9 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { withCpuTime } from "../../../tests/cpu_time.ts";
 import { searchSize } from "../../../tests/search_size.ts";
 import { InvariantError } from "./invariant.ts";
-import { OffsetSet } from "./offset_set.ts";
+import { offsetRanges, OffsetSet } from "./offset_set.ts";
 
 const FAR = 2 ** 52;
 
@@ -91,9 +92,45 @@ Deno.test("OffsetSet.runs() compactly encodes a million consecutive or alternati
   assertEquals(runsOf(others).map(({ steps }) => steps.length < 10), Array(10).fill(true));
 });
 
+Deno.test("OffsetSet.runs() returns the ranges that were added, wherever they cross words and pages", () => {
+  const length = fc.oneof(
+    fc.integer({ min: 1, max: 70 }),
+    fc.constantFrom(32, 4_095, 4_096, 9_000),
+  );
+  fc.assert(
+    fc.property(fc.constantFrom(0, FAR), fc.array(fc.tuple(length, length)), (first, steps) => {
+      const [set, restored] = [new OffsetSet(), new OffsetSet()];
+      let end = first - 1;
+      const ranges = steps.map(([gap, count]) => [end + gap, end += gap + count] as const);
+      for (const range of ranges) set.addRange(...range);
+      const parts = runsOf(set, 3);
+      assertEquals(parts.flatMap((part) => [...offsetRanges(part)]), ranges);
+      for (const part of parts) restored.restore(part);
+      restored.checkInvariants();
+      assertEquals([restored.size, runsOf(restored, 3)], [set.size, parts]);
+    }),
+    { numRuns: searchSize(200) },
+  );
+});
+
+Deno.test("OffsetSet encodes and restores long runs without visiting each offset", () => {
+  // No page is full, as when nearly all messages are delayed.
+  const set = new OffsetSet();
+  for (let start = 0; start < 20_000_000; start += 4_000) set.addRange(start, start + 3_999);
+  const [, visitMs] = withCpuTime(() => {
+    for (let offset = 0; offset < 20_000_000; offset++) set.has(offset);
+  });
+  const [parts, encodeMs] = withCpuTime(() => runsOf(set));
+  const restored = new OffsetSet();
+  const [, restoreMs] = withCpuTime(() => parts.forEach((part) => restored.restore(part)));
+  assertEquals(restored.size, set.size);
+  assert(Math.max(encodeMs, restoreMs) < visitMs / 2, `${[encodeMs, restoreMs, visitMs]} ms`);
+});
+
 Deno.test("OffsetSet fails an invariant when an offset is added or removed twice", () => {
   const set = setOf([3]);
   assertThrows(() => set.add(3), InvariantError);
+  assertThrows(() => setOf([3]).restore(runsOf(setOf([2, 3, 4]))[0]!), InvariantError);
   set.delete(3);
   assertThrows(() => set.delete(3), InvariantError);
   set.add(3);
