@@ -101,17 +101,11 @@ export function nextMemberStep(group: Group): MemberStep {
     group.progress.map((one) => [one.id, replicaProgressOf(one, group.commitIndex)]),
   );
   const isCurrent = (id: ReplicaId) => id === self || paces.get(id) === "current";
-  const responds = (id: ReplicaId) => isCurrent(id) || paces.get(id) === "behind";
   if (2 * voters.filter(isCurrent).length <= voters.length) return { kind: "wait" };
   const { voters: before } = configuration;
-  if (voters.length < before.length && staying.some((seat) => isVoteDue(group, seat))) {
-    // Fewer voters survive fewer lost disks, so shrinking must gain something. A voter may be silent
-    // only because the leader is new.
-    const tolerance = (ids: readonly ReplicaId[]): number =>
-      ids.filter(responds).length - Math.floor(ids.length / 2) - 1;
-    const removesDeadVoter = before.some((id) => !responds(id) && !stays(nodes, nodeOf(id)));
-    if (!removesDeadVoter && tolerance(voters) <= tolerance(before)) return { kind: "wait" };
-  }
+  const shrinksEarly = voters.length < before.length &&
+    staying.some((seat) => isVoteDue(group, seat));
+  if (shrinksEarly && !gainsByShrinking(group, seats, voters)) return { kind: "wait" };
   const movesVotes = before.map(nodeOf).sort().join() !== voters.map(nodeOf).sort().join();
   if (voters.includes(self)) return { kind: "change", steps, movesVotes };
   // The leader is demoted last. Its successor must become a voter first.
@@ -149,6 +143,24 @@ function isVoteDue({ list, absent }: Group, { node, newest, voter, pace }: Seat)
   if (newest === voter || pace === "current") return false;
   const isMember = list?.nodes.some(({ id, change }) => id === node && change === undefined);
   return pace === "behind" || voter === 0 && isMember === true && absent?.includes(node) === false;
+}
+
+/**
+ * Whether fewer voters tolerate more failures than the current ones, or let a failed node leave.
+ * Only a lost disk or a long outage counts as a failure: a healthy voter is also silent after a
+ * reset connection or an election.
+ */
+function gainsByShrinking(
+  { configuration: { voters: before }, list, absent = [] }: Group,
+  seats: readonly Seat[],
+  voters: readonly ReplicaId[],
+): boolean {
+  const isHealthy = (id: ReplicaId): boolean =>
+    seats.some(({ node, newest }) => newest === id && !absent.includes(node));
+  const tolerance = (ids: readonly ReplicaId[]): number =>
+    ids.filter(isHealthy).length - Math.floor(ids.length / 2) - 1;
+  return tolerance(voters) > tolerance(before) ||
+    before.some((id) => !isHealthy(id) && !stays(list?.nodes, nodeOf(id)));
 }
 
 /** Admits a joining replica as a learner, replacing earlier learners of its node. */

@@ -370,16 +370,17 @@ Deno.test("nextMemberStep() keeps the vote of a slow leaving node until the stan
   shard.settle();
   shard.remove(2);
   const status = shard.leader!.status();
-  const stepWith = (standby: object, leaving: object) => {
+  const stepWith = (standby: object, leaving: object, absent: NodeId[] = []) => {
     const changes = new Map([[4, standby], [2, leaving]]);
     const progress = status.progress.map((one) => ({ ...one, ...changes.get(nodeOf(one.id)) }));
-    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent: [] }).kind;
+    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent }).kind;
   };
   const slow = { nextIndex: 1 };
   const away = { answers: false };
   assertEquals(stepWith(slow, slow), "wait");
   assertEquals(stepWith(away, slow), "wait");
-  assertEquals(stepWith(slow, away), "change");
+  assertEquals(stepWith(slow, away), "wait");
+  assertEquals(stepWith(slow, away, [2]), "change");
 });
 
 Deno.test("nextMemberStep() keeps five voters unless three would tolerate more failures", () => {
@@ -387,16 +388,42 @@ Deno.test("nextMemberStep() keeps five voters unless three would tolerate more f
   shard.settle();
   shard.remove(2);
   const status = shard.leader!.status();
-  const stepWith = (...changes: [NodeId, object][]) => {
-    const byNode = new Map(changes);
-    const progress = status.progress.map((one) => ({ ...one, ...byNode.get(nodeOf(one.id)) }));
-    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent: [] }).kind;
-  };
   const away = { answers: false };
+  const stepWith = (standby: object, ...absent: NodeId[]) => {
+    const byNode = new Map([[6, standby], ...absent.map((node) => [node, away] as const)]);
+    const progress = status.progress.map((one) => ({ ...one, ...byNode.get(nodeOf(one.id)) }));
+    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent }).kind;
+  };
   for (const standby of [away, { nextIndex: 1 }]) {
-    // Nodes 1, 3 and 4 would remain.
-    for (const voter of [3, 5]) assertEquals(stepWith([6, standby], [voter, away]), "wait");
-    assertEquals(stepWith([6, standby], [2, away]), "change");
+    for (const voter of [3, 5]) assertEquals(stepWith(standby, voter), "wait");
+    assertEquals(stepWith(standby, 2), "change");
+  }
+});
+
+Deno.test("nextMemberStep() keeps the number of voters during any short outage of any nodes", () => {
+  // Found by seed 640254669: reset connections left two of three voters, and one then lost its disk.
+  for (const count of [4, 6]) {
+    for (const losesDisk of [false, true]) {
+      const shard = new FollowedList(count);
+      shard.settle();
+      if (losesDisk) {
+        shard.renew(3);
+        shard.step();
+        shard.group.tick(40);
+      }
+      shard.remove(2);
+      const status = shard.leader!.status();
+      for (let silent = 0; silent < 2 ** count; silent++) {
+        const progress = status.progress.map((one) =>
+          (silent >> nodeOf(one.id) - 1) % 2 === 1 ? { ...one, answers: false } : one
+        );
+        const group = { ...status, progress, list: shard.list, asking: [], absent: [] };
+        const step = nextMemberStep(group);
+        if (step.kind !== "change") continue;
+        const next = changedConfiguration(status.configuration, { ...step, transition: "auto" });
+        assertEquals(next.voters.length, count - 1, `silent nodes: 0b${silent.toString(2)}`);
+      }
+    }
   }
 });
 
