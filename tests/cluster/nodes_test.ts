@@ -6,12 +6,14 @@
 
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { type NodeConfig, type RunningNode, startNode } from "../../server/broker/mod.ts";
-import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
+import { findMembers, joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import { readNodeMeta } from "../../cli/node/serve_node.ts";
 import { resolveAddressing } from "../../cli/node/node_addressing.ts";
 import { connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import type { Dialer } from "../../lib/runtime/runtime.ts";
+import { sleep } from "../../lib/runtime/waiting.ts";
 import { RemovedNodeError } from "../../storage/files/errors.ts";
 import { DataDirectory } from "../../storage/mod.ts";
 import type { MemberList } from "../../server/queue/mod.ts";
@@ -173,6 +175,31 @@ Deno.test("a node that was stopped while joining gets the same ID", async () => 
     "belongs to node 2",
   );
   await untilSettled(first, 2);
+});
+
+Deno.test("a node whose request arrives in parts does not mistake a keepalive for the reply", async () => {
+  await using machines = new Machines();
+  const first = await machines.start("a", newPlace());
+  await until("there is a list", async () => await listOf(first) !== undefined);
+  const runtime = denoNodeRuntime();
+  // A node sends no keepalive in its first second.
+  await until("keepalives are sent", () => runtime.clock.monotonic() > 1_000);
+  const dialer: Dialer = {
+    async connect(address, signal) {
+      const stream = await runtime.dialer.connect(address, signal);
+      return {
+        remoteAddress: stream.remoteAddress,
+        read: (buffer) => stream.read(buffer),
+        close: () => stream.close(),
+        async write(bytes) {
+          await sleep(runtime.clock, 10);
+          return stream.write(bytes.subarray(0, Math.ceil(bytes.length / 2)));
+        },
+      };
+    },
+  };
+  const list = await findMembers({ lookAt: [first.clientAddress] }, { ...runtime, dialer });
+  assertEquals(list?.lastId, 1);
 });
 
 Deno.test("a node that joined and lost its disk rejoins with the same ID", async () => {

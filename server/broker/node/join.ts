@@ -230,7 +230,8 @@ async function sendRequest(
           if (correlationId > 2) return;
           const reply = decodeReply(type, payload);
           if (reply.kind === "welcome") writer.send(encodeRequest(request, 0, 2));
-          else resolve(reply);
+          // A request that arrives in parts may get a keepalive before its reply.
+          else if (reply.kind !== "pong") resolve(reply);
         }, { firstFrameBytesMax: helloBytesMax }).then(
           () => reject(new Error("connection closed by the remote node")),
           reject,
