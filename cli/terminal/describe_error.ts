@@ -178,7 +178,7 @@ function describeStorageError(error: Error): string | undefined {
   }
   if (error instanceof ForeignDirectoryError) {
     return `${lowerFirst(error.message)}: choose an empty directory, or one that does not exist ` +
-      "yet";
+      "yet. A node's folder from flowmq secure init must be named secure";
   }
   if (error instanceof LeftOutNodeError) {
     return `node ${error.node} was excluded when the cluster was recovered, and ${error.path} ` +

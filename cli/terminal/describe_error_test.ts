@@ -66,7 +66,11 @@ Deno.test("describeError() gives advice for each kind of failure", () => {
       ExitCode.dataDirectory,
       /about to join a cluster: start it with --join/,
     ],
-    [new ForeignDirectoryError("/home"), ExitCode.dataDirectory, /home is not empty.*choose/],
+    [
+      new ForeignDirectoryError("/home", "a.example"),
+      ExitCode.dataDirectory,
+      /home is not empty.*holds a\.example.*choose.*named secure/,
+    ],
     [new ForeignStateError(2, cause), ExitCode.dataDirectory, /shard 2: .*start the version that/],
     [new RemovedNodeError("/d", 4), ExitCode.dataDirectory, /^node 4 was removed .*\/d .*--join/],
     [new UnsupportedFormatError("/d/meta", 9, 1), ExitCode.dataDirectory, /version 9.*newer/],

@@ -51,6 +51,11 @@ function open(path: string): Deno.FsFile {
   try {
     return Deno.openSync(path, { write: true, createNew: true, mode: 0o600 });
   } catch (error) {
+    if (error instanceof Deno.errors.NotFound) {
+      throw new CommandError(
+        `directory ${dirname(path)} does not exist: create it, or choose another path`,
+      );
+    }
     if (!(error instanceof Deno.errors.AlreadyExists)) throw error;
     throw new CommandError(
       `${path} already exists: another command is writing it, or was killed; if none is running, ` +

@@ -77,8 +77,8 @@ export class CorruptFileError extends Error {
 export class ForeignDirectoryError extends Error {
   override name = "ForeignDirectoryError";
 
-  constructor(path: string) {
-    super(`Directory ${path} is not empty and is not a FlowMQ data directory`);
+  constructor(path: string, entry: string) {
+    super(`Directory ${path} is not empty and is not a FlowMQ data directory (it holds ${entry})`);
   }
 }
 

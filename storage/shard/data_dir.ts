@@ -693,9 +693,9 @@ function isReplicaDirectory(name: string): boolean {
 /** @throws {ForeignDirectoryError} when the directory holds only unrelated files. */
 function checkNotForeign(files: FileSystem, path: string): void {
   const names = files.list(path).map(({ name }) => name);
-  const isForeign = !names.some((name) => metaNames.includes(name) || isReplicaDirectory(name)) &&
-    names.some((name) => !harmlessNames.has(name));
-  if (isForeign) throw new ForeignDirectoryError(path);
+  if (names.some((name) => metaNames.includes(name) || isReplicaDirectory(name))) return;
+  const foreign = names.find((name) => !harmlessNames.has(name));
+  if (foreign !== undefined) throw new ForeignDirectoryError(path, foreign);
 }
 
 async function setAllAside(files: FileSystem, path: string): Promise<void> {

@@ -121,7 +121,7 @@ Deno.test("DataDirectory.open() rejects a newer format and a foreign directory",
   await assertRejects(
     () => clock.run(DataDirectory.open(disk, "home", { nodeId: 1, random })),
     ForeignDirectoryError,
-    "home is not empty",
+    "home is not empty and is not a FlowMQ data directory (it holds documents)",
   );
   assertEquals(disk.list("home").length, 1, "nothing was left there");
   disk.makeDirectory("new/secure");

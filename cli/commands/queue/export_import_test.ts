@@ -73,6 +73,10 @@ Deno.test("flowmq export creates an owner-only file, and none on failure", () =>
       assertMatch((await call(["export", "q", path])).stdout, /^2 messages of queue q in /);
       if (Deno.build.os !== "windows") assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
       assertMatch((await call(["export", "q", path])).stderr[0]!, /q\.jsonl already exists: /);
+      assertMatch(
+        (await call(["export", "q", `${directory}/missing/q.jsonl`])).stderr[0]!,
+        /^flowmq: directory .*missing does not exist: create it/,
+      );
       assertMatch((await call(["import", "copy", path])).stdout, /^2 messages confirmed /);
       assertEquals((await call("sub copy --no-wait")).stdout, "a\nb\n");
       assertMatch(
