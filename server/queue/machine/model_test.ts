@@ -53,6 +53,11 @@ const anyStep = fc.oneof(
 );
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
+/**
+ * Stops shrinking before the test times out, which would hide the failure. The plugin that replaces
+ * these options needs a timer, so it cannot stop a synchronous property.
+ */
+const TIME_LIMIT = { interruptAfterTimeLimit: 290_000, markInterruptAsFailure: true };
 const LIMITS = {
   windowBatches: 3,
   producerRetentionMs: 1_500,
@@ -493,7 +498,7 @@ function compare(
         assertEquals(replayed.stateHash(), pair.machine.stateHash());
       },
     ),
-    { numRuns },
+    { numRuns, ...TIME_LIMIT },
   );
 }
 
