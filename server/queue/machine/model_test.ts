@@ -101,7 +101,7 @@ class Pair {
   }
 
   apply(command: Command): void {
-    if (this.#isLateNewcomer(command)) return;
+    if (this.#isLateNewcomer(command) || this.#revivesFreedKey(command)) return;
     const index = ++this.#index;
     const meta = { index, term: termAt(index), timestampMs: this.#clockMs };
     this.log.push({ meta, command });
@@ -126,6 +126,23 @@ class Pair {
       return false;
     }
     return partition.messages.length > 0 && partition.number >= command.growingFrom;
+  }
+
+  /**
+   * Whether a retroactive TTL could revive a message whose expiry has freed its deduplication key.
+   * The message gets the key back only if no later key replaced or swept it, and the model has no
+   * sweep. `deduplicator_test.ts` covers these outcomes.
+   */
+  #revivesFreedKey(command: Command): boolean {
+    if (command.kind !== "updatePartition" || !command.settings.retroactiveTtl) return false;
+    const partition = this.model.partitions.find(({ id }) => id === command.partitionId);
+    if (partition === undefined || partition.settings.ttlMs === command.settings.ttlMs) {
+      return false;
+    }
+    return partition.messages.some((one) =>
+      isLive(one) && one.isUniqueUntilDelivery && one.deliveryCount === 0 &&
+      one.expiresAtMs <= this.model.nowMs
+    );
   }
 
   /**

@@ -244,6 +244,35 @@ Deno.test("with uniqueUntil delivery, a key is free once its message can no long
   assertEquals(bench.publish(100, asked), {});
 });
 
+Deno.test("a message that a retroactive TTL revives is delivered, with or without its freed key", () => {
+  const asked = { unique: "u", uniqueUntil: "delivery" } as const;
+  const cases: [what: string, meanwhile: MessageDetails, repeats: Record<number, number>][] = [
+    ["unused", {}, { 0: 0 }],
+    ["reused", asked, { 0: 1 }],
+    ["swept", { unique: "other" }, {}],
+  ];
+  for (const [what, meanwhile, repeats] of cases) {
+    const bench = new Bench({ ttlMs: 100, deadLetterExpired: true, retroactiveTtl: true });
+    const { partition } = bench;
+    bench.outboxIsFull = true;
+    bench.publish(0, asked);
+    partition.advanceTime(100, 100);
+    assertEquals(bench.publish(100, meanwhile), {}, what);
+
+    const settings = { ...partition.identity.settings, ttlMs: 0 };
+    partition.update({ settings, paused: false, revision: 1 }, 100);
+    assertEquals(bench.publish(100, asked), repeats, what);
+
+    partition.advanceTime(10_000, 100);
+    const delivered: number[] = [];
+    for (let next; (next = bench.dispatch(10_000)[0]) !== undefined;) {
+      delivered.push(next);
+      bench.settle(ack, next, 1, 10_000);
+    }
+    assertEquals(delivered.sort(), 0 in repeats ? [0, 1] : [0, 1, 2], what);
+  }
+});
+
 const DAY_MS = 86_400_000;
 
 Deno.test("a deduplication window starts at the first message", () => {
