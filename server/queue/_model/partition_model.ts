@@ -699,7 +699,10 @@ export class PartitionModel {
     } else if (operation === 2) {
       if (this.#isKeyBusy(message) || this.dispatcher.isAtConcurrencyLimit) return 1;
       this.#outcomes.takeOut(message);
+      // The delivery is undone and made again. A first one is outside its key's run meanwhile.
+      message.deliveryCount--;
       this.#outcomes.requeue(message);
+      message.deliveryCount++;
       const looseMs = leaseMs ?? this.settings.leaseMs;
       Object.assign(message, { state: "leased", holder: sharedHolder, looseMs });
       this.consumers.extend(message);

@@ -200,3 +200,13 @@ Deno.test("only the first waiting message of a key run can be leased again", () 
   assertEquals(shard.settle(extend, "1.1"), "0");
   assertEquals(shard.counts, "ready 1, leased 1, acked 1");
 });
+
+Deno.test("extending the expired first delivery of a key run does not give its key a turn", () => {
+  const shard = new Bench({ order: "key", backoffFirstMs: 500 });
+  shard.publish(3, "a");
+  assertEquals(shard.receive(2, 1, true, true), "0.1 1.1");
+  assertEquals(shard.settle(extend, "0.1"), "0");
+  shard.publish(1, "b");
+  assertEquals(shard.settle(ack, "0.1 1.1"), "00");
+  assertEquals(shard.receive(2), "3.1 2.1");
+});
