@@ -72,7 +72,7 @@ export class DispatcherModel {
       Object.assign(message, { state: "leased", holder, looseMs });
       message.deliveryCount++;
       consumers.extend(message);
-      keys.taken(messages, message.key, this.#shard.nowMs);
+      keys.taken(messages, message, this.#shard.nowMs);
       this.#recordDelivery(message);
       const { offset, deliveryCount, entryIndex, position } = message;
       received.push({ offset, deliveryCount, entryIndex, position });
@@ -146,7 +146,7 @@ export class DispatcherModel {
       Object.assign(message, { state: "leased", holder: consumer, isPending });
       message.deliveryCount++;
       consumers.extend(message);
-      keys.taken(messages, message.key, this.#shard.nowMs);
+      keys.taken(messages, message, this.#shard.nowMs);
       if (isPending) {
         const { sessionId, consumerId, partitionId } = consumer;
         const { deliveries: { length: after }, reserved } = this.#shard.effects;

@@ -46,7 +46,7 @@ export class KeyModel {
   readonly cooldowns = new Map<Key, number>();
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
-  /** Messages that were received as part of a key run. */
+  /** The delivered messages that belong to their key's run. */
   readonly #inRuns = new Set<number>();
   #settings: QueueSettings;
 
@@ -123,7 +123,9 @@ export class KeyModel {
   }
 
   /** Records a delivery for a key. */
-  taken(messages: Messages, key: Key, nowMs: number): void {
+  taken(messages: Messages, message: KeyedMessage, nowMs: number): void {
+    const { key } = message;
+    this.joinRun(messages, message);
     const { keyRatePerSecond: rate } = this.#limits;
     if (key !== undefined && rate > 0) {
       this.#fullAtMs.set(key, Math.max(this.#fullAtMs.get(key) ?? 0, nowMs) + this.#pace.tokenMs);
@@ -162,6 +164,17 @@ export class KeyModel {
   /** Records messages as one run. */
   recordRun(run: Messages): void {
     for (const { offset } of run.length > 1 ? run : []) this.#inRuns.add(offset);
+  }
+
+  /** A delivered message that enters a state joins its key's run, if there is one. */
+  joinRun(messages: Messages, { key, offset, deliveryCount }: KeyedMessage): void {
+    if (key === undefined || deliveryCount === 0) return;
+    if (this.begun(messages, key).length > 0) this.#inRuns.add(offset);
+  }
+
+  /** A run ends when its last message leaves its state. */
+  leaveRun({ offset }: KeyedMessage): void {
+    this.#inRuns.delete(offset);
   }
 
   /** The first leased or delayed message of a key's run. */

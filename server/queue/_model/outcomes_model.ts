@@ -46,11 +46,13 @@ export class OutcomesModel {
   takeOut(message: ModelMessage): void {
     message.holder = undefined;
     message.state = "out";
+    this.#owner.keys.leaveRun(message);
     this.wakeKey(message);
   }
 
   requeue(message: ModelMessage): void {
     message.state = "ready";
+    this.#owner.keys.joinRun(this.#owner.messages, message);
     this.wakeKey(message);
   }
 
@@ -168,8 +170,9 @@ export class OutcomesModel {
   #delay(message: ModelMessage, waitMs: number): void {
     message.dueMs = this.#shard.nowMs + waitMs;
     message.isDated = false;
-    if (waitMs > 0) message.state = "delayed";
-    else this.requeue(message);
+    if (waitMs <= 0) return this.requeue(message);
+    message.state = "delayed";
+    this.#owner.keys.joinRun(this.#owner.messages, message);
   }
 
   get #deadLetterQueue(): string {

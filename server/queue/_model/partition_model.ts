@@ -706,7 +706,7 @@ export class PartitionModel {
       const looseMs = leaseMs ?? this.settings.leaseMs;
       Object.assign(message, { state: "leased", holder: sharedHolder, looseMs });
       this.consumers.extend(message);
-      keys.taken(messages, message.key, this.#shard.nowMs);
+      keys.taken(messages, message, this.#shard.nowMs);
       this.noteLease(HistoryEventKind.leased, message);
     } else {
       const kind = operation === 1 ? HistoryEventKind.nacked : HistoryEventKind.returned;
@@ -751,6 +751,7 @@ export class PartitionModel {
     const low = this.messages.findIndex(isLive);
     for (const message of waiting) message.state = "purged";
     this.keys.purge();
+    for (const message of this.consumers.leased) this.keys.joinRun(this.messages, message);
     const count = this.messages.length - low;
     if (waiting.length > 0) this.note(HistoryEventKind.purged, { offset: low, count });
     const held = leased ? this.consumers.leased : [];

@@ -210,3 +210,14 @@ Deno.test("extending the expired first delivery of a key run does not give its k
   assertEquals(shard.settle(ack, "0.1 1.1"), "00");
   assertEquals(shard.receive(2), "3.1 2.1");
 });
+
+Deno.test("a message delivered before its queue had key order does not block an earlier one", () => {
+  const shard = new Bench({ keyConcurrency: 3 });
+  shard.publish(3, "a");
+  assertEquals(shard.receive(3, 1), "0.1 1.1 2.1");
+  const settings = queueSettings({ order: "key", backoffFirstMs: 0 });
+  shard.apply({ kind: "updatePartition", partitionId: 1, settings, paused: false, revision: 1 });
+  assertEquals(shard.receive(2, 1, true, true), "0.2 1.2");
+  assertEquals(shard.settle(nack, "2.1", { delayMs: 500 }), "0");
+  assertEquals(shard.receive(3, 0, true, true), "0.3 1.3");
+});
