@@ -19,6 +19,7 @@ import {
   readFrames,
   type ReplyOf,
   type ReplyTo,
+  ReplyType,
   type RequestKind,
   type ServerReply,
 } from "../../../lib/wire/mod.ts";
@@ -58,6 +59,9 @@ export function rejectionOf(code: string, message: string): Rejection {
 
 export type NativeReply<K> = K extends RequestKind ? ReplyTo<K> : ReplyOf<"published">;
 
+/** The correlation id of the first request. */
+const HELLO_ID = 1;
+
 /** A connection with the native protocol, which ignores pushes. */
 export class NativeSocket {
   readonly #writer: FrameWriter;
@@ -69,9 +73,12 @@ export class NativeSocket {
     socket.setNoDelay(true);
     this.#writer = new FrameWriter(socket, () => {});
     readFrames(socket, ({ correlationId, type, payload }) => {
-      this.#pending.get(correlationId)?.resolve(decodeReply(type, payload.slice()));
-      this.#pending.delete(correlationId);
+      // A node refuses a hello with a final error, which has no correlation id.
+      const id = correlationId === 0 && type === ReplyType.error ? HELLO_ID : correlationId;
+      this.#pending.get(id)?.resolve(decodeReply(type, payload.slice()));
+      this.#pending.delete(id);
     }).catch(() => {}).then(() => {
+      socket[Symbol.dispose]();
       // A node closes the connections that it relayed to a former leader.
       this.#endedBy = new Rejection("interrupted", "The native connection was closed");
       for (const { reject } of this.#pending.values()) reject(this.#endedBy);
