@@ -255,6 +255,26 @@ Deno.test("an error blames the queues that fill memory, and names only visible o
   assertStringIncludes(await publish(admin), 'Largest queues: "secret"');
 });
 
+for (const shards of [1, 4]) {
+  for (const pattern of ["shop.*", "other.*"]) {
+    Deno.test(`an error advises deleting empty queues with a history (${shards} shards, policy ${pattern})`, async () => {
+      await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards });
+      cluster.ignoreStalls();
+      await using client = await cluster.connect();
+      await client.policies.set("shop", { pattern });
+      await cluster.advance(1_000);
+      const create = (i: number) =>
+        client.createQueue(`shop.${i}`, { partitions: 16, historyMs: 86_400_000 });
+      const error = await fill(cluster, create);
+      assertStringIncludes(error, "Delete unused queues");
+      assertNotMatch(error, /purge/);
+      for (let i = 0; i < 20; i++) await cluster.advanceDuring(client.deleteQueue(`shop.${i}`));
+      await cluster.advance(1_000);
+      await cluster.advanceDuring(create(0));
+    });
+  }
+}
+
 Deno.test("reports of memory rank a tenant's many queues above another's larger queue", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   cluster.ignoreStalls();

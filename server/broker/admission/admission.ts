@@ -105,8 +105,8 @@ export class Admission implements Context {
     const isFilling = memory.stateBytes >= capacity.smallestMemory.stateBytesMax / 2;
     if (!isFilling && verdict.owner.kind !== "tenant") return verdict;
     const totalBytes = isFilling ? memory.stateBytes : verdict.used;
-    // The ranking omits definitions, so it would blame other queues for them.
-    if (this.#definitionBytesOf(verdict.owner) > totalBytes / 2) return verdict;
+    // The ranking would blame other queues for definitions, and advise purging empty ones.
+    if (this.#overheadBytesOf(verdict.owner) > totalBytes / 2) return verdict;
     // With half of the budget free, a tenant waits for its own queues.
     const isCause = ({ tenant }: QueueMemory): boolean =>
       isFilling || tenant?.policy === verdict.owner.name;
@@ -119,11 +119,11 @@ export class Admission implements Context {
     return { ...verdict, fix };
   }
 
-  #definitionBytesOf({ kind, name }: Verdict["owner"]): number {
+  #overheadBytesOf({ kind, name }: Verdict["owner"]): number {
     if (kind !== "tenant") return 0;
     const { tenants } = this.host.memory;
     const tenant = tenants.policies.findIndex((policy) => policy.name === name);
-    return this.shard.machine.memory.byTenant(tenants)!.useOf(tenant).definitionBytes;
+    return this.shard.machine.memory.overheadBytesOf(tenant, tenants, this.host.shardCount());
   }
 
   /** The owners whose last refused demand would be refused again. The verdicts name no other owner. */

@@ -79,7 +79,8 @@ export const memory: Check = (context, demand, shares) => {
   // The state machine rejects a command for a missing partition.
   if (name === "") return undefined;
   if (partitionId === undefined) {
-    const own = machine.memory.definitionBytesBeside(name, host.memory.tenants);
+    const { tenants } = host.memory;
+    const own = machine.memory.definitionBytesOf(tenants.of(name), tenants);
     return queueShortage(context, name, own, added, shares, undefined, [
       "There is no memory for more queues or subscriptions: queues use what is available, and " +
       "their definitions use",
@@ -118,8 +119,8 @@ function queueShortage(
     : (Math.max(FIRST_BYTES, own) + added) * Math.max(1, siblings * shardCount()) <=
       SMALL_OF_TENANT_FRACTION * Math.min(stateBytesMax, 8 * usage.owner.max);
   if (isSmall && memory.lendMargin(stateBytesMax, added)) return undefined;
-  const definitions = machine.memory.definitionBytesBeside(name, memory.tenants);
-  if (definitions >= (usage.owner?.used ?? usage.used) / 3) {
+  const overhead = machine.memory.overheadBytesOf(tenant, memory.tenants, shardCount());
+  if (overhead >= (usage.owner?.used ?? usage.used) / 3) {
     const problem = words?.[0] ?? `${subjectOf(name)} has reached its share of memory: it uses`;
     words = [problem, "Delete unused queues, topics and subscriptions"];
   }

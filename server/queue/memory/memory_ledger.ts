@@ -53,6 +53,8 @@ export class MemoryLedger {
   readonly #tables: ChargedTables;
   /** By id: the charges of the partitions that are not idle. */
   readonly #charges = new Counts<number>();
+  /** Those of them that are for empty partitions. */
+  readonly #emptyCharges = new Counts<number>();
   /** The partitions to measure again. That happens on demand, to keep it out of the hot path. */
   readonly #changed = new Set<number>();
   /** The same for partitions that have stayed small, oldest first. */
@@ -165,11 +167,20 @@ export class MemoryLedger {
     return this.#byTenant = ledger;
   }
 
-  /** The memory of all definitions of the same tenant as a queue, or of all without a tenant. */
-  definitionBytesBeside(name: string, tenants: Tenants): number {
-    const tenant = tenants.of(name);
+  /** The memory of a tenant's definitions, or of all without a tenant. */
+  definitionBytesOf(tenant: number | undefined, tenants: Tenants): number {
     const bytes = this.byTenant(tenants)?.useOf(tenant).definitionBytes ?? 0;
     return tenant === undefined ? Math.max(0, this.definitionBytes - bytes) : bytes;
+  }
+
+  /**
+   * The same with the empty partitions, which no purge frees either. The other shards are assumed to
+   * have as many as this one.
+   */
+  overheadBytesOf(tenant: number | undefined, tenants: Tenants, shardCount: number): number {
+    const bytes = this.byTenant(tenants)?.useOf(tenant).emptyBytes ?? 0;
+    const emptyBytes = tenant === undefined ? Math.max(0, this.#emptyCharges.total - bytes) : bytes;
+    return this.definitionBytesOf(tenant, tenants) + emptyBytes * shardCount;
   }
 
   /** The parts of a partition's memory that a plain purge does not free. */
@@ -240,6 +251,7 @@ export class MemoryLedger {
     const partition = this.#tables.partitions.findBusy(id);
     const bytes = partition?.memoryBytes ?? 0;
     this.#charges.add(id, bytes - this.#charges.of(id));
+    this.#emptyCharges.add(id, (partition?.emptyBytes ?? 0) - this.#emptyCharges.of(id));
     if (partition === undefined) return;
     partition.isCharged = true;
     partition.wasSmall = partition.isSmall;

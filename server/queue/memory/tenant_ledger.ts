@@ -15,6 +15,8 @@ const NOTHING = {
   bytes: 0,
   /** Its queues and topics, and the subscriptions that they receive from. */
   definitionBytes: 0,
+  /** Its partitions that are empty but not idle. */
+  emptyBytes: 0,
   /** The partitions that use memory. */
   busyPartitions: 0,
   queues: 0,
@@ -106,10 +108,11 @@ export class TenantLedger {
   #partitionUse(id: number): TenantUse {
     const bytes = this.#bytesOf(id);
     if (bytes === 0) return NOTHING;
-    const { jobBatches } = this.#tables.partitions.findBusy(id) ?? {};
+    const { jobBatches, emptyBytes = 0 } = this.#tables.partitions.findBusy(id) ?? {};
     return {
       ...NOTHING,
       bytes,
+      emptyBytes,
       busyPartitions: 1,
       schedules: this.#tables.schedules.sizeOf(id),
       jobBatches: jobBatches === undefined ? 0 : jobBatches.batches.size - jobBatches.retainedCount,

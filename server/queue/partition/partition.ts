@@ -71,6 +71,9 @@ const PARTITION_BYTES = 1_800;
 /** This many plain messages take at most about twice that. */
 const SMALL_COUNT_MAX = 16;
 
+/** Above this, a partition without messages has other data, such as results or deduplication keys. */
+const EMPTY_BYTES_MAX = 8_192;
+
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -202,6 +205,13 @@ export class Partition {
   get memoryBytes(): number {
     return PARTITION_BYTES + this.consumers.size * CONSUMER_BYTES + this.#messages.memoryBytes +
       this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
+  }
+
+  /** Its memory if it is empty but not idle, for example because it has a history; otherwise 0. */
+  get emptyBytes(): number {
+    if (this.#messages.count > 0 || this.consumers.size > 0) return 0;
+    const bytes = this.memoryBytes;
+    return bytes <= EMPTY_BYTES_MAX ? bytes : 0;
   }
 
   /** Whether it only passes a few plain messages on to a consumer, so that its memory hardly varies. */
