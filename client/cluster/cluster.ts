@@ -418,15 +418,18 @@ export class Cluster {
   }
 
   /**
-   * Handles an overdue response: closes the connection if other nodes report that its node is no
-   * longer the leader.
+   * Handles an overdue response: closes the connection if other nodes report that its node has lost
+   * a shard. Closing fails every request, and a lost receive costs its messages an attempt, so a
+   * responsive node keeps its connection unless a request waits for that shard.
    */
   async #checkLeadership(connection: Connection): Promise<void> {
     const nodeId = connection.welcome.nodeId;
     const led = this.leaders.ledBy(nodeId);
     await this.#refresh(connection);
-    const isDeposed = led.some((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
-    if (isDeposed) connection.close(new Error("the node is unresponsive and no longer the leader"));
+    const lost = led.filter((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
+    if (lost.length === 0) return;
+    if (!connection.isWaitingFor(lost) && await connection.isResponsive()) return;
+    connection.close(new Error("the node is unresponsive and no longer the leader"));
   }
 
   #applyMap(map: ClusterMetadata, from: Connection): void {

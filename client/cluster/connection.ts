@@ -31,7 +31,7 @@ import type { Address, ByteStream, ClientRuntime, Clock } from "../../lib/runtim
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { isError } from "../../lib/runtime/realms.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
-import { untilAborted } from "../../lib/runtime/waiting.ts";
+import { untilAborted, withTimeout } from "../../lib/runtime/waiting.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
@@ -79,6 +79,7 @@ const UID_PINGS_MAX = 50;
 interface Pending {
   handler: ReplyHandler;
   readonly sentAtMs: number;
+  readonly shard: number;
   readonly purpose: Purpose;
 }
 
@@ -203,7 +204,7 @@ export class Connection {
    * Registers `handler` for a response, and returns the correlation id. Call it before sending the
    * frame. If the connection has ended, the handler's `lost` is called in a microtask.
    */
-  expect(handler: ReplyHandler, purpose: Purpose = "work"): number {
+  expect(handler: ReplyHandler, shard: number, purpose: Purpose = "work"): number {
     const endedBy = this.#endedBy;
     if (endedBy !== undefined) {
       queueMicrotask(() => handler.lost(endedBy));
@@ -215,7 +216,7 @@ export class Connection {
     do {
       this.#correlationId = (this.#correlationId + 1) >>> 0;
     } while (this.#correlationId === 0 || this.#pending.has(this.#correlationId));
-    this.#pending.set(this.#correlationId, { handler, sentAtMs, purpose });
+    this.#pending.set(this.#correlationId, { handler, sentAtMs, shard, purpose });
     return this.#correlationId;
   }
 
@@ -240,7 +241,7 @@ export class Connection {
     onReply?: (reply: ReplyTo<K>, from: number) => void,
   ): Promise<ReplyTo<K>> {
     return new Promise((resolve, reject) => {
-      const correlationId = this.expect({
+      const handler: ReplyHandler = {
         replied: (frame) => {
           const { kind, ...reply } = decodeReply(frame.type, frame.payload);
           if (kind === "error") return reject(errorOfReply(reply as ErrorReply));
@@ -253,7 +254,8 @@ export class Connection {
           resolve(reply as ReplyTo<K>);
         },
         lost: reject,
-      }, PURPOSES[request.kind]);
+      };
+      const correlationId = this.expect(handler, shard, PURPOSES[request.kind]);
       this.send(encodeRequest(request, shard, correlationId));
     });
   }
@@ -316,6 +318,23 @@ export class Connection {
     this.#leaderCheckedAtMs = nowMs;
     this.#jitter = 0.5 + this.#runtime.random() / 2;
     return true;
+  }
+
+  /** Whether one of these shards owes a response. */
+  isWaitingFor(shards: readonly number[]): boolean {
+    for (const { shard, purpose } of this.#pending.values()) {
+      if (purpose !== "probe" && shards.includes(shard)) return true;
+    }
+    return false;
+  }
+
+  /** Pings the node, and returns whether it sends anything within `stallMs`. */
+  async isResponsive(): Promise<boolean> {
+    const hasReplied = this.request({ kind: "ping" }, 0).then(() => true, () => false);
+    const sinceMs = this.#silentSinceMs;
+    // The reply can be queued behind a large response.
+    return await withTimeout(hasReplied, this.timeoutClock, clientLimits.stallMs, false) ||
+      this.#silentSinceMs > sinceMs;
   }
 
   /** The oldest pending request, excluding long polls. */

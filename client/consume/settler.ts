@@ -282,9 +282,9 @@ export class Settler {
     this.#events.sending?.();
     batch.attemptsInDoubt++;
     batch.isDeferred = false;
-    const correlationId = connection.expect(new Attempt(this, batch, connection));
     const { partitionId } = this.#partition;
     const { shard } = this.#session;
+    const correlationId = connection.expect(new Attempt(this, batch, connection), shard);
     const head = { sessionId: this.#session.id, consumerId: batch.consumerId, partitionId };
     if (batch.publishGroup === undefined) {
       connection.send(frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId));

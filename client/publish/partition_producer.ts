@@ -661,7 +661,7 @@ export class PartitionProducer implements SessionMember {
 
   #send(batch: Batch, connection: Connection): void {
     const attempt = new Attempt(this, batch, connection, this.#window.epoch);
-    const correlationId = connection.expect(attempt);
+    const correlationId = connection.expect(attempt, this.session.shard);
     let type: number = RequestType.publish;
     if (isExtended(batch)) type = publishExtended;
     else if (batch.messages.hasDedupWindows) {
