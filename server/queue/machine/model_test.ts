@@ -136,12 +136,11 @@ class Pair {
   #revivesFreedKey(command: Command): boolean {
     if (command.kind !== "updatePartition" || !command.settings.retroactiveTtl) return false;
     const partition = this.model.partitions.find(({ id }) => id === command.partitionId);
-    if (partition === undefined || partition.settings.ttlMs === command.settings.ttlMs) {
-      return false;
-    }
+    if (partition === undefined || partition.settings.ttlMs === 0) return false;
+    const addedMs = (command.settings.ttlMs || Infinity) - partition.settings.ttlMs;
     return partition.messages.some((one) =>
       isLive(one) && one.isUniqueUntilDelivery && one.deliveryCount === 0 &&
-      one.expiresAtMs <= this.model.nowMs
+      one.expiresAtMs <= this.model.nowMs && one.expiresAtMs + addedMs > this.model.nowMs
     );
   }
 
