@@ -418,18 +418,18 @@ export class Cluster {
   }
 
   /**
-   * Handles an overdue response: closes the connection if other nodes report that its node has lost
-   * a shard. Closing fails every request, and a lost receive costs its messages an attempt, so a
-   * responsive node keeps its connection unless a request waits for that shard.
+   * Handles an overdue response: closes the connection if other nodes report that its node is no
+   * longer the leader. Closing fails every request, and a lost receive costs its messages an
+   * attempt, so while requests are pending, only their shards count.
    */
   async #checkLeadership(connection: Connection): Promise<void> {
     const nodeId = connection.welcome.nodeId;
     const led = this.leaders.ledBy(nodeId);
     await this.#refresh(connection);
-    const lost = led.filter((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
-    if (lost.length === 0) return;
-    if (!connection.isWaitingFor(lost) && await connection.isResponsive()) return;
-    connection.close(new Error("the node is unresponsive and no longer the leader"));
+    const { awaitedShards } = connection;
+    const shards = awaitedShards.length > 0 ? awaitedShards : led;
+    const isDeposed = shards.some((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
+    if (isDeposed) connection.close(new Error("the node is unresponsive and no longer the leader"));
   }
 
   #applyMap(map: ClusterMetadata, from: Connection): void {
@@ -520,6 +520,7 @@ export class Cluster {
 
   async #connect(address: Address): Promise<Connection> {
     const events: ConnectionEvents = {
+      leaderOf: (shard) => this.leaders.of(shard),
       pushed: this.#onPush,
       peersListed: (connection, ids, addresses) => this.#peersListed(connection, ids, addresses),
       uidReported: (connection, uid) => this.#uidReported(connection, uid),

@@ -31,7 +31,7 @@ import type { Address, ByteStream, ClientRuntime, Clock } from "../../lib/runtim
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { isError } from "../../lib/runtime/realms.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
-import { untilAborted, withTimeout } from "../../lib/runtime/waiting.ts";
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
@@ -47,6 +47,8 @@ export interface ReplyHandler {
 
 /** Callbacks from a connection to its owner. */
 export interface ConnectionEvents {
+  /** Returns a shard's leader, or 0 if unknown. */
+  leaderOf(shard: number): number;
   /** Called for a push frame. If this throws, the connection ends. */
   pushed(connection: Connection, frame: Frame): void;
   /** Called with the ids and addresses of the other nodes that a ping response lists. */
@@ -80,6 +82,8 @@ interface Pending {
   handler: ReplyHandler;
   readonly sentAtMs: number;
   readonly shard: number;
+  /** The shard's leader when the request was sent. */
+  readonly leader: number;
   readonly purpose: Purpose;
 }
 
@@ -216,7 +220,8 @@ export class Connection {
     do {
       this.#correlationId = (this.#correlationId + 1) >>> 0;
     } while (this.#correlationId === 0 || this.#pending.has(this.#correlationId));
-    this.#pending.set(this.#correlationId, { handler, sentAtMs, shard, purpose });
+    const leader = this.#events.leaderOf(shard);
+    this.#pending.set(this.#correlationId, { handler, sentAtMs, shard, leader, purpose });
     return this.#correlationId;
   }
 
@@ -320,21 +325,11 @@ export class Connection {
     return true;
   }
 
-  /** Whether one of these shards owes a response. */
-  isWaitingFor(shards: readonly number[]): boolean {
-    for (const { shard, purpose } of this.#pending.values()) {
-      if (purpose !== "probe" && shards.includes(shard)) return true;
-    }
-    return false;
-  }
-
-  /** Pings the node, and returns whether it sends anything within `stallMs`. */
-  async isResponsive(): Promise<boolean> {
-    const hasReplied = this.request({ kind: "ping" }, 0).then(() => true, () => false);
-    const sinceMs = this.#silentSinceMs;
-    // The reply can be queued behind a large response.
-    return await withTimeout(hasReplied, this.timeoutClock, clientLimits.stallMs, false) ||
-      this.#silentSinceMs > sinceMs;
+  /** The shards of the pending requests that were sent to this node as their leader. */
+  get awaitedShards(): number[] {
+    return [...this.#pending.values()]
+      .filter(({ purpose, leader }) => purpose !== "probe" && leader === this.welcome.nodeId)
+      .map(({ shard }) => shard);
   }
 
   /** The oldest pending request, excluding long polls. */
