@@ -267,7 +267,7 @@ for (const shards of [1, 4]) {
         client.createQueue(`shop.${i}`, { partitions: 16, historyMs: 86_400_000 });
       const error = await fill(cluster, create);
       assertStringIncludes(error, "Delete unused queues");
-      assertNotMatch(error, /purge/);
+      assertNotMatch(error, /purge|Other queues/);
       for (let i = 0; i < 20; i++) await cluster.advanceDuring(client.deleteQueue(`shop.${i}`));
       await cluster.advance(1_000);
       await cluster.advanceDuring(create(0));

@@ -120,9 +120,11 @@ export class Admission implements Context {
   }
 
   #overheadBytesOf({ kind, name }: Verdict["owner"]): number {
-    if (kind !== "tenant") return 0;
+    if (kind !== "tenant" && kind !== "queue") return 0;
     const { tenants } = this.host.memory;
-    const tenant = tenants.policies.findIndex((policy) => policy.name === name);
+    const tenant = kind === "tenant"
+      ? tenants.policies.findIndex((policy) => policy.name === name)
+      : undefined;
     return this.shard.machine.memory.overheadBytesOf(tenant, tenants, this.host.shardCount());
   }
 
