@@ -99,7 +99,7 @@ export function loginDenial(tokenHash: string | undefined): Denial {
     : {
       name: "loginFailed",
       message: "The token is invalid, expired or revoked: " +
-        "pass a valid one with --token or FLOWMQ_TOKEN",
+        "pass a valid one with --token or FLOWMQ_TOKEN, or its file with --token-file",
     };
 }
 
