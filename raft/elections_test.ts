@@ -134,6 +134,25 @@ Deno.test("A pre-vote changes neither term nor vote of the voter", () => {
   assertEquals(ready.messagesAfterPersist.map((message) => message.term), [7]);
 });
 
+for (const preVote of [true, false]) {
+  Deno.test(`Other traffic from a former leader does not block its election (preVote: ${preVote})`, () => {
+    const group = new TestGroup([1, 2, 3], { preVote });
+    const pass = (ticks: number) => {
+      for (let i = 0; i < ticks; i++) {
+        group.raft(2).reportReceiving(1);
+        group.tick(1, 1, 2);
+      }
+    };
+    group.elect(1);
+    group.loses = () => true;
+    pass(25);
+    assertEquals([1, 2].map((id) => group.raft(id).leader), [0, 1]);
+    group.isolate(3);
+    pass(50);
+    assertEquals([1, 2].map((id) => group.raft(id).leader), [1, 1]);
+  });
+}
+
 Deno.test("forgetLeader() lets a follower vote at once", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);

@@ -41,6 +41,10 @@ export function step(core: Core, message: Message): void {
 
 /** Moves to a higher term if the message requires it. Returns whether to process the message. */
 function handleHigherTerm(core: Core, message: Message): boolean {
+  // A leader that campaigns has stepped down. The election timer may never show that, because any
+  // large message from its node resets it (`reportReceiving()`).
+  const isCampaign = message.kind === "preVoteRequest" || message.kind === "voteRequest";
+  if (isCampaign && message.from === core.leader) core.leader = 0;
   switch (message.kind) {
     case "voteRequest":
       // Ignore the request while the leader is alive, so that a removed or partitioned node cannot
