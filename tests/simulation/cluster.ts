@@ -13,7 +13,7 @@ import { inspectExcluded, undoRecovery } from "../../server/broker/recovery/undo
 import { INCIDENT_LOG_MESSAGES } from "../../server/broker/replication/incidents.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
-import type { AdminRequest } from "../../server/broker/common/config.ts";
+import { type AdminRequest, clusterIdOf } from "../../server/broker/common/config.ts";
 import type { StorageLimits } from "../../server/broker/common/config.ts";
 import type { ShardObserver } from "../../server/broker/common/observer.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
@@ -146,6 +146,8 @@ export class SimulatedNode {
   keepsFirstCluster = false;
   /** The `--cluster` of its last start. */
   #startedWith: NodeConfig["cluster"] = [];
+  /** The cluster id that the flags of its last start imply. It uses that id if its disk is empty. */
+  #assumedClusterId: string | undefined;
   /** The nodes that an operator has added to its `--cluster`. */
   readonly #introduced = new Set<SimulatedNode>();
   /** How long it waits for an existing cluster when its disk is empty, in milliseconds. */
@@ -177,9 +179,10 @@ export class SimulatedNode {
   /** Whether no node can tell it that it was removed, for example because all it knows have left. */
   get isForgotten(): boolean {
     const { nodes, settings } = this.#cluster;
-    // A removal notice is signed with the cluster id, which an empty node derives from its --cluster.
-    const hasOtherId = this.#isBlank && this.#told.some((node) => !node.#isInitialMember);
-    if (settings.isSecured === true && hasOtherId) return true;
+    // A removal notice is signed with the cluster id.
+    const cannotVerify = settings.isSecured === true && this.#isBlank &&
+      nodes.every(({ meta }) => meta?.clusterId !== this.#assumedClusterId);
+    if (cannotVerify) return true;
     // A removed node with an empty disk is recognized only by its address in an initial member's
     // --cluster.
     const isThis = ({ id, peerAddress }: NodeConfig["cluster"][number]): boolean =>
@@ -262,13 +265,15 @@ export class SimulatedNode {
     };
     const observer = this.#cluster.observer(this.id);
     this.#startedWith = this.#told.map(({ id, peerAddress }) => ({ id, peerAddress }));
+    const shardCount = shards ?? this.#shardsSaid(random);
+    this.#assumedClusterId = clusterIdOf(this.#startedWith, shardCount);
     const config: NodeConfig = {
       nodeId: this.id,
       cluster: this.#startedWith,
       dataDirectory: DATA_DIRECTORY,
       listen: { hostname: this.machine.name, port: CLIENT_PORT },
       peerListen: { hostname: this.machine.name, port: PEER_PORT },
-      shards: shards ?? this.#shardsSaid(random),
+      shards: shardCount,
       threads: this.#threads(random),
       storage: settings.storage,
       raft: settings.raft,

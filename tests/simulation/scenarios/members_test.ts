@@ -10,6 +10,7 @@ import { nodeOf } from "../../../server/broker/mod.ts";
 import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { EncodableCommand } from "../../../lib/wire/mod.ts";
 import { ADMIN_TOKEN, type SimulatedNode } from "../cluster.ts";
+import { swapAddresses } from "../identity_faults.ts";
 import { Machine } from "../world/world.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";
 
@@ -289,6 +290,36 @@ for (const hasMoved of [false, true]) {
     assertEquals([third.isGone, voters(stage)], [!hasMoved, "1,2"]);
     await publish();
     if (hasMoved) third.destroy();
+    await stage.end();
+  });
+}
+
+for (const other of [undefined, "--cluster", "--shards"]) {
+  const outcome = other
+    ? `cannot verify its removal with another ${other}`
+    : "verifies its removal";
+  Deno.test(`with a peer secret, a node with an empty disk ${outcome}`, async () => {
+    const { stage, publish } = await startStage(13, { isSecured: true });
+    const [first, second, third] = stage.cluster.nodes;
+    await stage.pass(1_000);
+    third!.replaceDisk();
+    await remove(stage, third!);
+    await stage.until(() => leaderOf(stage, 0)?.machine.members?.nodes.length === 2);
+    // A peer that restarted with the old member list would dial the node, and pass on the id.
+    await stage.until(() =>
+      [first, second].every((node) => node!.meta!.members!.nodes.length === 2)
+    );
+    if (other === "--cluster") {
+      swapAddresses(stage.cluster, first!, second!);
+      first!.start();
+      second!.start();
+    }
+    third!.start(other === "--shards" ? 2 : 3);
+    assertEquals(third!.isForgotten, other !== undefined);
+    await stage.pass(5_000);
+    assertEquals([third!.isGone, voters(stage)], [other === undefined, "1,2"]);
+    await publish();
+    if (other !== undefined) third!.destroy();
     await stage.end();
   });
 }
