@@ -186,7 +186,7 @@ export type {
   TransitStatus,
 } from "../lib/wire/messages/incoming_messages.ts";
 export type { KeyCounts } from "../server/queue/keys/key_counts.ts";
-export type { HappeningName } from "../server/queue/features/history_events.ts";
+export type { HappeningName } from "../server/queue/partition/message_view.ts";
 export type { KeyWait, LiveState, SeenState } from "../server/queue/partition/message_view.ts";
 export type { DeathNote, FormerMessage } from "../lib/wire/commands/dead_letter.ts";
 export type { PartitionStats } from "../server/queue/partition/partition_stats.ts";

@@ -10,7 +10,7 @@
 
 import { version } from "../server/broker/common/version.ts";
 import { exists } from "../cli/terminal/paths.ts";
-import type { ClientModule, ClientModules } from "../server/ports/http/module/versions.ts";
+import type { ClientModule, ClientModules } from "../server/ports/http/common/embedded_files.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";

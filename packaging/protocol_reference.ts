@@ -7,7 +7,7 @@
 
 import { REQUESTS } from "../server/broker/dispatch/request_table.ts";
 import { type CommandDeclaration, COMMANDS } from "../server/queue/format/command_table.ts";
-import { VERBS } from "../server/queue/tables/access.ts";
+import { VERBS } from "../server/queue/tables/permissions.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { endsConnection, ErrorCode, isRetryable } from "../lib/wire/format/error_codes.ts";
 import {

@@ -17,7 +17,7 @@ import {
   routeTargetOf,
 } from "../../server/queue/routing/dead_letter_route.ts";
 import { matches, matchesLocally, overlaps } from "../../server/queue/routing/glob.ts";
-import { AMQP_LOGIN_PREFIX, parsePermission } from "../../server/queue/tables/access.ts";
+import { AMQP_LOGIN_PREFIX, parsePermission } from "../../server/queue/tables/permissions.ts";
 import { shellWord } from "../../lib/text/shell.ts";
 import {
   type Definitions,

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Verb } from "../../server/queue/tables/access.ts";
+import type { Verb } from "../../server/queue/tables/permissions.ts";
 import {
   ErrorCode,
   type PartitionInfo,

@@ -28,7 +28,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { Tags } from "../../server/queue/format/tags.ts";
 import { topicNameOf } from "../../server/queue/format/topic.ts";
-import type { Verb } from "../../server/queue/tables/access.ts";
+import type { Verb } from "../../server/queue/tables/permissions.ts";
 import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
 import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";

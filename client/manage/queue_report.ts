@@ -15,7 +15,7 @@ import {
   type QueueSettings,
   type ReplyTo,
 } from "../../lib/wire/mod.ts";
-import type { Verb } from "../../server/queue/tables/access.ts";
+import type { Verb } from "../../server/queue/tables/permissions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";

@@ -79,7 +79,8 @@
 
 export { lastAdminExpiryMs } from "./tables/access.ts";
 export type { StoredUser, UserChanges, UserRecord } from "./format/users.ts";
-export type { AccessKey, Verb } from "./tables/access.ts";
+export type { AccessKey } from "./format/users.ts";
+export type { Verb } from "./tables/permissions.ts";
 export { batchesIn } from "./structures/batch_index.ts";
 export { indexByName } from "./catalog/catalog_queue.ts";
 export { COMMANDS, declarationOf } from "./format/command_table.ts";

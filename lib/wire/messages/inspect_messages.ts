@@ -7,8 +7,8 @@
 import type { JobMemory, Verdict } from "../../../server/queue/format/resources.ts";
 import type { Cooldown } from "../../../server/queue/format/machine_snapshot.ts";
 import type { KeyCounts } from "../../../server/queue/keys/key_counts.ts";
-import type { HistoryReport } from "../../../server/queue/features/history.ts";
 import type {
+  HistoryReport,
   KeyWait,
   LiveState,
   MessageHappening,

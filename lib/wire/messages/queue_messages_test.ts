@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { queueSettings } from "../../../server/queue/mod.ts";
+import { queueSettings } from "../../../server/queue/format/settings.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { allSettings } from "./queue_messages.ts";
 

@@ -6,7 +6,7 @@
 
 import { isReplyQueue, sourceQueueOf } from "../../queue/mod.ts";
 import { isReplyQueueOf } from "../../queue/format/reply_queue.ts";
-import { isGrantable, type Verb, VERBS } from "../../queue/tables/access.ts";
+import { isGrantable, type Verb, VERBS } from "../../queue/tables/permissions.ts";
 
 /** A permission that a user lacks. Any one of the verbs is enough. */
 export type MissingPermission =

@@ -27,7 +27,7 @@
  * @module
  */
 
-import { type Verb, VERBS } from "../../queue/tables/access.ts";
+import { type Verb, VERBS } from "../../queue/tables/permissions.ts";
 import {
   areReplyQueueSettings,
   isReplyQueue,

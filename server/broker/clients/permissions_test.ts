@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { VERBS } from "../../queue/tables/access.ts";
+import { VERBS } from "../../queue/tables/permissions.ts";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { namedPermission } from "../../../tests/cluster/named_permissions.ts";

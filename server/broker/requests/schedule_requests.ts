@@ -17,7 +17,7 @@ import {
   type ScheduleTiming,
   scheduleTimingProblem,
 } from "../../queue/mod.ts";
-import { VERBS } from "../../queue/tables/access.ts";
+import { VERBS } from "../../queue/tables/permissions.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
 import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../../lib/wire/mod.ts";

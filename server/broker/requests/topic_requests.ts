@@ -13,7 +13,7 @@ import {
   type TopicInfo,
 } from "../../queue/mod.ts";
 import { withoutReservedTags, withTagView } from "../../queue/ports/reserved_tags.ts";
-import { VERBS } from "../../queue/tables/access.ts";
+import { VERBS } from "../../queue/tables/permissions.ts";
 import {
   isDeletedExchange,
   restoreRejection,

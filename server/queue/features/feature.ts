@@ -21,7 +21,7 @@ import type { DeathReason } from "../format/transfer.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
-import type { HappeningName } from "./history_events.ts";
+import type { HappeningName } from "../partition/message_view.ts";
 import type { PartitionShard } from "./history.ts";
 
 type Hook<State, Arguments extends unknown[] = [], Result = void> =

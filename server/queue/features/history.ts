@@ -36,6 +36,7 @@ import type {
   OffsetRuns,
   Throttles,
 } from "../format/machine_snapshot.ts";
+import type { HistoryReport } from "../partition/message_view.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts";
@@ -106,20 +107,6 @@ export const NO_SHARD: PartitionShard = {
   tally: NULL_TALLY,
   effects: { jobsEnded: { push: () => {} }, canceled: { push: () => {} } },
 };
-
-/** Statistics of a history. */
-export interface HistoryReport {
-  /** The history is complete from this time on. */
-  readonly sinceMs: number;
-  /** The number of events. */
-  readonly happenings: number;
-  /** Their approximate memory use, in bytes. */
-  readonly bytes: number;
-  /** Acked messages that can be replayed. */
-  readonly replayable: number;
-  /** Messages being replayed that are not in the outbox yet. */
-  readonly replaying: number;
-}
 
 /** A captured history. */
 export interface HistoryState {

@@ -9,6 +9,7 @@
  */
 
 import { type HistoryEventsSnapshot, PART_LEASES_MAX } from "../format/machine_snapshot.ts";
+import type { HappeningName } from "../partition/message_view.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** The event kinds. Stored as one byte, so the numbers must not change. */
@@ -45,25 +46,6 @@ export const HistoryEventKind = {
   replaced: 16,
 } as const satisfies Record<HappeningName, number>;
 export type HistoryEventKind = (typeof HistoryEventKind)[keyof typeof HistoryEventKind];
-
-/** The kind of an event in a message's history. */
-export type HappeningName =
-  | "published"
-  | "leased"
-  | "acked"
-  | "nacked"
-  | "rejected"
-  | "returned"
-  | "leaseExpired"
-  | "sessionTimedOut"
-  | "dead"
-  | "expired"
-  | "dropped"
-  | "removed"
-  | "purged"
-  | "replayed"
-  | "canceled"
-  | "replaced";
 
 /** A history event. */
 export interface HistoryEvent {

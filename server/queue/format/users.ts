@@ -155,3 +155,10 @@ export interface UserChanges {
   readonly revision: number;
   readonly users: readonly UserRecord[];
 }
+
+/** A key for the SQS API. */
+export interface AccessKey {
+  readonly user: string;
+  /** The token, used to verify signatures. */
+  readonly secret: string;
+}

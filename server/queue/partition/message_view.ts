@@ -4,8 +4,6 @@
  * @module
  */
 
-import type { HappeningName } from "../features/history_events.ts";
-
 /**
  * - `ready`: waits for a consumer;
  * - `leased`: is leased to a consumer;
@@ -134,6 +132,25 @@ export interface ConsumerInfo {
   readonly receiving: boolean;
 }
 
+/** The kind of an event in a message's history. */
+export type HappeningName =
+  | "published"
+  | "leased"
+  | "acked"
+  | "nacked"
+  | "rejected"
+  | "returned"
+  | "leaseExpired"
+  | "sessionTimedOut"
+  | "dead"
+  | "expired"
+  | "dropped"
+  | "removed"
+  | "purged"
+  | "replayed"
+  | "canceled"
+  | "replaced";
+
 /** An event in a message's history. */
 export interface MessageHappening {
   /** The kind of event. */
@@ -160,6 +177,20 @@ export interface MessageHistory {
   readonly sinceMs: number;
   /** The events, oldest first. */
   readonly happenings: readonly MessageHappening[];
+}
+
+/** Statistics of a history. */
+export interface HistoryReport {
+  /** The history is complete from this time on. */
+  readonly sinceMs: number;
+  /** The number of events. */
+  readonly happenings: number;
+  /** Their approximate memory use, in bytes. */
+  readonly bytes: number;
+  /** Acked messages that can be replayed. */
+  readonly replayable: number;
+  /** Messages being replayed that are not in the outbox yet. */
+  readonly replaying: number;
 }
 
 /** A leased message, with the data needed to resend it. */

@@ -7,14 +7,12 @@
 
 import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
 import type { Consumer } from "../messages/consumer.ts";
-import { type HappeningName, HistoryEventKind } from "../features/history_events.ts";
-import type { HistoryReport } from "../features/history.ts";
-import { hashKey, NO_KEY } from "../structures/key_hash.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import { MessageState } from "../messages/message_table.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import type {
   ConsumerInfo,
+  HappeningName,
   HeldMessage,
+  HistoryReport,
   KeyBlockView,
   LeaseView,
   LiveState,
@@ -27,6 +25,9 @@ import type {
   PartitionFlow,
   ScanOptions,
 } from "./message_view.ts";
+import { hashKey, NO_KEY } from "../structures/key_hash.ts";
+import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import { MessageState } from "../messages/message_table.ts";
 import { type PartitionState, partsOfPartition } from "./partition_capture.ts";
 import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";

@@ -12,7 +12,7 @@ import {
   coversPrefix,
   type ParsedPermission,
   type Verb,
-} from "../../../queue/tables/access.ts";
+} from "../../../queue/tables/permissions.ts";
 import { AmqpError } from "../codec/mod.ts";
 import type { AccessRules } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";

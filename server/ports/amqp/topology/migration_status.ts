@@ -8,7 +8,7 @@ import type { PartitionReport, QueueReport } from "../../../../client/mod.ts";
 import { consumersOf } from "../../../../lib/health/queue_health.ts";
 import { FEATURE_LEVEL } from "../../../queue/format/feature_level.ts";
 import { countsOnlyBodies } from "../../../queue/format/settings.ts";
-import { covers, parsePermission } from "../../../queue/tables/access.ts";
+import { covers, parsePermission } from "../../../queue/tables/permissions.ts";
 import { NO_PROPERTIES } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { LIST_QUEUE, type QueueLimit, type QueueStatus, STATUS_QUEUE } from "../common/shovel.ts";

@@ -6,7 +6,7 @@
  */
 
 import { signal } from "@preact/signals";
-import { covers, parsePermission, type Verb } from "../../../queue/tables/access.ts";
+import { covers, parsePermission, type Verb } from "../../../queue/tables/permissions.ts";
 import { topicTarget } from "../../../queue/format/topic.ts";
 import {
   ApiError,

@@ -8,11 +8,7 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import type { Logger } from "../../../broker/mod.ts";
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
-
-/** The sources are bundled into one script and one style sheet. */
-export type DashboardFiles = Readonly<
-  Record<"page.html" | "icon.svg" | "main.js" | "main.css", string>
->;
+import type { DashboardFiles } from "../common/embedded_files.ts";
 
 /** A gzip-compressed file. All browsers accept gzip. */
 export interface ServedFile {

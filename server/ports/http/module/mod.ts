@@ -6,7 +6,8 @@
 
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { rejectionResponse } from "../common/problem.ts";
-import { type ClientModules, clientModules } from "./versions.ts";
+import { clientModules } from "./versions.ts";
+import type { ClientModules } from "../common/embedded_files.ts";
 
 /** Creates the request handler. */
 export function moduleHandler({ log }: HttpHost): Handler {

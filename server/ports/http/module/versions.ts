@@ -6,24 +6,8 @@
  */
 
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
+import type { ClientModules } from "../common/embedded_files.ts";
 import type { Logger } from "../../../broker/mod.ts";
-
-/** The client of one version, in one file. */
-export interface ClientModule {
-  readonly code: string;
-  readonly types: string;
-  /**
-   * Whether the version is released. Its code then never changes, so clients may cache it
-   * indefinitely.
-   */
-  readonly isReleased: boolean;
-}
-
-export interface ClientModules {
-  /** The version of this node. */
-  readonly newest: string;
-  readonly versions: Readonly<Record<string, ClientModule>>;
-}
 
 const packed = new EmbeddedArtifact<ClientModules>("$ClientModules$", "client_module.ts");
 

@@ -8,7 +8,7 @@ import { coreOf, invalidateQueue } from "../../../../../client/internal.ts";
 import type { QueueInfo, QueueSettings, TagChanges } from "../../../../../client/mod.ts";
 import { asPortTags } from "../../../../queue/ports/reserved_tags.ts";
 import { hasClusterFeature } from "../../common/host.ts";
-import type { Verb } from "../../../../queue/mod.ts";
+import type { Verb } from "../../../../queue/tables/permissions.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
 import type { Attributes, QueueChange } from "./attributes.ts";
