@@ -24,7 +24,7 @@ import {
 import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
-import { version } from "../server/broker/common/version.ts";
+import { version } from "../format/release/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 
 type Target =

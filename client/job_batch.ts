@@ -4,7 +4,7 @@
  * @module
  */
 
-import { batchIdOfTicket } from "../server/queue/format/job_batch.ts";
+import { batchIdOfTicket } from "../format/job_batch.ts";
 import { showValue } from "../lib/runtime/realms.ts";
 import { untilAborted } from "../lib/runtime/waiting.ts";
 import { argumentRangeError, ErrorCode } from "../lib/wire/mod.ts";

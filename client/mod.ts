@@ -38,8 +38,8 @@ export {
 } from "./common/errors.ts";
 export { JobCanceledError } from "./common/job_canceled.ts";
 export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./jobs/job_status.ts";
-export type { JobState } from "../server/queue/format/job_status.ts";
-export type { QueueMemory } from "../server/queue/format/queue_info.ts";
+export type { JobState } from "../format/job_status.ts";
+export type { QueueMemory } from "../format/queue_info.ts";
 export type {
   JobMemory,
   JobMemoryPool,
@@ -47,10 +47,10 @@ export type {
   Resource,
   ResourceOwner,
   Verdict,
-} from "../server/queue/format/resources.ts";
+} from "../format/resources.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
 export type { CooldownList } from "./manage/queue_report.ts";
-export type { Cooldown } from "../server/queue/format/machine_snapshot.ts";
+export type { Cooldown } from "../format/machine_snapshot.ts";
 export type {
   CooldownOptions,
   CooldownTime,
@@ -137,7 +137,7 @@ export {
   type PolicyDefinition,
   type SetPolicyResult,
 } from "./policy_admin.ts";
-export type { Policy, PolicyInfo, PolicyLimits } from "../server/queue/format/queue_info.ts";
+export type { Policy, PolicyInfo, PolicyLimits } from "../format/queue_info.ts";
 export type {
   Address,
   ByteStream,
@@ -185,14 +185,14 @@ export type {
   TransitBacklog,
   TransitStatus,
 } from "../lib/wire/messages/incoming_messages.ts";
-export type { KeyCounts } from "../server/queue/keys/key_counts.ts";
-export type { HappeningName } from "../server/queue/partition/message_view.ts";
-export type { KeyWait, LiveState, SeenState } from "../server/queue/partition/message_view.ts";
+export type { KeyCounts } from "../format/views/key_counts.ts";
+export type { HappeningName } from "../format/views/message_view.ts";
+export type { KeyWait, LiveState, SeenState } from "../format/views/message_view.ts";
 export type { DeathNote, FormerMessage } from "../lib/wire/commands/dead_letter.ts";
-export type { PartitionStats } from "../server/queue/partition/partition_stats.ts";
-export type { PartitionInfo, QueueInfo } from "../server/queue/format/queue_info.ts";
-export type { RedriveInfo, RedriveState } from "../server/queue/format/redrive.ts";
-export type { ScheduleInfo, ScheduleTiming } from "../server/queue/format/schedule.ts";
+export type { PartitionStats } from "../format/views/partition_stats.ts";
+export type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
+export type { RedriveInfo, RedriveState } from "../format/redrive.ts";
+export type { ScheduleInfo, ScheduleTiming } from "../format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 export type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
@@ -204,16 +204,12 @@ export type {
   CreateBatchOptions,
   ListBatchesOptions,
 } from "./batches/batch_requests.ts";
-export type {
-  BatchFailureRule,
-  JobBatchInfo,
-  JobBatchState,
-} from "../server/queue/format/job_batch.ts";
-export type { Feed } from "../server/queue/format/feeds.ts";
-export type { TagChanges, Tags } from "../server/queue/format/tags.ts";
-export type { GivenSettings, QueueSettings } from "../server/queue/format/settings.ts";
-export type { DeathReason } from "../server/queue/format/transfer.ts";
-export type { TokenRecord, UserLimits, UserRecord } from "../server/queue/format/users.ts";
+export type { BatchFailureRule, JobBatchInfo, JobBatchState } from "../format/job_batch.ts";
+export type { Feed } from "../format/feeds.ts";
+export type { TagChanges, Tags } from "../format/tags.ts";
+export type { GivenSettings, QueueSettings } from "../format/settings.ts";
+export type { DeathReason } from "../format/transfer.ts";
+export type { TokenRecord, UserLimits, UserRecord } from "../format/users.ts";
 export {
   type SubscriptionTarget,
   Topic,
@@ -236,4 +232,4 @@ export type {
   SubscriptionFilter,
   TopicInfo,
   TopicSettings,
-} from "../server/queue/format/topic.ts";
+} from "../format/topic.ts";

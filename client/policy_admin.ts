@@ -9,8 +9,8 @@ import {
   type PolicyLimits,
   QUOTA_NAMES,
   statedQuotas,
-} from "../server/queue/format/queue_info.ts";
-import type { QueueSettings } from "../server/queue/format/settings.ts";
+} from "../format/queue_info.ts";
+import type { QueueSettings } from "../format/settings.ts";
 import { setPolicyRequest } from "../lib/wire/messages/policy_messages.ts";
 import { argumentTypeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";

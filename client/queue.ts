@@ -15,7 +15,7 @@ import {
   purgeDeadLetters,
 } from "./manage/dead_letters.ts";
 import { incomingMessages, type IncomingOptions, type IncomingReport } from "./manage/incoming.ts";
-import type { RedriveInfo } from "../server/queue/format/redrive.ts";
+import type { RedriveInfo } from "../format/redrive.ts";
 import type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 import {
   cancelMove,
@@ -71,10 +71,10 @@ import {
   type WaitForJobOptions,
 } from "./jobs/job_status.ts";
 import { storeForLease } from "./receive/lease_progress.ts";
-import type { Subscription } from "../server/queue/format/topic.ts";
+import type { Subscription } from "../format/topic.ts";
 import { listSubscriptions, type ListSubscriptionsOptions } from "./topics/topic_requests.ts";
 import { jobTarget } from "./common/job_id.ts";
-import type { Cooldown } from "../server/queue/format/machine_snapshot.ts";
+import type { Cooldown } from "../format/machine_snapshot.ts";
 import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
 import {
   type CooldownOptions,

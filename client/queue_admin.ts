@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { GivenSettings } from "../server/queue/format/settings.ts";
+import type { GivenSettings } from "../format/settings.ts";
 import { argumentTypeError, ErrorCode, type QueueInfo } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import {

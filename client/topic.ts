@@ -4,12 +4,7 @@
  * @module
  */
 
-import {
-  type Subscription,
-  TOPIC_HEADER,
-  type TopicInfo,
-  topicTarget,
-} from "../server/queue/format/topic.ts";
+import { type Subscription, TOPIC_HEADER, type TopicInfo, topicTarget } from "../format/topic.ts";
 import { argumentTypeError } from "../lib/wire/mod.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";

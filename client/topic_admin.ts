@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type TopicInfo, topicTarget } from "../server/queue/format/topic.ts";
+import { type TopicInfo, topicTarget } from "../format/topic.ts";
 import type { QueueHost } from "./queue_host.ts";
 import {
   checkBareTopicName,

@@ -8,9 +8,9 @@
  * @module
  */
 
-import { version } from "../server/broker/common/version.ts";
+import { version } from "../format/release/version.ts";
 import { exists } from "../cli/terminal/paths.ts";
-import type { ClientModule, ClientModules } from "../server/ports/http/common/embedded_files.ts";
+import type { ClientModule, ClientModules } from "../format/release/embedded_files.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";

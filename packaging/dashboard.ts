@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { DashboardFiles } from "../server/ports/http/common/embedded_files.ts";
+import type { DashboardFiles } from "../format/release/embedded_files.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { runProgram } from "./run_program.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { version } from "../server/broker/common/version.ts";
+import { version } from "../format/release/version.ts";
 import { completionScript, shells } from "../cli/flags/completion.ts";
 import { commands } from "../cli/commands/mod.ts";
 import { repositoryRoot } from "../tests/paths.ts";

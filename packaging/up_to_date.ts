@@ -10,6 +10,7 @@ import { repositoryRoot } from "../tests/paths.ts";
 const folders = [
   "cli",
   "client",
+  "format",
   "lib",
   "packaging",
   "raft",

@@ -7,7 +7,7 @@
 
 import type { RunningShard } from "../server/broker/common/running_shard.ts";
 import { clientLimits } from "../client/common/options.ts";
-import { deadLetterQueueOf } from "../server/queue/format/queue_name.ts";
+import { deadLetterQueueOf } from "../format/queue_name.ts";
 import { realMs, realSleep } from "./real_time.ts";
 import type { ReceiveLoops } from "./receive_loops.ts";
 import { LEASE_MS_MAX, lengthenLeases, type RunningJob, type RunningJobs } from "./running_jobs.ts";

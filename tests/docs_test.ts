@@ -7,7 +7,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
-import { referencePages } from "../packaging/reference.ts";
+import { referencePages } from "./reference/main.ts";
 import { fromFileUrl, repositoryRoot } from "./paths.ts";
 
 const SKIPPED = [".git", "dist", "testdata", "node_modules", "flowmq-data", "flowmq-secure"];

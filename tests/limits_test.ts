@@ -16,10 +16,10 @@ import {
   WAITING_BYTES_MAX,
 } from "../server/broker/common/config.ts";
 import { clientLimits } from "../client/common/options.ts";
-import { HOMES_MAX, translateId } from "../server/queue/tables/foreign_ids.ts";
-import { COMMAND_BOUNDS, DEFAULT_LIMITS as MACHINE_LIMITS } from "../server/queue/format/limits.ts";
-import { QUEUE_SETTINGS } from "../server/queue/format/settings.ts";
-import { DEATH_HISTORY_BOUNDS } from "../server/queue/format/transfer.ts";
+import { HOMES_MAX, translateId } from "../format/rules/foreign_ids.ts";
+import { COMMAND_BOUNDS, DEFAULT_LIMITS as MACHINE_LIMITS } from "../format/limits.ts";
+import { QUEUE_SETTINGS } from "../format/settings.ts";
+import { DEATH_HISTORY_BOUNDS } from "../format/transfer.ts";
 import { recordBytes, recordDataBytesMax } from "../storage/files/record.ts";
 import {
   type ClientRequest,

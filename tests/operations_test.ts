@@ -8,9 +8,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { AUDITED_KINDS, REQUESTS } from "../server/broker/dispatch/request_table.ts";
 import { commands } from "../cli/commands/mod.ts";
-import { type CommandDeclaration, COMMANDS } from "../server/queue/format/command_table.ts";
-import { LEVEL_VERSIONS } from "../server/queue/format/feature_level.ts";
-import { VERBS } from "../server/queue/tables/permissions.ts";
+import { type CommandDeclaration, COMMANDS } from "../format/command_table.ts";
+import { LEVEL_VERSIONS } from "../format/feature_level.ts";
+import { VERBS } from "../format/rules/permissions.ts";
 import { type ClientRequest, RequestType, versionFor } from "../lib/wire/mod.ts";
 import { repositoryRoot } from "./paths.ts";
 

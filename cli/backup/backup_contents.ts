@@ -6,7 +6,7 @@
 
 import { BackupFileError, BackupReader } from "../../server/broker/backup/backup_reader.ts";
 import { Restorer } from "../../server/broker/restore/restoration.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import type { QueueInfo } from "../../server/queue/mod.ts";
 import { CommandError } from "../terminal/failures.ts";
 

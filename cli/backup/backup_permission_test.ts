@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
 import { connect } from "../../mod.ts";
-import { passwordOf } from "../../server/queue/format/users.ts";
+import { passwordOf } from "../../format/users.ts";
 import { hashPassword } from "../../lib/wire/format/password_hash.ts";
 import { withDirectory, withNode } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

@@ -6,7 +6,7 @@
 
 import { coreOf, Restoration } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import { replacedMembersWarnings } from "./batch_warnings.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";

@@ -6,7 +6,7 @@
 
 import { namesOf } from "../../server/broker/restore/name_list.ts";
 import type { PlannedQueue } from "../../server/broker/restore/restore_plan.ts";
-import type { Policy, QueueInfo } from "../../server/queue/format/queue_info.ts";
+import type { Policy, QueueInfo } from "../../format/queue_info.ts";
 import { Policies } from "../../server/queue/policies/policies.ts";
 
 /**

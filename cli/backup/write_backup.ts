@@ -5,7 +5,7 @@
  */
 
 import { BackupWriter } from "../../server/broker/backup/backup_writer.ts";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { ShardMachine } from "../../server/queue/mod.ts";
 import { concatBytes, encodePart } from "../../lib/wire/mod.ts";
 import type { CapturedPiece, ClusterCapture } from "./cluster_capture.ts";

@@ -6,7 +6,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { type Client, connect } from "../../mod.ts";
-import { type Verb, VERBS } from "../../server/queue/tables/permissions.ts";
+import { type Verb, VERBS } from "../../format/rules/permissions.ts";
 import { makeUsedQueue } from "../../tests/cluster/used_queue.ts";
 import { type Call, type CommandOutcome, withNode } from "../_testing.ts";
 import { commands } from "./mod.ts";

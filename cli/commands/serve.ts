@@ -13,7 +13,7 @@ import {
 } from "../../server/broker/common/config.ts";
 import { NODE_ID_MAX } from "../../server/broker/common/replica_id.ts";
 import { parseAddress } from "../../lib/runtime/address.ts";
-import { LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";

@@ -14,7 +14,7 @@ import {
   PASSWORD_SALT_BYTES,
   passwordOf,
   USER_LIMITS,
-} from "../../server/queue/format/users.ts";
+} from "../../format/users.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminLockoutWarning, patternWarnings } from "../messages/access_warnings.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { version as programVersion } from "../../server/broker/common/version.ts";
+import { version as programVersion } from "../../format/release/version.ts";
 import { defineCommand } from "../flags/command.ts";
 import { findCommit } from "../terminal/commit.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";

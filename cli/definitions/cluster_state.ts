@@ -6,14 +6,14 @@
 
 import { type ClientCore, coreOf } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../mod.ts";
-import type { Policy, QueueInfo } from "../../server/queue/format/queue_info.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
-import { queueSettings } from "../../server/queue/format/settings.ts";
-import type { Subscription } from "../../server/queue/format/topic.ts";
-import type { UserRecord } from "../../server/queue/format/users.ts";
-import { normalPolicy } from "../../server/queue/policies/policy_rules.ts";
+import type { Policy, QueueInfo } from "../../format/queue_info.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
+import { queueSettings } from "../../format/settings.ts";
+import type { Subscription } from "../../format/topic.ts";
+import type { UserRecord } from "../../format/users.ts";
+import { normalPolicy } from "../../format/rules/policy_rules.ts";
 import { AccessTable } from "../../server/queue/tables/access.ts";
-import { VERBS } from "../../server/queue/tables/permissions.ts";
+import { VERBS } from "../../format/rules/permissions.ts";
 import { hashToken, type ReplyTo } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";

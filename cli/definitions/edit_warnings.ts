@@ -4,15 +4,11 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
-import type { QueueSettings } from "../../server/queue/format/settings.ts";
-import type { TopicSettings } from "../../server/queue/format/topic.ts";
-import {
-  type LimitName,
-  magnitude,
-  READY_LIMITS,
-} from "../../server/queue/policies/policy_rules.ts";
-import { routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
+import { isDeadLetterQueue } from "../../format/queue_name.ts";
+import type { QueueSettings } from "../../format/settings.ts";
+import type { TopicSettings } from "../../format/topic.ts";
+import { type LimitName, magnitude, READY_LIMITS } from "../../format/rules/policy_rules.ts";
+import { routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 
 /** @param keepsAll Whether a queue or topic is known to keep every message that it gets. */
 export function queueWarnings(

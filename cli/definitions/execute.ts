@@ -6,7 +6,7 @@
 
 import { coreOf, hasCode, requestPartition } from "../../client/internal.ts";
 import { type Client, FlowMQError, type QueueReport, type WaitOptions } from "../../mod.ts";
-import { topicTarget } from "../../server/queue/format/topic.ts";
+import { topicTarget } from "../../format/topic.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";

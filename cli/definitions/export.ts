@@ -12,15 +12,15 @@ import {
   subscriptionKey,
   topicNameOf,
   topicTarget,
-} from "../../server/queue/format/topic.ts";
+} from "../../format/topic.ts";
 import {
   isPassword,
   limitsOf,
   passwordOf,
   type TokenRecord,
   type UserRecord,
-} from "../../server/queue/format/users.ts";
-import { type QueueInfo, statedQuotas } from "../../server/queue/format/queue_info.ts";
+} from "../../format/users.ts";
+import { type QueueInfo, statedQuotas } from "../../format/queue_info.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";

@@ -21,12 +21,9 @@ import {
   uint,
 } from "../../server/ports/http/common/json_schema.ts";
 import { settingShape } from "../../server/ports/http/common/shapes.ts";
-import { SETTING_DESCRIPTIONS } from "../../server/queue/format/setting_descriptions.ts";
-import { QUEUE_SETTINGS, type QueueSettings } from "../../server/queue/format/settings.ts";
-import {
-  POLICY_DEFAULT_NAMES,
-  POLICY_LIMIT_NAMES,
-} from "../../server/queue/policies/policy_rules.ts";
+import { SETTING_DESCRIPTIONS } from "../../format/setting_descriptions.ts";
+import { QUEUE_SETTINGS, type QueueSettings } from "../../format/settings.ts";
+import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../format/rules/policy_rules.ts";
 import { policy } from "../../lib/wire/messages/policy_messages.ts";
 import { scheduledMessage } from "../../lib/wire/messages/schedule_messages.ts";
 import { subscription, topicOptions } from "../../lib/wire/messages/topic_messages.ts";

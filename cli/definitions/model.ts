@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { UserLimits } from "../../server/queue/format/users.ts";
-import type { Policy } from "../../server/queue/format/queue_info.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
-import type { QueueSettings } from "../../server/queue/format/settings.ts";
-import type { Tags } from "../../server/queue/format/tags.ts";
-import type { Subscription, TopicOptions } from "../../server/queue/format/topic.ts";
-import type { StoredToken } from "../../server/queue/format/users.ts";
+import type { UserLimits } from "../../format/users.ts";
+import type { Policy } from "../../format/queue_info.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
+import type { QueueSettings } from "../../format/settings.ts";
+import type { Tags } from "../../format/tags.ts";
+import type { Subscription, TopicOptions } from "../../format/topic.ts";
+import type { StoredToken } from "../../format/users.ts";
 
 /** The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line. */
 export type Path = readonly (string | number)[];

@@ -8,9 +8,9 @@
  * @module
  */
 
-import type { Policy } from "../../server/queue/format/queue_info.ts";
-import { topicTarget } from "../../server/queue/format/topic.ts";
-import { normalPolicy, policyProblem } from "../../server/queue/policies/policy_rules.ts";
+import type { Policy } from "../../format/queue_info.ts";
+import { topicTarget } from "../../format/topic.ts";
+import { normalPolicy, policyProblem } from "../../format/rules/policy_rules.ts";
 import { setPolicyRequest } from "../../lib/wire/messages/policy_messages.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";

@@ -6,18 +6,18 @@
  */
 
 import { VirtualHost } from "../../server/ports/amqp/common/virtual_host.ts";
-import type { Policy } from "../../server/queue/format/queue_info.ts";
-import { sourceQueueOf } from "../../server/queue/format/queue_name.ts";
-import { LOCAL_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";
-import type { QueueSettings } from "../../server/queue/format/settings.ts";
-import { topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
+import type { Policy } from "../../format/queue_info.ts";
+import { sourceQueueOf } from "../../format/queue_name.ts";
+import { LOCAL_ROUTING_KEY } from "../../format/setting_kinds.ts";
+import type { QueueSettings } from "../../format/settings.ts";
+import { topicNameOf, topicTarget } from "../../format/topic.ts";
 import {
   forwardPrefixOf,
   isLocalForward,
   routeTargetOf,
-} from "../../server/queue/routing/dead_letter_route.ts";
-import { matches, matchesLocally, overlaps } from "../../server/queue/routing/glob.ts";
-import { AMQP_LOGIN_PREFIX, parsePermission } from "../../server/queue/tables/permissions.ts";
+} from "../../format/rules/dead_letter_route.ts";
+import { matches, matchesLocally, overlaps } from "../../format/rules/glob.ts";
+import { AMQP_LOGIN_PREFIX, parsePermission } from "../../format/rules/permissions.ts";
 import { shellWord } from "../../lib/text/shell.ts";
 import {
   type Definitions,

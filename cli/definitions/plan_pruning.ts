@@ -10,10 +10,10 @@
  * @module
  */
 
-import type { QueueInfo } from "../../server/queue/format/queue_info.ts";
-import { OWN_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";
-import { type Subscription, topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
-import { routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
+import type { QueueInfo } from "../../format/queue_info.ts";
+import { OWN_ROUTING_KEY } from "../../format/setting_kinds.ts";
+import { type Subscription, topicNameOf, topicTarget } from "../../format/topic.ts";
+import { routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 import {
   type Positions,
   routeBatch,

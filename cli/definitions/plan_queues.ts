@@ -4,12 +4,12 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
-import { isReplyQueue } from "../../server/queue/format/reply_queue.ts";
-import { type QueueSettings, queueSettingsProblem } from "../../server/queue/format/settings.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { isDeadLetterQueue } from "../../format/queue_name.ts";
+import { isReplyQueue } from "../../format/reply_queue.ts";
+import { type QueueSettings, queueSettingsProblem } from "../../format/settings.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
-import { changesDestination, routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
+import { changesDestination, routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 import { queueWarnings } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";

@@ -7,8 +7,8 @@
 import { scheduleSizeProblem } from "../../server/broker/requests/schedule_requests.ts";
 import { readTiming } from "../../server/broker/time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../../server/broker/time/schedule_times.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../server/queue/format/schedule.ts";
-import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../server/queue/format/topic.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../format/topic.ts";
 import { scheduleTimingProblem } from "../../server/queue/mod.ts";
 import { checkHeaders, isArgumentError } from "../../lib/wire/mod.ts";
 import { type StoredSchedule, unreadableScheduleMessage } from "./cluster_state.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { subscriptionKey, topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
+import { subscriptionKey, topicNameOf, topicTarget } from "../../format/topic.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Definitions } from "./model.ts";
 import { makePlan } from "./plan.ts";

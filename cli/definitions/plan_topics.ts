@@ -4,7 +4,7 @@
  * @module
  */
 
-import { sortedTags } from "../../server/queue/format/tags.ts";
+import { sortedTags } from "../../format/tags.ts";
 import {
   normalSubscription,
   type Subscription,
@@ -13,8 +13,8 @@ import {
   topicNameOf,
   topicSettings,
   topicTarget,
-} from "../../server/queue/format/topic.ts";
-import { asPortTags, reservedNamesIn } from "../../server/queue/ports/reserved_tags.ts";
+} from "../../format/topic.ts";
+import { asPortTags, reservedNamesIn } from "../../format/rules/reserved_tags.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { topicWarnings } from "./edit_warnings.ts";
 import type { SubscriptionDefinition, TopicDefinition } from "./model.ts";

@@ -13,7 +13,7 @@ import {
   passwordOf,
   type TokenRecord,
   type UserLimits,
-} from "../../server/queue/format/users.ts";
+} from "../../format/users.ts";
 import { hashPassword, matchesPassword } from "../../lib/wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";

@@ -10,14 +10,14 @@
  * @module
  */
 
-import type { QueueInfo } from "../../server/queue/format/queue_info.ts";
-import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
+import type { QueueInfo } from "../../format/queue_info.ts";
+import { isDeadLetterQueue } from "../../format/queue_name.ts";
 import {
   type Subscription,
   subscriptionKey,
   topicNameOf,
   topicTarget,
-} from "../../server/queue/format/topic.ts";
+} from "../../format/topic.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf, type StoredSchedule } from "./cluster_state.ts";

@@ -6,8 +6,8 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { ScheduledMessage } from "../../server/queue/format/schedule.ts";
-import { ROUTING_KEY_HEADER, subscriptionKey } from "../../server/queue/format/topic.ts";
+import type { ScheduledMessage } from "../../format/schedule.ts";
+import { ROUTING_KEY_HEADER, subscriptionKey } from "../../format/topic.ts";
 import { hashToken } from "../../lib/wire/mod.ts";
 import { FILE_SCHEMA } from "./file_schema.ts";
 import { decode, isMapping } from "./file_values.ts";

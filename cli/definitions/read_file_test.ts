@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import fc from "fast-check";
 import { Check } from "npm:typebox@1.4.7/schema";
-import { QUEUE_SETTINGS } from "../../server/queue/format/settings.ts";
+import { QUEUE_SETTINGS } from "../../format/settings.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { parseText, writeText } from "./document.ts";
 import { withUnit } from "./file_values.ts";

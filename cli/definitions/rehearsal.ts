@@ -11,8 +11,8 @@ import { denialOf } from "../../server/broker/clients/permissions.ts";
 import { REQUESTS } from "../../server/broker/dispatch/request_table.ts";
 import { chosenSettings } from "../../server/broker/requests/unchanged_queue.ts";
 import { snapshotOfQueue } from "../../server/queue/catalog/catalog.ts";
-import { DEFAULT_LIMITS } from "../../server/queue/format/limits.ts";
-import type { ShardPart, SnapshotPart } from "../../server/queue/format/machine_snapshot.ts";
+import { DEFAULT_LIMITS } from "../../format/limits.ts";
+import type { ShardPart, SnapshotPart } from "../../format/machine_snapshot.ts";
 import {
   type Command,
   FEATURE_LEVEL,

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { QueueInfo } from "../../server/queue/format/queue_info.ts";
-import { OWN_ROUTING_KEY } from "../../server/queue/format/setting_kinds.ts";
-import { topicNameOf, topicTarget } from "../../server/queue/format/topic.ts";
-import { forwardPrefixOf } from "../../server/queue/routing/dead_letter_route.ts";
+import type { QueueInfo } from "../../format/queue_info.ts";
+import { OWN_ROUTING_KEY } from "../../format/setting_kinds.ts";
+import { topicNameOf, topicTarget } from "../../format/topic.ts";
+import { forwardPrefixOf } from "../../format/rules/dead_letter_route.ts";
 import type { Planner } from "./planner.ts";
 import { targetsOf } from "./settings.ts";
 

@@ -5,18 +5,18 @@
  * @module
  */
 
-import type { Policy, QueueInfo } from "../../server/queue/format/queue_info.ts";
+import type { Policy, QueueInfo } from "../../format/queue_info.ts";
 import {
   isSameSetting,
   PORT_SETTING_NAMES,
   QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
-} from "../../server/queue/format/settings.ts";
-import { topicTarget } from "../../server/queue/format/topic.ts";
+} from "../../format/settings.ts";
+import { topicTarget } from "../../format/topic.ts";
 import { Policies } from "../../server/queue/policies/policies.ts";
-import { migratedSettings } from "../../server/queue/ports/reserved_tags.ts";
-import { forwardPrefixOf, routeTargetOf } from "../../server/queue/routing/dead_letter_route.ts";
+import { migratedSettings } from "../../format/rules/reserved_tags.ts";
+import { forwardPrefixOf, routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 import type { QueueDefinition } from "./model.ts";
 
 type SettingName = keyof QueueSettings;

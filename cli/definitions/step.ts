@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isSameSetting } from "../../server/queue/format/settings.ts";
+import { isSameSetting } from "../../format/settings.ts";
 import type { RequestOf } from "../../lib/wire/mod.ts";
 import { type Mapping, withUnit } from "./file_values.ts";
 import type { Path } from "./model.ts";

@@ -7,7 +7,7 @@
  */
 
 import type { ClusterMember } from "../../server/broker/common/config.ts";
-import { permissionProblem } from "../../server/queue/tables/permissions.ts";
+import { permissionProblem } from "../../format/rules/permissions.ts";
 import { DEFAULT_PORT, formatAddress, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { parseSize, writeSize } from "../../lib/text/sizes.ts";

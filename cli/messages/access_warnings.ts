@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { UserRecord } from "../../server/queue/format/users.ts";
+import type { UserRecord } from "../../format/users.ts";
 import { lastAdminExpiryMs } from "../../server/queue/tables/access.ts";
 import { formatTimestamp } from "./schedule_text.ts";
 

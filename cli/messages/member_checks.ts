@@ -7,7 +7,7 @@
 import { pickVoters } from "../../server/broker/common/member_rules.ts";
 import { joinBlocker, unknownNodeProblem } from "../../server/broker/requests/member_requests.ts";
 import type { ListedNode, MemberList } from "../../server/queue/mod.ts";
-import { COMMAND_BOUNDS } from "../../server/queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../format/limits.ts";
 
 /** The node at a peer address, unless it is leaving. */
 export function nodeAt({ nodes }: MemberList, address: string): ListedNode | undefined {

@@ -5,11 +5,11 @@
  */
 
 import { type Client, parseMessageId, type QueueInfo, QueueNotFoundError } from "../../mod.ts";
-import { deadLetterQueueOf } from "../../server/queue/format/queue_name.ts";
+import { deadLetterQueueOf } from "../../format/queue_name.ts";
 import { closestWord } from "../../lib/text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
-import { describeRoute } from "../../server/queue/routing/dead_letter_route.ts";
+import { describeRoute } from "../../format/rules/dead_letter_route.ts";
 import { intendedTopic, topicHint } from "./topic_lookup.ts";
 
 /** Timeout for looking up a hint, which is not worth a longer wait. */

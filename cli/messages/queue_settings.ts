@@ -8,14 +8,14 @@ import {
   COMPATIBILITY_SETTINGS,
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
-} from "../../server/queue/format/setting_descriptions.ts";
+} from "../../format/setting_descriptions.ts";
 import {
   isSameSetting,
   type PortSettingName,
   QUEUE_SETTINGS,
   queueSettings,
-} from "../../server/queue/format/settings.ts";
-import { withoutReservedTags } from "../../server/queue/ports/reserved_tags.ts";
+} from "../../format/settings.ts";
+import { withoutReservedTags } from "../../format/rules/reserved_tags.ts";
 import type { QueueSettings } from "../../mod.ts";
 import { parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
 import { writeRate } from "../../lib/text/rates.ts";
@@ -36,7 +36,7 @@ import {
   toggleFlag,
 } from "../flags/flags.ts";
 import { formatBytes, formatMany, formatMs, oneLine } from "../terminal/format.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 
 /** The ports maintain their settings, so those have no flags. */
 type Name = Exclude<keyof QueueSettings, PortSettingName>;

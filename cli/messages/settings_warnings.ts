@@ -12,12 +12,12 @@ import {
   type QueueSettings,
   TopicNotFoundError,
 } from "../../mod.ts";
-import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
+import { isDeadLetterQueue } from "../../format/queue_name.ts";
 import { formatMs } from "../terminal/format.ts";
 import {
   missingDeadLetterTopicMessage,
   routeTargetOf,
-} from "../../server/queue/routing/dead_letter_route.ts";
+} from "../../format/rules/dead_letter_route.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(

@@ -15,7 +15,7 @@ import {
   type TopicInfo,
   TopicNotFoundError,
 } from "../../mod.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 
 /** Timeout for looking up a hint, which is not worth a longer wait. */
 const HINT_TIMEOUT_MS = 1_000;

@@ -5,7 +5,7 @@
  */
 
 import type { Subscription, TopicInfo } from "../../mod.ts";
-import { withoutReservedTags } from "../../server/queue/ports/reserved_tags.ts";
+import { withoutReservedTags } from "../../format/rules/reserved_tags.ts";
 import { describeFilter } from "../../lib/text/subscriptions.ts";
 import { writeTags } from "../../lib/text/tags.ts";
 import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";

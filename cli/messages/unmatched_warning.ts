@@ -6,7 +6,7 @@
  */
 
 import type { MessageHeaders, Topic } from "../../mod.ts";
-import { ROUTING_KEY_HEADER } from "../../server/queue/format/topic.ts";
+import { ROUTING_KEY_HEADER } from "../../format/topic.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
 /** The number of distinct sets of headers that are checked, which bounds the cost for a stream. */

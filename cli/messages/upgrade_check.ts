@@ -4,7 +4,7 @@
  * @module
  */
 
-import { LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { formatMany } from "../terminal/format.ts";
 import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.ts";
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";

@@ -5,7 +5,7 @@
  */
 
 import { VirtualHost } from "../../server/ports/amqp/common/virtual_host.ts";
-import { matches } from "../../server/queue/routing/glob.ts";
+import { matches } from "../../format/rules/glob.ts";
 import type { ListedQueue } from "../definitions/rabbitmq/mod.ts";
 import { UsageError } from "../terminal/failures.ts";
 import type { MovedQueue } from "./dialect.ts";

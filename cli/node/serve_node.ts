@@ -19,7 +19,7 @@ import {
   startNode,
 } from "../../server/broker/mod.ts";
 import { listenOn } from "../../server/broker/common/listen_error.ts";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
 import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";

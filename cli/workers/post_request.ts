@@ -7,7 +7,7 @@
 import type { Delivery } from "../../mod.ts";
 import { deliveryHeaders, jobHeaders } from "../../server/ports/http/api/message_headers.ts";
 import { httpLimits } from "../../server/ports/http/common/limits.ts";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { RequestHeader } from "../../lib/wire/mod.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { webhookHeaders, webhookId } from "./webhook_signature.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../server/queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../format/topic.ts";
 import type { Delivery } from "../../mod.ts";
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { withTimeout } from "../../lib/runtime/waiting.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { MemberPlace } from "../../server/queue/format/job_batch.ts";
-import type { JobState } from "../../server/queue/format/job_status.ts";
+import type { MemberPlace } from "../../format/job_batch.ts";
+import type { JobState } from "../../format/job_status.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import { argumentRangeError, argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { findMemberPlaces } from "./batch_requests.ts";

@@ -14,7 +14,7 @@ import {
   markToken,
   type MemberPlace,
   parseTicket,
-} from "../../server/queue/format/job_batch.ts";
+} from "../../format/job_batch.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentRangeError,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Cooldown } from "../../server/queue/format/machine_snapshot.ts";
+import type { Cooldown } from "../../format/machine_snapshot.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import { argumentTypeError, COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "./core.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Verb } from "../../server/queue/tables/permissions.ts";
+import type { Verb } from "../../format/rules/permissions.ts";
 import {
   ErrorCode,
   type PartitionInfo,

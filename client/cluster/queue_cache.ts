@@ -4,9 +4,9 @@
  * @module
  */
 
-import { FEATURES, LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
-import type { Setting } from "../../server/queue/format/setting_kinds.ts";
-import type { GivenSettings } from "../../server/queue/format/settings.ts";
+import { FEATURES, LEVEL_VERSIONS } from "../../format/feature_level.ts";
+import type { Setting } from "../../format/setting_kinds.ts";
+import type { GivenSettings } from "../../format/settings.ts";
 import {
   ErrorCode,
   QUEUE_SETTINGS,
@@ -26,9 +26,9 @@ import {
 } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-import type { Tags } from "../../server/queue/format/tags.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
-import type { Verb } from "../../server/queue/tables/permissions.ts";
+import type { Tags } from "../../format/tags.ts";
+import { topicNameOf } from "../../format/topic.ts";
+import type { Verb } from "../../format/rules/permissions.ts";
 import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
 import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { GivenSettings } from "../../server/queue/format/settings.ts";
+import type { GivenSettings } from "../../format/settings.ts";
 import { untilAborted } from "../../lib/runtime/waiting.ts";
 import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { Deadline } from "../common/deadline.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Resource } from "../../server/queue/format/resources.ts";
+import type { Resource } from "../../format/resources.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { ErrorCode, type ErrorReply, isRetryable } from "../../lib/wire/mod.ts";
 

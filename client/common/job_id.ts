@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CUSTOM_ID_HEADER, customIdProblem } from "../../server/queue/format/job_record.ts";
+import { CUSTOM_ID_HEADER, customIdProblem } from "../../format/job_record.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentTypeError,

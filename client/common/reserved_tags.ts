@@ -4,9 +4,9 @@
  * @module
  */
 
-import { type EntryKind, reservedNamesIn } from "../../server/queue/ports/reserved_tags.ts";
-import type { GivenSettings } from "../../server/queue/format/settings.ts";
-import type { Tags } from "../../server/queue/format/tags.ts";
+import { type EntryKind, reservedNamesIn } from "../../format/rules/reserved_tags.ts";
+import type { GivenSettings } from "../../format/settings.ts";
+import type { Tags } from "../../format/tags.ts";
 import { warnOnce } from "./warnings.ts";
 
 type Tagging = Pick<GivenSettings, "tags" | "changeTags">;

@@ -32,7 +32,7 @@ import type { LeaseEnd } from "./partition_leases.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { QueueWatch } from "../cluster/queue_watch.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
-import { jobSettingsOf } from "../../server/queue/format/job_status.ts";
+import { jobSettingsOf } from "../../format/job_status.ts";
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 

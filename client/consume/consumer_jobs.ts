@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { JobSettings } from "../../server/queue/format/job_status.ts";
+import type { JobSettings } from "../../format/job_status.ts";
 import { ErrorCode, isRetryable, type PushOf, type TypedRequest } from "../../lib/wire/mod.ts";
 import { asFlowMQError, needsAttach } from "../common/errors.ts";
 import { atEndOfTurn } from "../common/turn.ts";

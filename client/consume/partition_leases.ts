@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { JobSettings } from "../../server/queue/format/job_status.ts";
+import type { JobSettings } from "../../format/job_status.ts";
 import {
   encodeUtf8,
   ErrorCode,

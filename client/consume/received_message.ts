@@ -16,11 +16,11 @@ import {
   placeOfId,
   withoutCheckpoint,
 } from "../../lib/wire/mod.ts";
-import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../server/queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOf } from "../publish/batch_membership.ts";
-import { customIdOf } from "../../server/queue/format/job_record.ts";
+import { customIdOf } from "../../format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
 
 /** A placeholder for a value that has not been decoded yet. */

@@ -4,12 +4,8 @@
  * @module
  */
 
-import {
-  type FoundJob,
-  isPendingJob,
-  LOST_MESSAGE_CAUSE,
-} from "../../server/queue/format/job_status.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { type FoundJob, isPendingJob, LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode, type PartitionInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";

@@ -4,12 +4,8 @@
  * @module
  */
 
-import {
-  type FoundJob,
-  isPendingJob,
-  type JobState,
-} from "../../server/queue/format/job_status.ts";
-import type { DeathReason } from "../../server/queue/format/transfer.ts";
+import { type FoundJob, isPendingJob, type JobState } from "../../format/job_status.ts";
+import type { DeathReason } from "../../format/transfer.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";

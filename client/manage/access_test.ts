@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { createHash } from "node:crypto";
 import { outcomeOf } from "../../lib/runtime/_testing.ts";
-import type { UserRecord } from "../../server/queue/format/users.ts";
+import type { UserRecord } from "../../format/users.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { CANCELLATION_BOUNDS } from "../../server/queue/format/cancellation.ts";
-import { isPendingJob } from "../../server/queue/format/job_status.ts";
+import { CANCELLATION_BOUNDS } from "../../format/cancellation.ts";
+import { isPendingJob } from "../../format/job_status.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { withFreshQueue } from "../cluster/partitions.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { ListedNode, MemberList } from "../../server/queue/format/member_list.ts";
+import type { ListedNode, MemberList } from "../../format/member_list.ts";
 import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages.ts";
-import { COMMAND_BOUNDS } from "../../server/queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../format/limits.ts";
 import {
   argumentTypeError,
   type ClusterMetadata,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { deadLetterQueueOf } from "../../server/queue/format/queue_name.ts";
+import { deadLetterQueueOf } from "../../format/queue_name.ts";
 import {
   belongsTo,
   ErrorCode,

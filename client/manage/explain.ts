@@ -43,7 +43,7 @@ import { clusterMetadata, nodeStatus } from "./nodes.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { type PeekedMessage, peekQueue } from "./peek.ts";
 import { type PartitionActivity, queueActivity, queueReport } from "./queue_report.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import { topicRequest } from "../topics/topic_requests.ts";
 import { explainTopic } from "../topics/topic_explanation.ts";
 

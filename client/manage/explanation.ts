@@ -17,9 +17,9 @@ import { electorateOf, marginOf, type Replica } from "../../lib/health/quorum.ts
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
-import type { Resource, Verdict } from "../../server/queue/format/resources.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
-import { LOST_MESSAGE_CAUSE } from "../../server/queue/format/job_status.ts";
+import type { Resource, Verdict } from "../../format/resources.ts";
+import { topicNameOf } from "../../format/topic.ts";
+import { LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
 
 /**
  * - `empty`: there is nothing to deliver;

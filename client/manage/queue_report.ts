@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Cooldown } from "../../server/queue/format/machine_snapshot.ts";
+import type { Cooldown } from "../../format/machine_snapshot.ts";
 import {
   ErrorCode,
   hasByteLimit,
@@ -15,7 +15,7 @@ import {
   type QueueSettings,
   type ReplyTo,
 } from "../../lib/wire/mod.ts";
-import type { Verb } from "../../server/queue/tables/permissions.ts";
+import type { Verb } from "../../format/rules/permissions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";

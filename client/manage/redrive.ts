@@ -4,12 +4,8 @@
  * @module
  */
 
-import type {
-  RedriveDetails,
-  RedriveInfo,
-  RedriveState,
-} from "../../server/queue/format/redrive.ts";
-import type { DeathReason } from "../../server/queue/format/transfer.ts";
+import type { RedriveDetails, RedriveInfo, RedriveState } from "../../format/redrive.ts";
+import type { DeathReason } from "../../format/transfer.ts";
 import {
   argumentTypeError,
   belongsTo,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { DeathReason } from "../../server/queue/format/transfer.ts";
+import type { DeathReason } from "../../format/transfer.ts";
 import {
   ErrorCode,
   freeCapacity,

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../server/queue/format/limits.ts";
-import type { SkipCause } from "../../server/queue/format/redrive.ts";
+import { COMMAND_BOUNDS } from "../../format/limits.ts";
+import type { SkipCause } from "../../format/redrive.ts";
 import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import {
   FlowMQError,

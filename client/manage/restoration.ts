@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Subscription } from "../../server/queue/format/topic.ts";
+import type { Subscription } from "../../format/topic.ts";
 import {
   argumentTypeError,
   type QueueInfo,

@@ -16,7 +16,7 @@ import {
   type ScheduleTiming,
   withoutRequestHeaders,
 } from "../../lib/wire/mod.ts";
-import type { ScheduledMessage } from "../../server/queue/format/schedule.ts";
+import type { ScheduledMessage } from "../../format/schedule.ts";
 import {
   encodeProperties,
   type MessageProperties,

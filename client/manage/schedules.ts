@@ -14,7 +14,7 @@ import {
   type ScheduleTiming,
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
-import type { Verb } from "../../server/queue/tables/permissions.ts";
+import type { Verb } from "../../format/rules/permissions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";

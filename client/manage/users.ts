@@ -11,7 +11,7 @@ import {
   USER_LIMITS,
   type UserLimits,
   type UserRecord,
-} from "../../server/queue/format/users.ts";
+} from "../../format/users.ts";
 import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 import {
   argumentRangeError,

@@ -12,7 +12,7 @@ import {
   type Published,
   readMessageDetails,
 } from "../../lib/wire/mod.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import type { Completion, PartitionName } from "./completions.ts";
 import { FlowMQError } from "../common/errors.ts";

@@ -10,7 +10,7 @@ import {
   JobBatchHeader,
   type Membership,
   parseMembership,
-} from "../../server/queue/format/job_batch.ts";
+} from "../../format/job_batch.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import {
   argumentRangeError,

@@ -31,7 +31,7 @@ import {
   ownJobId,
   uniqueTimeOf,
 } from "./message_properties.ts";
-import type { Membership } from "../../server/queue/format/job_batch.ts";
+import type { Membership } from "../../format/job_batch.ts";
 import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
 import { withJobId } from "../common/job_id.ts";

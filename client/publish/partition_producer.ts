@@ -71,7 +71,7 @@ import {
   unsupportedExtension,
 } from "./rejected_messages.ts";
 import { isTemporaryRejection, SendBackoff } from "./send_backoff.ts";
-import { TOPIC_PREFIX } from "../../server/queue/format/topic.ts";
+import { TOPIC_PREFIX } from "../../format/topic.ts";
 import { SendWindow } from "./send_window.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { ErrorCode, partitionOfKey } from "../../lib/wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
-import { queueSettings } from "../../server/queue/format/settings.ts";
+import { queueSettings } from "../../format/settings.ts";
 import { errorReply, type ReceivedPublish, takeInOrder } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import {

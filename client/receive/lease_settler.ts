@@ -34,7 +34,7 @@ import { atEndOfTurn } from "../common/turn.ts";
 import { type AckResult, withReason } from "../consume/settle_batch.ts";
 import { type SettleFields, SettleList } from "../consume/settle_list.ts";
 import { checkPublishOption, checkResultSchema, resultToStore } from "../consume/ack_content.ts";
-import { jobSettingsOf } from "../../server/queue/format/job_status.ts";
+import { jobSettingsOf } from "../../format/job_status.ts";
 import { type LeaseIdParts, parseLeaseId } from "./lease_id.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { encodeResult } from "../typed/job_result.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { GivenSettings } from "../../server/queue/format/settings.ts";
+import type { GivenSettings } from "../../format/settings.ts";
 import { ErrorCode, type QueueInfo, replyQueueOf } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";

@@ -44,7 +44,7 @@ import type { Publisher, PublishOptions } from "../publish/publisher.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { ReplyQueue } from "./reply_queue.ts";
 import { RequestFailedError } from "./request_failed.ts";
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 
 /** Options for `request()`. */
 export interface RequestOptions

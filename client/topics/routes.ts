@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { TopicInfo } from "../../server/queue/format/topic.ts";
+import type { TopicInfo } from "../../format/topic.ts";
 import { argumentTypeError, type MessageHeaders, requestLimits } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";

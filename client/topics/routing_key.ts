@@ -4,11 +4,7 @@
  * @module
  */
 
-import {
-  ROUTING_KEY_HEADER,
-  routingKeyProblem,
-  topicNameOf,
-} from "../../server/queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem, topicNameOf } from "../../format/topic.ts";
 import {
   argumentTypeError,
   checkHeaders,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { TopicInfo } from "../../server/queue/format/topic.ts";
+import type { TopicInfo } from "../../format/topic.ts";
 import { formatCount, formatMany } from "../../lib/text/counts.ts";
 
 interface TopicExplanation {

@@ -5,7 +5,7 @@
  */
 
 import { warnOfReservedTags } from "../common/reserved_tags.ts";
-import type { TagChanges, Tags } from "../../server/queue/format/tags.ts";
+import type { TagChanges, Tags } from "../../format/tags.ts";
 import {
   type Subscription,
   type SubscriptionFilter,
@@ -14,7 +14,7 @@ import {
   type TopicInfo,
   topicNameOf,
   topicNotFoundMessage,
-} from "../../server/queue/format/topic.ts";
+} from "../../format/topic.ts";
 import {
   argumentTypeError,
   ErrorCode,

@@ -33,7 +33,7 @@ import type { LeaseEnd } from "../consume/partition_leases.ts";
 import { awaitMessages } from "../receive/long_poll.ts";
 import { Slots } from "./slots.ts";
 import type { CheckedWorkOptions } from "./work_options.ts";
-import { jobSettingsOf } from "../../server/queue/format/job_status.ts";
+import { jobSettingsOf } from "../../format/job_status.ts";
 
 /** The long-poll duration. */
 const POLL_MS = 60_000;

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parse, parseAll } from "@std/yaml";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdict } from "../../server/queue/format/resources.ts";
+import type { Verdict } from "../../format/resources.ts";
 import { formatNodeIds } from "../text/counts.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";

@@ -4,11 +4,7 @@
  * @module
  */
 
-import {
-  isNearlyFull,
-  type JobMemory,
-  type JobMemoryPool,
-} from "../../server/queue/format/resources.ts";
+import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../../format/resources.ts";
 import { formatBytes } from "../text/sizes.ts";
 
 export interface JobMemoryProblem {

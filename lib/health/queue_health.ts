@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../server/queue/format/queue_name.ts";
+import { isDeadLetterQueue } from "../../format/queue_name.ts";
 import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { queueSettings } from "../../server/queue/format/settings.ts";
+import { queueSettings } from "../../format/settings.ts";
 import { conditionOf, consumersOf, needsAttention, type QueueFacts } from "./queue_health.ts";
 
 const NOW_MS = 100_000_000;

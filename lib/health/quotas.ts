@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QuotaUse, Verdict } from "../../server/queue/format/resources.ts";
+import type { QuotaUse, Verdict } from "../../format/resources.ts";
 import { withLargestQueues } from "../text/memory_use.ts";
 import { formatBytes } from "../text/sizes.ts";
 import type { NodeStatus } from "../wire/mod.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { topicNameOf } from "../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../format/topic.ts";
 import { describeCorruptTransit } from "../text/corruption_advice.ts";
 import { formatMany } from "../text/counts.ts";
 import type { TransitBacklog, TransitStatus } from "../wire/mod.ts";

@@ -63,18 +63,18 @@ export {
   SettleOperation,
   SettleStatus,
   SHARED_CONSUMER_ID,
-} from "../../server/queue/format/commands.ts";
-export { translateId } from "../../server/queue/tables/foreign_ids.ts";
-export type { PartitionStats } from "../../server/queue/partition/partition_stats.ts";
-export type { PartitionInfo, QueueInfo } from "../../server/queue/format/queue_info.ts";
-export type { Duplicate, ProducerPosition } from "../../server/queue/format/replies.ts";
-export type { ScheduleInfo, ScheduleTiming } from "../../server/queue/format/schedule.ts";
+} from "../../format/commands.ts";
+export { translateId } from "../../format/rules/foreign_ids.ts";
+export type { PartitionStats } from "../../format/views/partition_stats.ts";
+export type { PartitionInfo, QueueInfo } from "../../format/queue_info.ts";
+export type { Duplicate, ProducerPosition } from "../../format/replies.ts";
+export type { ScheduleInfo, ScheduleTiming } from "../../format/schedule.ts";
 export {
   hasByteLimit,
   QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
-} from "../../server/queue/format/settings.ts";
-export type { TransferTarget } from "../../server/queue/format/transfer.ts";
+} from "../../format/settings.ts";
+export type { TransferTarget } from "../../format/transfer.ts";
 export * from "./commands/job_results.ts";
-export { JOB_ID_HEADER, placeOfId } from "../../server/queue/format/job_record.ts";
+export { JOB_ID_HEADER, placeOfId } from "../../format/job_record.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { type CommandDeclaration, COMMANDS } from "../../server/queue/format/command_table.ts";
+import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
 import {
   publishDebounced,
   publishExtended,

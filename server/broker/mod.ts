@@ -27,6 +27,6 @@ export type { LatencyCounts } from "./common/latency_histogram.ts";
 export type { RejectionReason } from "./shard/shard_counters.ts";
 export type { MeasureRequest, PartitionMeasures, ShardMeasures } from "./shard/shard_measures.ts";
 export type { ThreadMeasures } from "./threads/node_thread.ts";
-export { version } from "./common/version.ts";
+export { version } from "../../format/release/version.ts";
 export type { BufferAccount, BufferMeasures, BufferPool } from "./listeners/buffer_pool.ts";
 export type { PortConnection, PortMeasures } from "./listeners/port.ts";

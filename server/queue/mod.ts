@@ -78,13 +78,13 @@
  */
 
 export { lastAdminExpiryMs } from "./tables/access.ts";
-export type { StoredUser, UserChanges, UserRecord } from "./format/users.ts";
-export type { AccessKey } from "./format/users.ts";
-export type { Verb } from "./tables/permissions.ts";
+export type { StoredUser, UserChanges, UserRecord } from "../../format/users.ts";
+export type { AccessKey } from "../../format/users.ts";
+export type { Verb } from "../../format/rules/permissions.ts";
 export { batchesIn } from "./structures/batch_index.ts";
 export { indexByName } from "./catalog/catalog_queue.ts";
-export { COMMANDS, declarationOf } from "./format/command_table.ts";
-export * from "./format/commands.ts";
+export { COMMANDS, declarationOf } from "../../format/command_table.ts";
+export * from "../../format/commands.ts";
 export type { Deliveries, Effects, RevokedLogins } from "./messages/effects.ts";
 export {
   type Feature,
@@ -92,41 +92,41 @@ export {
   FEATURES,
   hasFeature,
   LEVEL_VERSIONS,
-} from "./format/feature_level.ts";
-export { translateId } from "./tables/foreign_ids.ts";
-export { DEFAULT_LIMITS, type MachineLimits } from "./format/limits.ts";
+} from "../../format/feature_level.ts";
+export { translateId } from "../../format/rules/foreign_ids.ts";
+export { DEFAULT_LIMITS, type MachineLimits } from "../../format/limits.ts";
 export { LiveEntries } from "./partition/live_entries.ts";
 export { type MachineRestorer, type PartitionMove, ShardMachine } from "./machine/machine.ts";
 export { type DryRunResult, RestoreDryRun } from "./machine/restore_dry_run.ts";
 export type { MachineCapture } from "./machine/machine_capture.ts";
-export type { SnapshotPart } from "./format/machine_snapshot.ts";
+export type { SnapshotPart } from "../../format/machine_snapshot.ts";
 export type { LiveCounts } from "./partition/live_counts.ts";
 export { replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./catalog/queue_links.ts";
 export { columnsOf, type DedupWindow, EVERY_PLACE } from "./messages/dedup_windows.ts";
-export type * from "./partition/message_view.ts";
-export type * from "./keys/key_counts.ts";
+export type * from "../../format/views/message_view.ts";
+export type * from "../../format/views/key_counts.ts";
 export { laneKey, type TransferLane } from "./tables/outbox.ts";
-export type { PartitionStats } from "./partition/partition_stats.ts";
+export type { PartitionStats } from "../../format/views/partition_stats.ts";
 export { type PartitionTask, taskCommand } from "./catalog/partition_task.ts";
 export type { PartitionView } from "./partition/partition_view.ts";
 export { Tally } from "./messages/tally.ts";
-export type * from "./format/member_list.ts";
-export type * from "./format/queue_info.ts";
+export type * from "../../format/member_list.ts";
+export type * from "../../format/queue_info.ts";
 export {
   deadLetterQueueOf,
   isDeadLetterQueue,
   queueNameProblem,
   sourceQueueOf,
-} from "./format/queue_name.ts";
-export { areReplyQueueSettings, isReplyQueue } from "./format/reply_queue.ts";
-export type { RetiredPartition } from "./format/machine_snapshot.ts";
-export type { Duplicate, ProducerPosition, Reply } from "./format/replies.ts";
-export type * from "./format/redrive.ts";
-export type * from "./format/schedule.ts";
-export { levelOfScheduled } from "./format/schedule.ts";
+} from "../../format/queue_name.ts";
+export { areReplyQueueSettings, isReplyQueue } from "../../format/reply_queue.ts";
+export type { RetiredPartition } from "../../format/machine_snapshot.ts";
+export type { Duplicate, ProducerPosition, Reply } from "../../format/replies.ts";
+export type * from "../../format/redrive.ts";
+export type * from "../../format/schedule.ts";
+export { levelOfScheduled } from "../../format/schedule.ts";
 export type { SessionInfo } from "./sessions/session_table.ts";
 export { isSameSchedule, scheduleTimingProblem } from "./machine/schedule_commands.ts";
-export type { Subscription, TopicInfo } from "./format/topic.ts";
+export type { Subscription, TopicInfo } from "../../format/topic.ts";
 export {
   levelOfSettings,
   nonDefaultSettings,
@@ -134,8 +134,8 @@ export {
   queueSettings,
   queueSettingsProblem,
   settingsConflict,
-} from "./format/settings.ts";
-export type * from "./format/transfer.ts";
+} from "../../format/settings.ts";
+export type * from "../../format/transfer.ts";
 export {
   areSameJobSettings,
   type FoundJob,
@@ -143,12 +143,12 @@ export {
   type JobSettings,
   jobSettingsOf,
   type LocatedJob,
-} from "./format/job_status.ts";
-export type { StoredResult } from "./format/job_record.ts";
-export { type JobMemory, visibleJobMemory } from "./format/resources.ts";
+} from "../../format/job_status.ts";
+export type { StoredResult } from "../../format/job_record.ts";
+export { type JobMemory, visibleJobMemory } from "../../format/resources.ts";
 export { ANY_JOB } from "./features/job_table.ts";
 export { batchBytes, ROW_BYTES } from "./memory/memory_costs.ts";
-export type { QueueMemory } from "./format/queue_info.ts";
+export type { QueueMemory } from "../../format/queue_info.ts";
 export { POLICIES_MAX } from "./policies/policies.ts";
 export { Tenants } from "./policies/tenants.ts";
 export type { TableUse } from "./memory/table_shares.ts";

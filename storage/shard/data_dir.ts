@@ -24,7 +24,7 @@ import {
 } from "../../lib/runtime/file_system.ts";
 import { asFailure, attempt, makeDirectoryDurable, syncDirectory } from "../files/failures.ts";
 import { copyOf, MirroredFile } from "../files/mirrored_file.ts";
-import type { MemberList } from "../../server/queue/format/member_list.ts";
+import type { MemberList } from "../../format/member_list.ts";
 import { removeJournals, replayJournals } from "../log/journal_recovery.ts";
 import { DamagedLog } from "../log/damaged_log.ts";
 import { readHardState } from "./hard_state.ts";

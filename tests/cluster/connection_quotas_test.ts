@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { QueueHost } from "../../client/queue_host.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
-import { limitsOf } from "../../server/queue/format/users.ts";
+import { limitsOf } from "../../format/users.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { type Client, FlowMQError, RequestFailedError } from "../../mod.ts";
-import { deathHistoryOf } from "../../server/queue/format/transfer.ts";
+import { deathHistoryOf } from "../../format/transfer.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 

@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
 import { connect, FlowMQError } from "../../mod.ts";
-import { passwordOf } from "../../server/queue/format/users.ts";
+import { passwordOf } from "../../format/users.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { hashPassword } from "../../lib/wire/format/password_hash.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";

@@ -19,7 +19,7 @@ import {
   Topics,
   Users,
 } from "../../mod.ts";
-import { type Verb, VERBS } from "../../server/queue/tables/permissions.ts";
+import { type Verb, VERBS } from "../../format/rules/permissions.ts";
 import { insertNumbers, openSqlite } from "../outbox/databases.ts";
 import { DEPRECATED_METHODS } from "./deprecated_methods.ts";
 import { addFormerNode } from "./former_node.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { membersOf } from "../../server/broker/cluster/_testing.ts";
 import { silentLogger } from "../../server/broker/common/logger.ts";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { PeerNetwork } from "../../server/broker/peers/peer_network.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";

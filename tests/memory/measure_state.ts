@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { Command, MessageDetails } from "../../server/queue/format/commands.ts";
-import { FEATURE_LEVEL } from "../../server/queue/format/feature_level.ts";
-import { type GivenSettings, queueSettings } from "../../server/queue/format/settings.ts";
+import type { Command, MessageDetails } from "../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../format/feature_level.ts";
+import { type GivenSettings, queueSettings } from "../../format/settings.ts";
 import { SettleOperation, ShardMachine } from "../../server/queue/mod.ts";
-import { JobBatchHeader } from "../../server/queue/format/job_batch.ts";
+import { JobBatchHeader } from "../../format/job_batch.ts";
 import { ticketOf } from "../../server/queue/_model/batch_shard.ts";
 
 const COUNT = 200_000;

@@ -59,7 +59,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       find: "bytes.set(result, errorAt + error.length + progress.length);",
       replace: "bytes.set(result, errorAt + error.length);",
     }, {
-      file: "server/queue/format/job_record.ts",
+      file: "format/job_record.ts",
       find: "return at + RECORD_HEAD_BYTES + detailBytesAt(view, at);",
       replace: "return at + RECORD_HEAD_BYTES;",
     }],

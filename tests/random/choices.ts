@@ -9,8 +9,8 @@
  */
 
 import type { MessageProperties, PublishOptions } from "../../client/mod.ts";
-import type { GivenSettings } from "../../server/queue/format/settings.ts";
-import type { SubscriptionFilter, TopicOptions } from "../../server/queue/format/topic.ts";
+import type { GivenSettings } from "../../format/settings.ts";
+import type { SubscriptionFilter, TopicOptions } from "../../format/topic.ts";
 import type { Random } from "../simulation/world/random.ts";
 
 export const QUEUES: readonly string[] = ["a", "b", "c"];

@@ -10,8 +10,8 @@
  */
 
 import type { MessageProperties, Receipt } from "../../client/mod.ts";
-import type { Feed } from "../../server/queue/format/feeds.ts";
-import type { SubscriptionFilter } from "../../server/queue/format/topic.ts";
+import type { Feed } from "../../format/feeds.ts";
+import type { SubscriptionFilter } from "../../format/topic.ts";
 import type { World } from "../simulation/world/world.ts";
 import type { Outcome } from "./calls.ts";
 import { type Effect, QueueHistory } from "./queue_history.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Client } from "../../client/mod.ts";
-import { type GivenSettings, queueSettings } from "../../server/queue/format/settings.ts";
+import { type GivenSettings, queueSettings } from "../../format/settings.ts";
 import { JOB_IDS, KEYS, QUEUES, TOPICS } from "./choices.ts";
 import type { Operation, Run } from "./run.ts";
 

@@ -6,11 +6,7 @@
  * @module
  */
 
-import {
-  type GivenSettings,
-  type QueueSettings,
-  queueSettings,
-} from "../../server/queue/format/settings.ts";
+import { type GivenSettings, type QueueSettings, queueSettings } from "../../format/settings.ts";
 
 /** An operation that affects the messages that were published before it ended. */
 export interface Effect {

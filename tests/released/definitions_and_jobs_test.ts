@@ -8,7 +8,7 @@
 import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
 import * as amqplib from "npm:amqplib@2.4.4";
 import type { Client } from "../../mod.ts";
-import { FEATURE_LEVEL } from "../../server/queue/format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";

@@ -7,7 +7,7 @@
 
 import { assert, assertEquals, assertInstanceOf, assertNotInstanceOf } from "@std/assert";
 import { stripVTControlCharacters } from "node:util";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { Client } from "../../client/client.ts";
 import type * as HttpPort from "../cluster/http_port.ts";
 import type * as Cluster from "../cluster/test_cluster.ts";

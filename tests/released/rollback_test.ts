@@ -6,9 +6,9 @@
  */
 
 import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { version as currentVersion } from "../../server/broker/common/version.ts";
+import { version as currentVersion } from "../../format/release/version.ts";
 import type { LocalNode, LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
-import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../server/queue/format/feature_level.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
 import { releases } from "./released_version.ts";

@@ -10,16 +10,12 @@
 
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { type CommandDeclaration, COMMANDS } from "../../server/queue/format/command_table.ts";
-import type { Command, CommandMeta } from "../../server/queue/format/commands.ts";
-import { FEATURES } from "../../server/queue/format/feature_level.ts";
-import type { SnapshotPart } from "../../server/queue/format/machine_snapshot.ts";
-import { hasQuotas } from "../../server/queue/format/queue_info.ts";
-import {
-  levelOfSettings,
-  type QueueSettings,
-  queueSettings,
-} from "../../server/queue/format/settings.ts";
+import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
+import type { Command, CommandMeta } from "../../format/commands.ts";
+import { FEATURES } from "../../format/feature_level.ts";
+import type { SnapshotPart } from "../../format/machine_snapshot.ts";
+import { hasQuotas } from "../../format/queue_info.ts";
+import { levelOfSettings, type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { ShardMachine } from "../../server/queue/machine/machine.ts";
 import { hashAll } from "../../server/queue/machine/state_hash.ts";
 import { Model } from "../../server/queue/_model/model.ts";

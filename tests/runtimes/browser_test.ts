@@ -6,7 +6,7 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { silentLogger } from "../../server/broker/mod.ts";
-import { version } from "../../server/broker/common/version.ts";
+import { version } from "../../format/release/version.ts";
 import { serveHttp } from "../../server/ports/http/mod.ts";
 import { connect } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

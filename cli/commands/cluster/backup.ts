@@ -18,7 +18,7 @@ import { formatBytes, formatCount, formatMany, formatMs } from "../../terminal/f
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
-import { hasFeature } from "../../../server/queue/format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** How often a backup to a file is attempted if the node that it reads from fails. */
 const attemptsMax = 3;

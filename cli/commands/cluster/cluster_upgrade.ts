@@ -4,9 +4,9 @@
  * @module
  */
 
-import { version } from "../../../server/broker/common/version.ts";
+import { version } from "../../../format/release/version.ts";
 import type { Client } from "../../../mod.ts";
-import { LEVEL_VERSIONS } from "../../../server/queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { healthOf } from "../../../lib/health/cluster_health.ts";
 import {

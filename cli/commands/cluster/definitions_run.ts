@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasCode } from "../../../client/internal.ts";
 import type { Client } from "../../../mod.ts";
-import { topicTarget } from "../../../server/queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { readState } from "../../definitions/cluster_state.ts";
 import { type LineFinding, writeText } from "../../definitions/document.ts";

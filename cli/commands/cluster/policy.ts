@@ -10,11 +10,8 @@ import {
   scaledQuotaProblems,
 } from "../../../lib/health/quotas.ts";
 import type { PolicyInfo, QueueSettings } from "../../../mod.ts";
-import { QUOTA_FIELDS, statedQuotas } from "../../../server/queue/format/queue_info.ts";
-import {
-  POLICY_DEFAULT_NAMES,
-  POLICY_LIMIT_NAMES,
-} from "../../../server/queue/policies/policy_rules.ts";
+import { QUOTA_FIELDS, statedQuotas } from "../../../format/queue_info.ts";
+import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../format/rules/policy_rules.ts";
 import { formatBytes, writeSize } from "../../../lib/text/sizes.ts";
 import { flagName } from "../../flags/arguments.ts";
 import { integerFlag, sizeFlag, switchFlag, textFlag } from "../../flags/flags.ts";

@@ -31,8 +31,8 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../../../server/queue/format/feature_level.ts";
-import { topicNameOf } from "../../../server/queue/format/topic.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 
 type Users = Restorer["users"];
 

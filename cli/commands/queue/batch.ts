@@ -14,7 +14,7 @@ import {
 } from "../../../mod.ts";
 import { jobJson } from "../../../server/ports/http/common/job_json.ts";
 import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
-import { cancelsMembers, isFinished, parseTicket } from "../../../server/queue/format/job_batch.ts";
+import { cancelsMembers, isFinished, parseTicket } from "../../../format/job_batch.ts";
 import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";
 import { checkMessageId, collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Client } from "../../../mod.ts";
-import { topicNameOf } from "../../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 import { fallbackWarning, intendedTopic } from "../../messages/topic_lookup.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { completionJobLines } from "./batch.ts";

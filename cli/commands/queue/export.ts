@@ -14,7 +14,7 @@ import { formatBytes, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Client } from "../../../mod.ts";
-import { JobBatchHeader } from "../../../server/queue/format/job_batch.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
 import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
 

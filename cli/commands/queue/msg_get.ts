@@ -14,7 +14,7 @@ import { switchFlag } from "../../flags/flags.ts";
 import { formatBytes, formatCount, formatMs, formatTable } from "../../terminal/format.ts";
 import { formatState } from "../../messages/message_report.ts";
 import { messageJson } from "../../../server/ports/http/common/json_forms.ts";
-import { LOST_MESSAGE_CAUSE } from "../../../server/queue/format/job_status.ts";
+import { LOST_MESSAGE_CAUSE } from "../../../format/job_status.ts";
 
 const newline = Uint8Array.of(10);
 

@@ -11,7 +11,7 @@ import {
   type Queue,
   QueueNotFoundError,
 } from "../../../mod.ts";
-import { routingKeyProblem, topicNameOf } from "../../../server/queue/format/topic.ts";
+import { routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
 import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";

@@ -5,7 +5,7 @@
  */
 
 import { parseJobId } from "../../../client/basics.ts";
-import { hasSizeLimit } from "../../../server/queue/format/settings.ts";
+import { hasSizeLimit } from "../../../format/settings.ts";
 import {
   type Client,
   type DeadLetter,
@@ -25,17 +25,13 @@ import {
   hasCode,
   redriveFailure,
 } from "../../../client/internal.ts";
-import {
-  deadLetterQueueOf,
-  isDeadLetterQueue,
-  sourceQueueOf,
-} from "../../../server/queue/format/queue_name.ts";
+import { deadLetterQueueOf, isDeadLetterQueue, sourceQueueOf } from "../../../format/queue_name.ts";
 import {
   deadLetterInfoJson,
   deadLetterJson,
 } from "../../../server/ports/http/common/json_forms.ts";
 import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
-import { COMMAND_BOUNDS } from "../../../server/queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { DEATH_REASONS, ErrorCode } from "../../../lib/wire/mod.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
@@ -48,7 +44,7 @@ import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
-import { describeRoute } from "../../../server/queue/routing/dead_letter_route.ts";
+import { describeRoute } from "../../../format/rules/dead_letter_route.ts";
 
 const sourceArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;
 

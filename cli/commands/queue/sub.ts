@@ -13,7 +13,7 @@ import {
   type Queue,
 } from "../../../mod.ts";
 import { graceMsDefault, withPermission } from "../../../client/internal.ts";
-import { QUEUE_SETTINGS } from "../../../server/queue/format/settings.ts";
+import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 import { writeDuration } from "../../../lib/text/times.ts";
 import { utf8Length } from "../../../lib/wire/format/bytes.ts";
 import { messageTimeMsMax, prefetchMax, reasonBytesMax } from "../../../lib/wire/format/limits.ts";

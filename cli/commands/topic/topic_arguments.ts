@@ -4,7 +4,7 @@
  * @module
  */
 
-import { topicNameOf } from "../../../server/queue/format/topic.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 
 export const topicArgument = { name: "TOPIC", help: "The topic: NAME or topic:NAME." } as const;
 

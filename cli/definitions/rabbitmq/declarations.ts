@@ -12,7 +12,7 @@ import {
 } from "../../../server/ports/amqp/codec/mod.ts";
 import { TABLE_DEPTH_MAX } from "../../../server/ports/amqp/codec/field_table.ts";
 import { declarationOf } from "../../../server/ports/amqp/topology/queue_declaration.ts";
-import type { Tags } from "../../../server/queue/format/tags.ts";
+import type { Tags } from "../../../format/tags.ts";
 import type { JsonObject } from "./fields.ts";
 import { isJsonObject } from "../../../lib/runtime/realms.ts";
 

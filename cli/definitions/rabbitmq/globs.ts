@@ -4,8 +4,8 @@
  * @module
  */
 
-import { nameProblem } from "../../../server/queue/format/queue_name.ts";
-import { matches, overlaps } from "../../../server/queue/routing/glob.ts";
+import { nameProblem } from "../../../format/queue_name.ts";
+import { matches, overlaps } from "../../../format/rules/glob.ts";
 import { bytesOf, type Regex } from "./regex.ts";
 import { type RegexNode, treeOf } from "./regex_tree.ts";
 

@@ -14,8 +14,8 @@
  */
 
 import { impliedSettings, settingsOf } from "../../../server/ports/amqp/topology/queue_settings.ts";
-import type { QueueSettings } from "../../../server/queue/format/settings.ts";
-import { overlaps } from "../../../server/queue/routing/glob.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
+import { overlaps } from "../../../format/rules/glob.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import { IMPORTED_POLICY_PREFIX, type PolicyDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf } from "./declarations.ts";

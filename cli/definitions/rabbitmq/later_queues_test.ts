@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import fc from "fast-check";
-import { queueSettings } from "../../../server/queue/format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { Policies } from "../../../server/queue/policies/policies.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { convertRabbitMq } from "./mod.ts";

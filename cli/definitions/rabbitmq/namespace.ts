@@ -8,10 +8,10 @@
  */
 
 import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
-import { queueNameProblem } from "../../../server/queue/format/queue_name.ts";
-import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
-import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../server/queue/format/topic.ts";
-import { overlaps } from "../../../server/queue/routing/glob.ts";
+import { queueNameProblem } from "../../../format/queue_name.ts";
+import { isReplyQueue } from "../../../format/reply_queue.ts";
+import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../format/topic.ts";
+import { overlaps } from "../../../format/rules/glob.ts";
 import { quoted } from "./fields.ts";
 
 export type ResourceKind = "queue" | "exchange";

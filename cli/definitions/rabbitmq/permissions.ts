@@ -16,7 +16,7 @@
  */
 
 import { BUILT_IN_NAMES } from "../../../server/ports/amqp/topology/exchange_declaration.ts";
-import { matches, matchesLocally } from "../../../server/queue/routing/glob.ts";
+import { matches, matchesLocally } from "../../../format/rules/glob.ts";
 import type { RabbitPermission, RabbitTopicPermission } from "./export_file.ts";
 import { quoted } from "./fields.ts";
 import { type Globs, globsOf, includes, intersection } from "./globs.ts";

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
-import { FEATURE_LEVEL } from "../../../server/queue/format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { AccessTable, userProblem } from "../../../server/queue/tables/access.ts";
-import { type Verb, VERBS } from "../../../server/queue/tables/permissions.ts";
+import { type Verb, VERBS } from "../../../format/rules/permissions.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { convertRabbitMq } from "./mod.ts";
 

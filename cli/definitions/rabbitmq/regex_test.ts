@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { matches } from "../../../server/queue/routing/glob.ts";
+import { matches } from "../../../format/rules/glob.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { globsOf } from "./globs.ts";
 import { Regex } from "./regex.ts";

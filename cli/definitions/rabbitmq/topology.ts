@@ -14,15 +14,11 @@ import {
 } from "../../../server/ports/amqp/topology/exchange_declaration.ts";
 import { isKnownArgument } from "../../../server/ports/amqp/topology/queue_declaration.ts";
 import { impliedSettings, settingsOf } from "../../../server/ports/amqp/topology/queue_settings.ts";
-import type { GivenSettings } from "../../../server/queue/format/settings.ts";
-import type { Tags } from "../../../server/queue/format/tags.ts";
-import {
-  subscriptionKey,
-  subscriptionProblem,
-  topicTarget,
-} from "../../../server/queue/format/topic.ts";
-import { type EntryKind, withoutReservedTags } from "../../../server/queue/ports/reserved_tags.ts";
-import { isLocalForward } from "../../../server/queue/routing/dead_letter_route.ts";
+import type { GivenSettings } from "../../../format/settings.ts";
+import type { Tags } from "../../../format/tags.ts";
+import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../format/topic.ts";
+import { type EntryKind, withoutReservedTags } from "../../../format/rules/reserved_tags.ts";
+import { isLocalForward } from "../../../format/rules/dead_letter_route.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import type {
   Consequence,

@@ -4,14 +4,14 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../../server/queue/format/limits.ts";
-import { IMPORTED_ADMIN, passwordHashProblem } from "../../../server/queue/format/users.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import { IMPORTED_ADMIN, passwordHashProblem } from "../../../format/users.ts";
 import { userNameProblem } from "../../../server/queue/tables/access.ts";
 import {
   AMQP_LOGIN_PREFIX,
   MANAGEMENT_LOGIN,
   permissionProblem,
-} from "../../../server/queue/tables/permissions.ts";
+} from "../../../format/rules/permissions.ts";
 import type { Consequence, UserDefinition } from "../model.ts";
 import type { RabbitFile, RabbitPermission, RabbitUser } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";

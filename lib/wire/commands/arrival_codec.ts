@@ -35,14 +35,14 @@
  * @module
  */
 
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
 import {
   ARRIVED_RESULTS_AT,
   type ArriveMessagesCommand,
   type ArriveResultsCommand,
   type ArriveStateCommand,
-} from "../../../server/queue/format/commands.ts";
-import type { SnapshotPart } from "../../../server/queue/format/machine_snapshot.ts";
+} from "../../../format/commands.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { concatBytes, readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { commandHeaderBytes, commandPartitionId, writeCommandHeader } from "./command_header.ts";

@@ -1,10 +1,10 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import type { SnapshotPart } from "../../../server/queue/format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import {
   type QueueSettings,
   queueSettings,
   withoutNewerDefaults,
-} from "../../../server/queue/format/settings.ts";
+} from "../../../format/settings.ts";
 import {
   decodeArriveMessages,
   decodeArriveState,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CHECKPOINT_HEADER } from "../../../server/queue/format/job_record.ts";
+import { CHECKPOINT_HEADER } from "../../../format/job_record.ts";
 import { decodeUtf8 } from "../format/bytes.ts";
 import { decodeCborMap } from "../format/cbor.ts";
 import { bytes } from "../format/readers.ts";

@@ -1,7 +1,7 @@
 /**
  * Encodes state machine commands for Raft proposals and decodes them from the log.
  *
- * Most commands are the header, then a CBOR map of the fields that `server/queue/format/command_table.ts`
+ * Most commands are the header, then a CBOR map of the fields that `format/command_table.ts`
  * declares, without `partitionId`, which is in the header. Those without declared fields are
  * packed: each has a binary layout and a codec of its own.
  *
@@ -12,16 +12,16 @@ import {
   type CommandDeclaration,
   COMMANDS,
   type FieldTypes,
-} from "../../../server/queue/format/command_table.ts";
+} from "../../../format/command_table.ts";
 import type {
   Command,
   CommandOf,
   PackedCommand,
   PublishCommand,
   SettleCommand,
-} from "../../../server/queue/format/commands.ts";
-import { FEATURE_LEVEL } from "../../../server/queue/format/feature_level.ts";
-import { nonDefaultSettings, sharedSettings } from "../../../server/queue/format/settings.ts";
+} from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { nonDefaultSettings, sharedSettings } from "../../../format/settings.ts";
 import { borrowCbor, decodeCborMap } from "../format/cbor.ts";
 import { LaterVersionError, MalformedFrameError } from "../format/errors.ts";
 import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";

@@ -1,12 +1,8 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { array, assert, nat, property, tuple, uint8Array } from "fast-check";
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
-import {
-  type Command,
-  type PublishCommand,
-  SettleOperation,
-} from "../../../server/queue/format/commands.ts";
-import { queueSettings } from "../../../server/queue/format/settings.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import { type Command, type PublishCommand, SettleOperation } from "../../../format/commands.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeArriveMessages, encodeArriveResults, encodeArriveState } from "./arrival_codec.ts";
 import { decodeCommand, type EncodableCommand, encodeCommand } from "./command_codec.ts";

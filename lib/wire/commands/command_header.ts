@@ -2,7 +2,7 @@
  * The 16 bytes in front of every command in the Raft log.
  *
  * ```text
- * 0  u8  kind, see server/queue/format/command_table.ts
+ * 0  u8  kind, see format/command_table.ts
  * 1  u8  layout version (1)
  * 2  u16 reserved, 0
  * 4  u32 partitionId, or 0 for none

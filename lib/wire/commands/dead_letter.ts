@@ -7,23 +7,23 @@
 import { messageTimeMsMax } from "../format/limits.ts";
 import type { MessageHeaders } from "./message_record.ts";
 import { DEATH_REASONS } from "../messages/redrive_messages.ts";
-import type { QueueSettings } from "../../../server/queue/format/settings.ts";
-import { deadLetterQueueOf } from "../../../server/queue/format/queue_name.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
+import { deadLetterQueueOf } from "../../../format/queue_name.ts";
 import {
   CHECKPOINT_HEADER,
   customIdOf,
   JOB_ID_HEADER,
   placeOfId,
   placeOfOrigin,
-} from "../../../server/queue/format/job_record.ts";
+} from "../../../format/job_record.ts";
 import {
   type DeadLetterRecord,
   DEATH_HISTORY_HEADER,
   deathHistoryOf,
   type DeathReason,
-} from "../../../server/queue/format/transfer.ts";
-import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../server/queue/format/topic.ts";
-export { deadLetterQueueOf, isDeadLetterQueue } from "../../../server/queue/format/queue_name.ts";
+} from "../../../format/transfer.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../format/topic.ts";
+export { deadLetterQueueOf, isDeadLetterQueue } from "../../../format/queue_name.ts";
 export { DEATH_REASONS };
 
 const prefix = "flowmq-dead-";

@@ -15,17 +15,17 @@
  * @module
  */
 
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
-import type { CreateBatchCommand } from "../../../server/queue/format/commands.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import type { CreateBatchCommand } from "../../../format/commands.ts";
 import {
   BATCH_TOKEN_LENGTH,
   formatMembership,
   JobBatchHeader,
   parseMembership,
   renameTicket,
-} from "../../../server/queue/format/job_batch.ts";
-import { customIdOf } from "../../../server/queue/format/job_record.ts";
-import type { TransferTarget } from "../../../server/queue/format/transfer.ts";
+} from "../../../format/job_batch.ts";
+import { customIdOf } from "../../../format/job_record.ts";
+import type { TransferTarget } from "../../../format/transfer.ts";
 import { concatBytes, decodeUtf8, encodeUtf8, readU32, readU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { commandHeaderBytes, commandPartitionId } from "./command_header.ts";

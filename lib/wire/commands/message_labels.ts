@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type MessageLabels, PROPERTIES_HEADER } from "../../../server/queue/format/feeds.ts";
+import { type MessageLabels, PROPERTIES_HEADER } from "../../../format/feeds.ts";
 import { partitionOfKey } from "./partition_of_key.ts";
 import { messageEnd, messageStart, publishCount } from "./publish_batch.ts";
 import {
@@ -14,7 +14,7 @@ import {
   readMessageDetails,
   RecordFlag,
 } from "./message_record.ts";
-import type { MemberLabels } from "../../../server/queue/format/job_batch.ts";
+import type { MemberLabels } from "../../../format/job_batch.ts";
 
 const NO_HEADERS: MessageHeaders = Object.freeze({});
 

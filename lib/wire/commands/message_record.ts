@@ -11,7 +11,7 @@
  */
 
 import { argumentTypeError } from "../format/argument_errors.ts";
-import type { MessageDetails } from "../../../server/queue/format/commands.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 import { decodeUtf8, isUtf8, readU16, readU32, utf8Length } from "../format/bytes.ts";
 import { checkTextMap, decodeTextMap, encodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Encodes a snapshot part: one of the bounded pieces into which a shard's state is split
- * (`server/queue/format/machine_snapshot.ts`). Parts go into snapshots, and into the log when a partition
+ * (`format/machine_snapshot.ts`). Parts go into snapshots, and into the log when a partition
  * moves.
  *
  * ```text
@@ -14,12 +14,12 @@
  * @module
  */
 
-import type { SnapshotPart } from "../../../server/queue/format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import {
   nonDefaultSettings,
   type QueueSettings,
   withoutNewerDefaults,
-} from "../../../server/queue/format/settings.ts";
+} from "../../../format/settings.ts";
 import { readU32, writeU32 } from "../format/bytes.ts";
 import { borrowCbor, decodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { SnapshotPart } from "../../../server/queue/format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { decodePart, encodePart } from "./part_codec.ts";
 
 Deno.test("the settings of an arriving partition are the same after a snapshot", () => {

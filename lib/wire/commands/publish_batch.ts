@@ -22,8 +22,8 @@
  */
 
 import { argumentRangeError } from "../format/argument_errors.ts";
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
-import type { MessageDetails, PublishDetails } from "../../../server/queue/format/commands.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
 import {
   concatBytes,
   encodeUtf8,

@@ -5,7 +5,7 @@
  */
 
 import type { MessageHeaders } from "./message_record.ts";
-import type { Transfer } from "../../../server/queue/format/transfer.ts";
+import type { Transfer } from "../../../format/transfer.ts";
 
 /** The header of a replayed message that holds its original id, `QUEUE/PARTITION/OFFSET`. */
 export const REPLAYED_FROM_HEADER = "flowmq-replayed-from";

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { CANCELED_REQUEST } from "../../../server/queue/format/cancellation.ts";
-import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
-import type { DeadLetterRecord } from "../../../server/queue/format/transfer.ts";
+import { CANCELED_REQUEST } from "../../../format/cancellation.ts";
+import { isReplyQueue } from "../../../format/reply_queue.ts";
+import type { DeadLetterRecord } from "../../../format/transfer.ts";
 import type { MessageHeaders } from "./message_record.ts";
-export { isReplyQueue, replyQueueOf } from "../../../server/queue/format/reply_queue.ts";
+export { isReplyQueue, replyQueueOf } from "../../../format/reply_queue.ts";
 
 /** The headers of a request. */
 export const RequestHeader = {

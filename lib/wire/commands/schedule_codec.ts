@@ -13,9 +13,9 @@
  * @module
  */
 
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
-import type { FireScheduleCommand } from "../../../server/queue/format/commands.ts";
-import type { Schedule } from "../../../server/queue/format/schedule.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import type { FireScheduleCommand } from "../../../format/commands.ts";
+import type { Schedule } from "../../../format/schedule.ts";
 import { readU64, writeU64 } from "../format/bytes.ts";
 import { commandHeaderBytes, commandPartitionId } from "./command_header.ts";
 import { MalformedFrameError } from "../format/errors.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertObjectMatch, assertThrows } from "@std/assert";
-import type { Schedule } from "../../../server/queue/format/schedule.ts";
-import { COMMAND_BOUNDS } from "../../../server/queue/format/limits.ts";
+import type { Schedule } from "../../../format/schedule.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { decodeCommand } from "./command_codec.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { messageTimeMsMax } from "../format/limits.ts";

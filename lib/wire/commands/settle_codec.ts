@@ -26,12 +26,12 @@
  * @module
  */
 
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
 import {
   type SettleCommand,
   type SettleGroupCommand,
   SettleOperation,
-} from "../../../server/queue/format/commands.ts";
+} from "../../../format/commands.ts";
 import {
   emptyBytes,
   readU16,

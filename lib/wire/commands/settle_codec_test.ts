@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { type SettleCommand, SettleOperation } from "../../../server/queue/format/commands.ts";
+import { type SettleCommand, SettleOperation } from "../../../format/commands.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { decodeFrame } from "../format/frame.ts";
 import { messageTimeMsMax } from "../format/limits.ts";

@@ -35,12 +35,9 @@
  * @module
  */
 
-import { COMMANDS } from "../../../server/queue/format/command_table.ts";
-import type {
-  SettleAndPublishCommand,
-  TransferCommand,
-} from "../../../server/queue/format/commands.ts";
-import { isReplyQueue } from "../../../server/queue/format/reply_queue.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import type { SettleAndPublishCommand, TransferCommand } from "../../../format/commands.ts";
+import { isReplyQueue } from "../../../format/reply_queue.ts";
 import {
   emptyBytes,
   readU16,

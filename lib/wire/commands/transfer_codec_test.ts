@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import type { TransferCommand } from "../../../server/queue/format/commands.ts";
+import type { TransferCommand } from "../../../format/commands.ts";
 import { replyQueueOf } from "./request_headers.ts";
 import { decodeCommand } from "./command_codec.ts";
 import {

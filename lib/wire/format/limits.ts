@@ -8,7 +8,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../../server/queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 
 export { COMMAND_BOUNDS };
 
@@ -27,7 +27,7 @@ export const legacyLimits = {
 /** The limit for a frame between brokers: a relayed client frame plus its envelope. */
 export const peerFrameBytesMax = frameBytesMax + 64 * 1024;
 
-/** The ranges of command arguments, which the state machine defines (`server/queue/format/limits.ts`). */
+/** The ranges of command arguments, which the state machine defines (`format/limits.ts`). */
 export const {
   batchCountMax,
   settleCountMax,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ListedNode, MemberList } from "../../../server/queue/format/member_list.ts";
+import type { ListedNode, MemberList } from "../../../format/member_list.ts";
 import { boolean, type Reader, readerOf, record, text, uint, word } from "./readers.ts";
 
 export const listedNode: Reader<ListedNode> = record({

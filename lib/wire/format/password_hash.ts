@@ -1,6 +1,6 @@
 /**
  * Hashes and verifies passwords as RabbitMQ does, so that its hashes can be imported: the digest of
- * a salt followed by the password. `server/queue/format/users.ts` defines how a hash is written.
+ * a salt followed by the password. `format/users.ts` defines how a hash is written.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import {
   parsePasswordHash,
   PASSWORD_SALT_BYTES,
   type PasswordAlgorithm,
-} from "../../../server/queue/format/users.ts";
+} from "../../../format/users.ts";
 import { argumentRangeError } from "./argument_errors.ts";
 
 const ALGORITHMS = { sha256, sha512, md5 } as const;

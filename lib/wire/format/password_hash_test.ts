@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { passwordHashProblem } from "../../../server/queue/format/users.ts";
+import { passwordHashProblem } from "../../../format/users.ts";
 import { hashPassword, matchesPassword } from "./password_hash.ts";
 
 /** The example in RabbitMQ's documentation. */

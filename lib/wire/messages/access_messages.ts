@@ -8,12 +8,7 @@
  * @module
  */
 
-import type {
-  StoredToken,
-  StoredUser,
-  TokenRecord,
-  UserRecord,
-} from "../../../server/queue/format/users.ts";
+import type { StoredToken, StoredUser, TokenRecord, UserRecord } from "../../../format/users.ts";
 import { boolean, type Reader, record, text, uint } from "../format/readers.ts";
 
 const newToken = { hash: text, "label?": text, createdAtMs: uint, "endsAtMs?": uint } as const;

@@ -50,11 +50,7 @@ import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
 import { topicReplies, topicRequests } from "./topic_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
-import {
-  type Feature,
-  FEATURES,
-  LEVEL_VERSIONS,
-} from "../../../server/queue/format/feature_level.ts";
+import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { jobReplies, jobRequests } from "./job_messages.ts";
 import { jobBatchReplies, jobBatchRequests } from "./job_batch_messages.ts";
 

@@ -31,7 +31,7 @@ import {
   heldCountMax,
   prefetchMax,
 } from "../format/limits.ts";
-import { queueSettings } from "../../../server/queue/format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const settings = queueSettings({ partitions: 3, leaseMs: 30_000 });
 const queue = {

@@ -5,12 +5,7 @@
  */
 
 import { type TransitStatus, transitStatus } from "./incoming_messages.ts";
-import type {
-  JobMemory,
-  JobMemoryPool,
-  QuotaUse,
-  Verdict,
-} from "../../../server/queue/format/resources.ts";
+import type { JobMemory, JobMemoryPool, QuotaUse, Verdict } from "../../../format/resources.ts";
 import {
   amount,
   boolean,
@@ -23,7 +18,7 @@ import {
   type TypeOf,
   uint,
 } from "../format/readers.ts";
-import type { QueueMemory } from "../../../server/queue/format/queue_info.ts";
+import type { QueueMemory } from "../../../format/queue_info.ts";
 import { quotaUse, resource, verdict } from "./verdicts.ts";
 
 /** The client protocol version that this build implements. */

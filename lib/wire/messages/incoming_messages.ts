@@ -6,7 +6,7 @@
  */
 
 import { boolean, bytes, type Reader, record, text, type TypeOf, uint } from "../format/readers.ts";
-import type { DeathReason } from "../../../server/queue/format/transfer.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 
 /** A message that has left its queue and is in transit to another. */
 export interface Departure {

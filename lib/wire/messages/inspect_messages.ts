@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { JobMemory, Verdict } from "../../../server/queue/format/resources.ts";
-import type { Cooldown } from "../../../server/queue/format/machine_snapshot.ts";
-import type { KeyCounts } from "../../../server/queue/keys/key_counts.ts";
+import type { JobMemory, Verdict } from "../../../format/resources.ts";
+import type { Cooldown } from "../../../format/machine_snapshot.ts";
+import type { KeyCounts } from "../../../format/views/key_counts.ts";
 import type {
   HistoryReport,
   KeyWait,
   LiveState,
   MessageHappening,
   SeenState,
-} from "../../../server/queue/partition/message_view.ts";
+} from "../../../format/views/message_view.ts";
 import { type CorruptData, corruptData, jobMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";

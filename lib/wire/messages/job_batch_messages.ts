@@ -9,7 +9,7 @@ import {
   JOB_BATCH_STATES,
   type JobBatchInfo,
   type MemberPlace,
-} from "../../../server/queue/format/job_batch.ts";
+} from "../../../format/job_batch.ts";
 import {
   boolean,
   bytes,

@@ -4,11 +4,7 @@
  * @module
  */
 
-import {
-  type FoundJob,
-  JOB_STATES,
-  type JobSettings,
-} from "../../../server/queue/format/job_status.ts";
+import { type FoundJob, JOB_STATES, type JobSettings } from "../../../format/job_status.ts";
 import {
   boolean,
   bytes,
@@ -21,7 +17,7 @@ import {
   word,
 } from "../format/readers.ts";
 import { deathReason } from "./redrive_messages.ts";
-import { QUEUE_SETTINGS } from "../../../server/queue/format/settings.ts";
+import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 
 export const jobSettings: Reader<JobSettings> = record({
   maxDeliveries: uint,

@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { Feature } from "../../../server/queue/format/feature_level.ts";
+import type { Feature } from "../../../format/feature_level.ts";
 import { borrowCbor, decodeCborMap } from "../format/cbor.ts";
 import { encodeFrame } from "../format/frame.ts";
 import type { PayloadLimits } from "../format/limits.ts";

@@ -20,7 +20,7 @@ import {
   decodeDuplicateDetail,
   type Duplicate,
   encodeDuplicateDetail,
-} from "../../../server/queue/format/replies.ts";
+} from "../../../format/replies.ts";
 
 /** Frame types of the packed replies. */
 export const PackedReplyType = { published: 148, settled: 149 } as const;

@@ -9,7 +9,7 @@ import {
   type Policy,
   type PolicyInfo,
   type PolicyLimits,
-} from "../../../server/queue/format/queue_info.ts";
+} from "../../../format/queue_info.ts";
 import { boolean, map, type Reader, record, text, uint } from "../format/readers.ts";
 import { quotaUse, verdict } from "./verdicts.ts";
 

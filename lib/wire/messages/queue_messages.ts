@@ -4,15 +4,15 @@
  * @module
  */
 
-import type { PartitionStats } from "../../../server/queue/partition/partition_stats.ts";
-import type { PartitionInfo, QueueInfo } from "../../../server/queue/format/queue_info.ts";
+import type { PartitionStats } from "../../../format/views/partition_stats.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
 import {
   type GivenSettings,
   QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
-} from "../../../server/queue/format/settings.ts";
-import { type TopicSettings, topicSettings } from "../../../server/queue/format/topic.ts";
+} from "../../../format/settings.ts";
+import { type TopicSettings, topicSettings } from "../../../format/topic.ts";
 import { topicOptions } from "./topic_messages.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import {

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { queueSettings } from "../../../server/queue/format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { allSettings } from "./queue_messages.ts";
 

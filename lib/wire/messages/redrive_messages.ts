@@ -4,12 +4,8 @@
  * @module
  */
 
-import type { DeathReason } from "../../../server/queue/format/transfer.ts";
-import type {
-  RedriveDetails,
-  RedriveInfo,
-  SkippedDeadLetters,
-} from "../../../server/queue/format/redrive.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
+import type { RedriveDetails, RedriveInfo, SkippedDeadLetters } from "../../../format/redrive.ts";
 import { boolean, type Reader, record, text, u32, uint, word } from "../format/readers.ts";
 
 /** The reasons for which a message is dead-lettered. */

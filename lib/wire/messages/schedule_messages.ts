@@ -4,11 +4,7 @@
  * @module
  */
 
-import type {
-  ScheduledMessage,
-  ScheduleInfo,
-  ScheduleTiming,
-} from "../../../server/queue/format/schedule.ts";
+import type { ScheduledMessage, ScheduleInfo, ScheduleTiming } from "../../../format/schedule.ts";
 import {
   boolean,
   bytes,

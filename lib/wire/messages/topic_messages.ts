@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Subscription, TopicInfo, TopicOptions } from "../../../server/queue/format/topic.ts";
+import type { Subscription, TopicInfo, TopicOptions } from "../../../format/topic.ts";
 import {
   boolean,
   mapOf,

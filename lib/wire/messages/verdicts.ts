@@ -4,12 +4,7 @@
  * @module
  */
 
-import type {
-  QuotaUse,
-  Resource,
-  ResourceOwner,
-  Verdict,
-} from "../../../server/queue/format/resources.ts";
+import type { QuotaUse, Resource, ResourceOwner, Verdict } from "../../../format/resources.ts";
 import { amount, type Reader, record, text, typed } from "../format/readers.ts";
 
 /** Accepts any string, because later versions may add resources. */

@@ -155,7 +155,7 @@ const nodeState = {
   "isMemoryLow?": boolean,
   "stateBytesMax?": uint,
   /**
-   * The highest feature level that the node accepts (`server/queue/format/feature_level.ts`). Not sent by
+   * The highest feature level that the node accepts (`format/feature_level.ts`). Not sent by
    * version 0.1.0.
    */
   level: uintOr0,

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
-import type { QuotaUse, Verdict } from "../../queue/format/resources.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { QuotaUse, Verdict } from "../../../format/resources.ts";
 import { type JobMemory, type QueueMemory, ROW_BYTES } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";

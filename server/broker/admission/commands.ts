@@ -7,8 +7,8 @@
 
 import { CHECKPOINT_BYTES } from "../../queue/features/checkpoints.ts";
 import { cooldownBytes } from "../../queue/features/cooldowns.ts";
-import { type QueueSettings, textSettingsBytes } from "../../queue/format/settings.ts";
-import { normalSubscription, subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
+import { type QueueSettings, textSettingsBytes } from "../../../format/settings.ts";
+import { normalSubscription, subscriptionKey, topicTarget } from "../../../format/topic.ts";
 import { CONSUMER_BYTES } from "../../queue/messages/consumer.ts";
 import { type Command, type CommandOf, ROW_BYTES, type ShardMachine } from "../../queue/mod.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { topicNameOf } from "../../queue/format/topic.ts";
-import type { ResourceOwner, Verdict } from "../../queue/format/resources.ts";
+import { topicNameOf } from "../../../format/topic.ts";
+import type { ResourceOwner, Verdict } from "../../../format/resources.ts";
 import type { QueueMemory } from "../../queue/mod.ts";
 import type { Counts } from "../../queue/structures/counts.ts";
 import type { NodeId } from "../../../raft/mod.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { type PartitionInfo, SettleOperation } from "../../queue/mod.ts";
 import {
   decodeMessage,

@@ -35,7 +35,7 @@ export const backupVersion = 1;
 export interface BackupHeader {
   /** The version of FlowMQ that wrote it. */
   readonly program: string;
-  /** The highest feature level of the shards: see `server/queue/format/feature_level.ts`. */
+  /** The highest feature level of the shards: see `format/feature_level.ts`. */
   readonly level: number;
   /** In milliseconds since the epoch. */
   readonly takenMs: number;

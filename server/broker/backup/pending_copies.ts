@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { PartitionPart } from "../../queue/format/machine_snapshot.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 import type { SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { BatchIndex } from "../../queue/structures/batch_index.ts";
 import { offsetRanges } from "../../queue/structures/offset_set.ts";

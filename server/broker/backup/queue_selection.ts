@@ -4,8 +4,8 @@
  * @module
  */
 
-import { topicTarget } from "../../queue/format/topic.ts";
-import { matches } from "../../queue/routing/glob.ts";
+import { topicTarget } from "../../../format/topic.ts";
+import { matches } from "../../../format/rules/glob.ts";
 import {
   deadLetterQueueOf,
   hasFeature,

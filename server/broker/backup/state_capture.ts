@@ -15,8 +15,8 @@ import { concatBytes, emptyBytes, encodePart } from "../../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { LiveSetBuilder } from "../snapshots/live_set.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
-import { withoutKeys } from "../../queue/format/users.ts";
+import { topicNameOf } from "../../../format/topic.ts";
+import { withoutKeys } from "../../../format/users.ts";
 import {
   isSelectedTransfer,
   partitionsOf,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { statedQuotas } from "../../queue/format/queue_info.ts";
+import { statedQuotas } from "../../../format/queue_info.ts";
 import type { ClientRequest, ServerReply } from "../../../lib/wire/mod.ts";
 import type { AuditOutcome } from "../common/audit_entry.ts";
 import type { LogFields } from "../common/logger.ts";

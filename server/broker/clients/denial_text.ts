@@ -5,8 +5,8 @@
  */
 
 import { isReplyQueue, sourceQueueOf } from "../../queue/mod.ts";
-import { isReplyQueueOf } from "../../queue/format/reply_queue.ts";
-import { isGrantable, type Verb, VERBS } from "../../queue/tables/permissions.ts";
+import { isReplyQueueOf } from "../../../format/reply_queue.ts";
+import { isGrantable, type Verb, VERBS } from "../../../format/rules/permissions.ts";
 
 /** A permission that a user lacks. Any one of the verbs is enough. */
 export type MissingPermission =

@@ -27,7 +27,7 @@
  * @module
  */
 
-import { type Verb, VERBS } from "../../queue/tables/permissions.ts";
+import { type Verb, VERBS } from "../../../format/rules/permissions.ts";
 import {
   areReplyQueueSettings,
   isReplyQueue,
@@ -38,7 +38,7 @@ import {
 } from "../../queue/mod.ts";
 import { CommandLabels } from "../../../lib/wire/commands/message_labels.ts";
 import { REPLY_QUEUE_HEADER } from "../../../lib/wire/commands/request_headers.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import {
   checkPublishCommand,
   type ClientRequest,
@@ -49,7 +49,7 @@ import {
   publishSessionId,
   type RequestOf,
 } from "../../../lib/wire/mod.ts";
-import { forwardPrefixOf, isLocalForward } from "../../queue/routing/dead_letter_route.ts";
+import { forwardPrefixOf, isLocalForward } from "../../../format/rules/dead_letter_route.ts";
 import { denialText, type MissingPermission } from "./denial_text.ts";
 
 /**

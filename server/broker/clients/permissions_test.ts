@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import { VERBS } from "../../queue/tables/permissions.ts";
+import { VERBS } from "../../../format/rules/permissions.ts";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { namedPermission } from "../../../tests/cluster/named_permissions.ts";
-import type { GivenSettings } from "../../queue/format/settings.ts";
+import type { GivenSettings } from "../../../format/settings.ts";
 import {
   type ClientRequest,
   encodePublishCommand,

@@ -9,9 +9,9 @@ import {
   keepingReservedTags,
   reservedNamesIn,
   throughTagView,
-} from "../../queue/ports/reserved_tags.ts";
-import type { GivenSettings } from "../../queue/format/settings.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
+} from "../../../format/rules/reserved_tags.ts";
+import type { GivenSettings } from "../../../format/settings.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { hasFeature, type ShardMachine } from "../../queue/mod.ts";
 import type { ClientRequest } from "../../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";

@@ -1,5 +1,5 @@
 /**
- * Computes the feature level that all nodes accept (`server/queue/format/feature_level.ts`).
+ * Computes the feature level that all nodes accept (`format/feature_level.ts`).
  *
  * A node's level is valid only while it is connected, because it may return with an older version.
  * A disconnected node that is joining or leaving is not waited for, nor is any for a level that a

@@ -26,10 +26,10 @@ import {
   type PartitionCounts,
   type RequestOf,
 } from "../../../lib/wire/mod.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Policy } from "../../../format/queue_info.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
-import type { MemberVerdict } from "../../queue/format/job_batch.ts";
+import type { MemberVerdict } from "../../../format/job_batch.ts";
 import { type PartitionTask, taskCommand } from "../../queue/catalog/partition_task.ts";
 
 /** Frame types that only nodes use among themselves, inside relays. */

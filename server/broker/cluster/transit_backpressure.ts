@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Verdict } from "../../queue/format/resources.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import type { PartitionIdentity } from "../../queue/mod.ts";
-import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { deadLetterTargetOf } from "../../../format/rules/dead_letter_route.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { decodeSettleAndPublish } from "../../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";

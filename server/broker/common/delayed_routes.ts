@@ -6,9 +6,9 @@
  */
 
 import type { Catalog } from "../../queue/catalog/catalog.ts";
-import { ROUTING_KEY_HEADER, topicTarget } from "../../queue/format/topic.ts";
-import { originOf, type Transfer } from "../../queue/format/transfer.ts";
-import { amqpField } from "../../queue/ports/reserved_tags.ts";
+import { ROUTING_KEY_HEADER, topicTarget } from "../../../format/topic.ts";
+import { originOf, type Transfer } from "../../../format/transfer.ts";
+import { amqpField } from "../../../format/rules/reserved_tags.ts";
 import {
   type RoutedMessage,
   routeThrough,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdict } from "../../queue/format/resources.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import type { TableUse, TransferTarget } from "../../queue/mod.ts";
 import type { ErrorName } from "../../../lib/wire/mod.ts";
 

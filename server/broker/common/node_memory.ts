@@ -9,7 +9,7 @@
  */
 
 import { Tenants } from "../../queue/mod.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Policy } from "../../../format/queue_info.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import type { NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { version } from "./version.ts";
+import { version } from "../../../format/release/version.ts";
 
 Deno.test("the version matches deno.json", async () => {
   const config = await Deno.readTextFile(new URL("../../../deno.json", import.meta.url));

@@ -6,9 +6,9 @@
  */
 
 import { hostOf } from "../listeners/port.ts";
-import { IMPORTED_ADMIN, passwordOf } from "../../queue/format/users.ts";
+import { IMPORTED_ADMIN, passwordOf } from "../../../format/users.ts";
 import type { AccessKey } from "../../queue/mod.ts";
-import { type ParsedPermission, parsePermission } from "../../queue/tables/permissions.ts";
+import { type ParsedPermission, parsePermission } from "../../../format/rules/permissions.ts";
 import { isLoopback } from "../../../lib/runtime/address.ts";
 import type { Address, Clock } from "../../../lib/runtime/runtime.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";

@@ -5,7 +5,7 @@ import { type LogFields, silentLogger } from "../common/logger.ts";
 import { hashPassword } from "../../../lib/wire/format/password_hash.ts";
 import { hashToken } from "../../../lib/wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
-import { accessKeyIdOf } from "../../queue/format/users.ts";
+import { accessKeyIdOf } from "../../../format/users.ts";
 import { Logins, type LoginsHost, NO_KEY, WRONG_KEY } from "./logins.ts";
 
 /** A remotely reachable node with the users of one shard. */

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { passwordOf } from "../../queue/format/users.ts";
+import { passwordOf } from "../../../format/users.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { matchesPassword } from "../../../lib/wire/format/password_hash.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
 import { type ClientRequest, featureOf, type Frame } from "../../../lib/wire/mod.ts";
 import { partitionOf } from "../clients/moved_partitions.ts";

@@ -20,7 +20,7 @@ import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { refusalMessage } from "../common/demand.ts";
 import { Slices } from "../common/slices.ts";
-import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { deadLetterTargetOf } from "../../../format/rules/dead_letter_route.ts";
 
 /** The maximum number of consumers listed per partition. */
 const CONSUMERS_MAX = 1_000;

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { JobBatchHeader } from "../../queue/format/job_batch.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
 import { scopedKey } from "../../queue/messages/member_keys.ts";
 import {
   type LeaseView,

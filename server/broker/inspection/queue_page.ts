@@ -12,7 +12,7 @@ import {
   type QueueInfo,
   type QueueSettings,
 } from "../../queue/mod.ts";
-import { withTagView } from "../../queue/ports/reserved_tags.ts";
+import { withTagView } from "../../../format/rules/reserved_tags.ts";
 import { legacyLimits, utf8Length } from "../../../lib/wire/mod.ts";
 
 /** One page of queues, sorted by name. */

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { USER_LIMITS, type UserRecord } from "../../queue/format/users.ts";
-import type { Verdict } from "../../queue/format/resources.ts";
+import { USER_LIMITS, type UserRecord } from "../../../format/users.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import { RESERVES } from "../../../lib/runtime/fair_share.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";

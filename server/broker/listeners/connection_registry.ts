@@ -5,7 +5,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { AcceptedStream } from "../../../lib/runtime/runtime.ts";
 import type { CONNECTION_PROTOCOLS } from "../../../lib/wire/messages/connection_messages.ts";
 

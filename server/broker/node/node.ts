@@ -28,7 +28,7 @@ import { checkConfig, clusterIdsOf, type NodeConfig } from "../common/config.ts"
 import { listenOn } from "../common/listen_error.ts";
 import { type Logger, silentLogger } from "../common/logger.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
-import { version } from "../common/version.ts";
+import { version } from "../../../format/release/version.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
 import type { BufferPool } from "../listeners/buffer_pool.ts";
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";

@@ -18,7 +18,7 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
 import { certificateEndsAtMs, type NodeConfig } from "../common/config.ts";
-import { version } from "../common/version.ts";
+import { version } from "../../../format/release/version.ts";
 import { advertisesDialedAddress } from "../connections/advertise.ts";
 import type { PeerNetwork } from "../peers/peer_network.ts";
 import { isServed } from "../shard/readiness.ts";

@@ -6,7 +6,7 @@
  */
 
 import { visibleTransit } from "../reconcilers/transit_reports.ts";
-import type { ResourceOwner } from "../../queue/format/resources.ts";
+import type { ResourceOwner } from "../../../format/resources.ts";
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import { parseConnectionId } from "../../../lib/wire/messages/connection_messages.ts";

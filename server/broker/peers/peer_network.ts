@@ -37,7 +37,7 @@ import { formatAddress, isReachableFrom, parseAddress } from "../../../lib/runti
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
-import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { OutgoingStream, type StreamEvents } from "./outgoing_stream.ts";
 import { PeerListener } from "./peer_listener.ts";
 import { PeerConnectionErrors } from "./connection_errors.ts";

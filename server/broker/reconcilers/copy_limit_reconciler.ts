@@ -9,9 +9,9 @@
  * @module
  */
 
-import type { Policy } from "../../queue/format/queue_info.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
-import type { Verdict } from "../../queue/format/resources.ts";
+import type { Policy } from "../../../format/queue_info.ts";
+import { topicNameOf } from "../../../format/topic.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { lowestByteLimit } from "../../queue/policies/policies.ts";
 import { estimateLiveBytes } from "../../../storage/mod.ts";

@@ -29,7 +29,7 @@ import { headroom, Quotas, type Stated, type Usage } from "../common/shares.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { IndexSet } from "../../../storage/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 

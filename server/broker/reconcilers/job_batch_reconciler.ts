@@ -8,7 +8,7 @@
  * @module
  */
 
-import { formatTicket, type MemberVerdict, parseTicket } from "../../queue/format/job_batch.ts";
+import { formatTicket, type MemberVerdict, parseTicket } from "../../../format/job_batch.ts";
 import type { JobBatchTask } from "../../queue/machine/job_batch_index.ts";
 import type { PartitionIdentity, PartitionInfo } from "../../queue/mod.ts";
 import type { MemberSource } from "../../queue/batches/batch_members.ts";

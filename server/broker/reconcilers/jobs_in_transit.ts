@@ -7,7 +7,7 @@
  * @module
  */
 
-import { customIdOf } from "../../queue/format/job_record.ts";
+import { customIdOf } from "../../../format/job_record.ts";
 import type { TransitLine } from "../../queue/machine/outbox_commands.ts";
 import { hashKey } from "../../queue/structures/key_hash.ts";
 import type { TimerId } from "../../../lib/runtime/runtime.ts";

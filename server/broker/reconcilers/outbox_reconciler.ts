@@ -35,7 +35,7 @@ import {
   PublishArena,
   PublishBatch,
 } from "../../../lib/wire/mod.ts";
-import { needsAnyOf } from "../../queue/format/transfer.ts";
+import { needsAnyOf } from "../../../format/transfer.ts";
 import { describeCorruptTransit } from "../../../lib/text/corruption_advice.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { hasByteLimit, hasSizeLimit } from "../../queue/format/settings.ts";
+import { hasByteLimit, hasSizeLimit } from "../../../format/settings.ts";
 import type {
   CommandOf,
   QueueInfo,
@@ -19,7 +19,7 @@ import type {
   SkipCause,
   SkippedDeadLetters,
 } from "../../queue/mod.ts";
-import { queueNameProblem } from "../../queue/format/queue_name.ts";
+import { queueNameProblem } from "../../../format/queue_name.ts";
 import {
   belongsTo,
   decodeMessage,

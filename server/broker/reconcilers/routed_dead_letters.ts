@@ -5,19 +5,15 @@
  * @module
  */
 
-import { forwardPrefixOf, isLocalForward } from "../../queue/routing/dead_letter_route.ts";
-import {
-  DEATH_HISTORY_HEADER,
-  type DeathEntry,
-  deathHistoryOf,
-} from "../../queue/format/transfer.ts";
+import { forwardPrefixOf, isLocalForward } from "../../../format/rules/dead_letter_route.ts";
+import { DEATH_HISTORY_HEADER, type DeathEntry, deathHistoryOf } from "../../../format/transfer.ts";
 import { formatDeathHistory, isInCycle, withDeath } from "../../queue/routing/death_history.ts";
 import {
   FILTER_BOUNDS,
   ROUTING_KEY_HEADER,
   TOPIC_HEADER,
   topicNameOf,
-} from "../../queue/format/topic.ts";
+} from "../../../format/topic.ts";
 import { isReplyQueue, queueNameProblem, type Transfer } from "../../queue/mod.ts";
 import type { MessageHeaders } from "../../../lib/wire/mod.ts";
 

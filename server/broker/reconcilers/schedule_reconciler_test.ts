@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { setImmediate } from "node:timers";
 import { FEATURE_LEVEL, type Reply, type ScheduleTiming, ShardMachine } from "../../queue/mod.ts";
-import { queueSettings } from "../../queue/format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { decodeCommand, decodeMessage, messageEnd, messageStart } from "../../../lib/wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ScheduleReconciler } from "./schedule_reconciler.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { TOPIC_HEADER } from "../../queue/format/topic.ts";
-import { originOf, type Transfer, type TransferKind } from "../../queue/format/transfer.ts";
+import { TOPIC_HEADER } from "../../../format/topic.ts";
+import { originOf, type Transfer, type TransferKind } from "../../../format/transfer.ts";
 import { declarationOf, isReplyQueue } from "../../queue/mod.ts";
-import { requestedDelayMs, withAppliedDelay } from "../../queue/ports/exchange_delay.ts";
+import { requestedDelayMs, withAppliedDelay } from "../../../format/rules/exchange_delay.ts";
 import {
   checkpointHeaderOf,
   commandPartitionId,

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { topicTarget } from "../../queue/format/topic.ts";
-import { needsAnyOf } from "../../queue/format/transfer.ts";
+import { topicTarget } from "../../../format/topic.ts";
+import { needsAnyOf } from "../../../format/transfer.ts";
 import type { Transfer, TransferLane } from "../../queue/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import {

@@ -21,7 +21,7 @@
 
 import { FEATURES, hasFeature, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
-import type { QueueSnapshot } from "../../queue/format/machine_snapshot.ts";
+import type { QueueSnapshot } from "../../../format/machine_snapshot.ts";
 import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 import { skippedTo } from "../../queue/structures/offset_gaps.ts";
 

@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import { FEATURE_LEVEL, queueSettings, SettleOperation, ShardMachine } from "../../queue/mod.ts";
 import { JobsShard } from "../../queue/_model/jobs_shard.ts";
 import { movePartition } from "../../queue/_model/partition_mover.ts";
-import { ARRIVED_RESULTS_AT } from "../../queue/format/commands.ts";
-import { FEATURES } from "../../queue/format/feature_level.ts";
+import { ARRIVED_RESULTS_AT } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
 import { machineAfterLoss } from "./after_loss.ts";
 
 type Command = Parameters<ShardMachine["apply"]>[1];

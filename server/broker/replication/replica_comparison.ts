@@ -14,7 +14,7 @@ import type { ReplicaNotice } from "../../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import { version } from "../common/version.ts";
+import { version } from "../../../format/release/version.ts";
 import type { MarkedHash, StateHashes } from "../snapshots/state_hashes.ts";
 import type { Incidents } from "./incidents.ts";
 

@@ -5,10 +5,10 @@
  */
 
 import type { JobBatch } from "../../queue/batches/job_batch.ts";
-import { parseTicket } from "../../queue/format/job_batch.ts";
+import { parseTicket } from "../../../format/job_batch.ts";
 import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
 import type { FoundJob, PartitionIdentity } from "../../queue/mod.ts";
-import { VERBS } from "../../queue/tables/permissions.ts";
+import { VERBS } from "../../../format/rules/permissions.ts";
 import {
   COMMAND_BOUNDS,
   encodeCreateBatch,

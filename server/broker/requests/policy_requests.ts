@@ -4,9 +4,9 @@
  * @module
  */
 
-import { hasQuotas } from "../../queue/format/queue_info.ts";
+import { hasQuotas } from "../../../format/queue_info.ts";
 import type { PolicyInfo } from "../../queue/mod.ts";
-import { policyProblem } from "../../queue/policies/policy_rules.ts";
+import { policyProblem } from "../../../format/rules/policy_rules.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { policyRequests } from "../../../lib/wire/messages/policy_messages.ts";
 import type { Declarations } from "./declaration.ts";

@@ -14,7 +14,7 @@ import {
   queueSettingsProblem,
 } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
-import { VERBS } from "../../queue/tables/permissions.ts";
+import { VERBS } from "../../../format/rules/permissions.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { CommandOf, Redrive, RedriveDetails, RedriveInfo } from "../../queue/mod.ts";
-import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { redriveRequests } from "../../../lib/wire/messages/redrive_messages.ts";
 import type { Declarations } from "./declaration.ts";

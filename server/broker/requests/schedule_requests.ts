@@ -17,9 +17,9 @@ import {
   type ScheduleTiming,
   scheduleTimingProblem,
 } from "../../queue/mod.ts";
-import { VERBS } from "../../queue/tables/permissions.ts";
+import { VERBS } from "../../../format/rules/permissions.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
-import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
+import { ROUTING_KEY_HEADER } from "../../../format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../../lib/wire/mod.ts";
 import type { scheduleRequests } from "../../../lib/wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";

@@ -14,7 +14,7 @@ import {
   type Reply,
   ROW_BYTES,
 } from "../../queue/mod.ts";
-import type { Verdict } from "../../queue/format/resources.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import {

@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { GivenSettings } from "../../queue/format/settings.ts";
-import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../queue/format/topic.ts";
+import type { GivenSettings } from "../../../format/settings.ts";
+import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../../format/topic.ts";
 import {
   indexByName,
   type QueueInfo,
   queueSettingsProblem,
   type TopicInfo,
 } from "../../queue/mod.ts";
-import { withoutReservedTags, withTagView } from "../../queue/ports/reserved_tags.ts";
-import { VERBS } from "../../queue/tables/permissions.ts";
+import { withoutReservedTags, withTagView } from "../../../format/rules/reserved_tags.ts";
+import { VERBS } from "../../../format/rules/permissions.ts";
 import {
   isDeletedExchange,
   restoreRejection,

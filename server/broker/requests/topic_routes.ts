@@ -4,9 +4,9 @@
  * @module
  */
 
-import { routingKeyProblem } from "../../queue/format/topic.ts";
+import { routingKeyProblem } from "../../../format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
-import { withTagView } from "../../queue/ports/reserved_tags.ts";
+import { withTagView } from "../../../format/rules/reserved_tags.ts";
 import { routeThrough, type TopicGraph } from "../../queue/routing/topic_graph.ts";
 import type { ReplyOf, RequestOf } from "../../../lib/wire/mod.ts";
 import { isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";

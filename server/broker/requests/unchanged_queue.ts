@@ -8,7 +8,7 @@
  * @module
  */
 
-import { requestedSettings } from "../../queue/ports/reserved_tags.ts";
+import { requestedSettings } from "../../../format/rules/reserved_tags.ts";
 import {
   isReplyQueue,
   queueSettings,

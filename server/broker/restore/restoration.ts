@@ -18,7 +18,7 @@ import type {
   StoredUser,
 } from "../../queue/mod.ts";
 import type { Checkpoint } from "../../queue/features/checkpoints.ts";
-import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
+import { BACKUP_HOME } from "../../../format/rules/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { forEachConcurrently } from "../../../lib/runtime/waiting.ts";
 import { partitionIdsOf } from "../../../lib/wire/mod.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { DEFAULT_LIMITS } from "../../queue/format/limits.ts";
+import { DEFAULT_LIMITS } from "../../../format/limits.ts";
 import { FEATURE_LEVEL, type QueueSettings, SettleOperation } from "../../queue/mod.ts";
 import { backupOf, createQueue, ShardOfOne } from "../backup/_testing.ts";
 import { BackupFileError, BackupReader } from "../backup/backup_reader.ts";

@@ -17,10 +17,10 @@ import {
   type Subscription,
 } from "../../queue/mod.ts";
 import { restoredKindProblem } from "../../queue/topics/entry_kinds.ts";
-import { type TopicSettings, topicSettings, topicTarget } from "../../queue/format/topic.ts";
+import { type TopicSettings, topicSettings, topicTarget } from "../../../format/topic.ts";
 import { namesOf } from "./name_list.ts";
 import { restoredSubscriptions } from "./restored_subscriptions.ts";
-import { queueNameProblem } from "../../queue/format/queue_name.ts";
+import { queueNameProblem } from "../../../format/queue_name.ts";
 import { queueSelector, unmatchedPatterns } from "../backup/queue_selection.ts";
 import {
   DeadLetterHeader,
@@ -37,7 +37,7 @@ import {
   forwardPrefixOf,
   missingDeadLetterTopicMessage,
   routeTargetOf,
-} from "../../queue/routing/dead_letter_route.ts";
+} from "../../../format/rules/dead_letter_route.ts";
 import { renamedDeathHistory } from "../../queue/routing/death_history.ts";
 
 /** The selection and options of a restore. */

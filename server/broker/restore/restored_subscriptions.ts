@@ -8,7 +8,7 @@
  * @module
  */
 
-import { topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { isReplyQueue, type QueueInfo, type Subscription } from "../../queue/mod.ts";
 import { namesOf } from "./name_list.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { parseTicket } from "../../queue/format/job_batch.ts";
+import { parseTicket } from "../../../format/job_batch.ts";
 import type { ShardMachine, SnapshotPart } from "../../queue/mod.ts";
 
 /** The unfinished members in one queue, of the batches whose completion jobs are in another. */

@@ -13,7 +13,7 @@ import {
   SettleOperation,
   type ShardMachine,
 } from "../../queue/mod.ts";
-import { hasByteLimit, hasSizeLimit, QUEUE_SETTINGS } from "../../queue/format/settings.ts";
+import { hasByteLimit, hasSizeLimit, QUEUE_SETTINGS } from "../../../format/settings.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand, stampCommand } from "../../../lib/wire/mod.ts";
 import type { MessageSource } from "../reconcilers/packed_partition.ts";

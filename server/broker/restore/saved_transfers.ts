@@ -17,7 +17,7 @@ import {
   SHARED_DEAD_LETTER_SETTINGS,
   type Transfer,
 } from "../../queue/mod.ts";
-import { entriesOf } from "../../queue/format/transfer.ts";
+import { entriesOf } from "../../../format/transfer.ts";
 import {
   checkpointIn,
   commandPartitionId,

@@ -3,7 +3,7 @@
  *
  * ```text
  *  0 u32 format version, 2
- *  4 parts, concatenated (`server/queue/format/machine_snapshot.ts`)
+ *  4 parts, concatenated (`format/machine_snapshot.ts`)
  * ```
  *
  * A part is a small, self-contained section of the state. `lib/wire/commands/part_codec.ts` defines its

@@ -12,7 +12,7 @@
  * @module
  */
 
-import { needsAnyOf } from "../../queue/format/transfer.ts";
+import { needsAnyOf } from "../../../format/transfer.ts";
 import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,

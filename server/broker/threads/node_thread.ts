@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Policy } from "../../../format/queue_info.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { Address, NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { clientProtocolVersion, defaultLimits, type PeerState } from "../../../lib/wire/mod.ts";
@@ -37,7 +37,7 @@ import { LogThrottle } from "../common/log_throttle.ts";
 import { type Logger, silentLogger } from "../common/logger.ts";
 import { idleMsMax, Rounds } from "../common/rounds.ts";
 import { TimeShares } from "../common/slices.ts";
-import { version } from "../common/version.ts";
+import { version } from "../../../format/release/version.ts";
 import { AuditLog } from "../connections/audit_log.ts";
 import { ClientListener } from "../connections/client_listener.ts";
 import { Logins } from "../connections/logins.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Verdict } from "../../queue/format/resources.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Verdict } from "../../../format/resources.ts";
+import type { Policy } from "../../../format/queue_info.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { NodeRuntime, ThreadPort } from "../../../lib/runtime/runtime.ts";
 import type { Frame, PeerState, ReplicaTerm, ShardStatus } from "../../../lib/wire/mod.ts";

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Verdict } from "../../queue/format/resources.ts";
-import type { Policy } from "../../queue/format/queue_info.ts";
+import type { Verdict } from "../../../format/resources.ts";
+import type { Policy } from "../../../format/queue_info.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { DataDirectoryMeta } from "../../../storage/mod.ts";

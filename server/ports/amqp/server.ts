@@ -6,7 +6,7 @@
 
 import type { OpenPort, PortOptions } from "../../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
-import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
+import { type Feature, hasFeature } from "../../../format/feature_level.ts";
 import type { Renewable } from "../../../lib/runtime/renewable.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../../../lib/runtime/runtime.ts";
 import { Scheduler } from "../../../lib/runtime/scheduler.ts";

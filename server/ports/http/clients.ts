@@ -11,7 +11,7 @@
 import type { RunningNode } from "../../broker/mod.ts";
 import { FlowMQError } from "../../../client/basics.ts";
 import type { Client } from "../../../client/mod.ts";
-import { covers, MANAGEMENT_LOGIN } from "../../queue/tables/permissions.ts";
+import { covers, MANAGEMENT_LOGIN } from "../../../format/rules/permissions.ts";
 import { localDialer } from "../../../lib/runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../../../lib/runtime/runtime.ts";
 import { ErrorCode } from "../../../lib/wire/format/error_codes.ts";

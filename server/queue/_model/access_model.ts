@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { TokenRecord, UserRecord } from "../format/users.ts";
-import type { CommandOf } from "../format/commands.ts";
+import type { TokenRecord, UserRecord } from "../../../format/users.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import type { RevokedLogins } from "../messages/effects.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { MessageDetails } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { JobBatchHeader } from "../format/job_batch.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import type { Reply } from "../format/replies.ts";
-import { type GivenSettings, queueSettings } from "../format/settings.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type GivenSettings, queueSettings } from "../../../format/settings.ts";
 import { JobsShard } from "./jobs_shard.ts";
 
 export function ticketOf(batch: number): string {

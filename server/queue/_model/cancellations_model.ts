@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
+import { CANCELLATION_BOUNDS } from "../../../format/cancellation.ts";
 
 interface ModelCancellation {
   readonly offset: number;

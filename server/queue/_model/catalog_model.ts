@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { CommandOf, PartitionAction } from "../format/commands.ts";
+import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 import { PoliciesModel } from "./policies_model.ts";
 import type { PartitionTask } from "../catalog/partition_task.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import { type GivenSettings, type QueueSettings, queueSettings } from "../format/settings.ts";
-import type { TopicSettings } from "../format/topic.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
+import { type GivenSettings, type QueueSettings, queueSettings } from "../../../format/settings.ts";
+import type { TopicSettings } from "../../../format/topic.ts";
 
 interface QueueModel {
   info: QueueInfo;

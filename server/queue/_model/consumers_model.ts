@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import type { ModelConsumer, ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
-import type { HeldMessage } from "../partition/message_view.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { HeldMessage } from "../../../format/views/message_view.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 export interface SharedPartition {
   readonly paused: boolean;

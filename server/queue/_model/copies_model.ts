@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Feed, MessageLabels } from "../format/feeds.ts";
+import type { Feed, MessageLabels } from "../../../format/feeds.ts";
 import type { ModelMessage } from "./message_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
-import type { TransferTarget } from "../format/transfer.ts";
+import type { TransferTarget } from "../../../format/transfer.ts";
 
 interface Lane {
   readonly target: TransferTarget;

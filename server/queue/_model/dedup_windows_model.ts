@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { CommandOf, MessageDetails } from "../format/commands.ts";
+import type { CommandOf, MessageDetails } from "../../../format/commands.ts";
 import type { ModelShard } from "./model_shard.ts";
-import type { Duplicate } from "../format/replies.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 
 /** A deduplication key, and its first message. */
 interface ModelDedupWindow {

@@ -7,13 +7,13 @@
 import type { ConsumersModel } from "./consumers_model.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import { type KeyModel, pace } from "./key_model.ts";
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import type { ModelConsumer, ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { OutcomesModel } from "./outcomes_model.ts";
-import type { ReceivedMessage } from "../format/replies.ts";
+import type { ReceivedMessage } from "../../../format/replies.ts";
 import type { ReceiveRequest } from "../partition/dispatcher.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 interface OwnerModel {
   readonly settings: QueueSettings;

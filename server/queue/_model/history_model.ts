@@ -5,7 +5,7 @@
  */
 
 import { type HistoryEvent, HistoryEventKind } from "../features/history_events.ts";
-import type { HistoryReport } from "../partition/message_view.ts";
+import type { HistoryReport } from "../../../format/views/message_view.ts";
 import type { ModelShard } from "./model_shard.ts";
 
 /** An event in which only the offset is required. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import {
   isFinished,
   JobBatchHeader,
@@ -13,8 +13,8 @@ import {
   type JobBatchState,
   type MemberLabels,
   parseMembership,
-} from "../format/job_batch.ts";
-import type { Duplicate } from "../format/replies.ts";
+} from "../../../format/job_batch.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 import { isLive, type ModelMessage } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";

@@ -5,14 +5,14 @@
  */
 
 import fc from "fast-check";
-import type { Command, MessageDetails } from "../format/commands.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
 import {
   formatMembership,
   formatTicket,
   JobBatchHeader,
   type MemberLabels,
   parseTicket,
-} from "../format/job_batch.ts";
+} from "../../../format/job_batch.ts";
 import type { Model } from "./model.ts";
 import { burstDetails, manyDetails } from "./random_details.ts";
 import type { Step } from "./step_commands.ts";

@@ -5,8 +5,8 @@
  */
 
 import fc from "fast-check";
-import { type Command, SettleOperation } from "../format/commands.ts";
-import { JOB_ID_HEADER } from "../format/job_record.ts";
+import { type Command, SettleOperation } from "../../../format/commands.ts";
+import { JOB_ID_HEADER } from "../../../format/job_record.ts";
 import type { Step } from "./step_commands.ts";
 
 const target = {

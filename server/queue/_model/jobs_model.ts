@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { MessageLabels } from "../format/feeds.ts";
-import { JOB_ID_HEADER, jobOrigin } from "../format/job_record.ts";
-import type { JobState, LocatedJob } from "../format/job_status.ts";
-import type { QueueSettings } from "../format/settings.ts";
-import type { DeathReason } from "../format/transfer.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
+import { JOB_ID_HEADER, jobOrigin } from "../../../format/job_record.ts";
+import type { JobState, LocatedJob } from "../../../format/job_status.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import type { PartialEvent } from "./history_model.ts";
 import { resultFor } from "./job_steps.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Command } from "../format/commands.ts";
-import type { Reply } from "../format/replies.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "./test_shard.ts";
 
 /** The default lease duration. */

@@ -6,7 +6,7 @@
  */
 
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 interface KeyedMessage {
   readonly offset: number;

@@ -6,8 +6,8 @@
  */
 
 import fc from "fast-check";
-import type { Command, MessageDetails } from "../format/commands.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import type { Step } from "./step_commands.ts";
 
 /** This partition starts without consumers. */

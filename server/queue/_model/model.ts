@@ -13,7 +13,7 @@
  * @module
  */
 
-import type { MessageKeys, MessageLabels } from "../format/feeds.ts";
+import type { MessageKeys, MessageLabels } from "../../../format/feeds.ts";
 import type {
   Command,
   CommandMeta,
@@ -24,7 +24,7 @@ import type {
   SettleAndPublishCommand,
   SettleCommand,
   TransferCommand,
-} from "../format/commands.ts";
+} from "../../../format/commands.ts";
 import { AccessModel } from "./access_model.ts";
 import { CatalogModel } from "./catalog_model.ts";
 import { isLive, isWaiting, type ModelConsumer, type ModelMessage } from "./message_model.ts";
@@ -36,7 +36,7 @@ import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
 import { TopicsModel } from "./topics_model.ts";
-import { JobBatchHeader } from "../format/job_batch.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
 
 /** The reference model of shard 0. */
 export class Model implements ModelShard {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RejectionReason, Reply } from "../format/replies.ts";
+import type { RejectionReason, Reply } from "../../../format/replies.ts";
 
 export type ModelReply =
   | Exclude<Reply, { kind: "refused" | "settled" | "settledGroup" }>

@@ -10,11 +10,11 @@ import type {
   ReservedEffect,
   RevokedLogins,
 } from "../messages/effects.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import type { AccessModel } from "./access_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
 import type { TopicsModel } from "./topics_model.ts";
-import type { HeldMessage } from "../partition/message_view.ts";
+import type { HeldMessage } from "../../../format/views/message_view.ts";
 
 /** The machine limits that the model implements. */
 export type ModelLimits = Pick<

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import type { Transfer, TransferTarget } from "../format/transfer.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import type { Transfer, TransferTarget } from "../../../format/transfer.ts";
 
 export class OutboxModel {
   /** Sorted by id. */

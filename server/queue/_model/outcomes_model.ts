@@ -11,10 +11,10 @@ import type { PartialEvent } from "./history_model.ts";
 import type { KeyModel } from "./key_model.ts";
 import { isParked, type ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
-import type { QueueSettings } from "../format/settings.ts";
-import type { DeathCause } from "../format/transfer.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
+import type { DeathCause } from "../../../format/transfer.ts";
 import type { JobsModel } from "./jobs_model.ts";
-import { isDeadLetterQueue } from "../format/queue_name.ts";
+import { isDeadLetterQueue } from "../../../format/queue_name.ts";
 
 export interface OwnerModel {
   readonly id: number;

@@ -5,23 +5,23 @@
  * @module
  */
 
-import { CANCELED_REQUEST } from "../format/cancellation.ts";
+import { CANCELED_REQUEST } from "../../../format/cancellation.ts";
 import type {
   CommandMeta,
   CommandOf,
   MessageDetails,
   PublishDetails,
   SettleCommand,
-} from "../format/commands.ts";
+} from "../../../format/commands.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
 import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";
 import { CopiesModel } from "./copies_model.ts";
 import { TopicCopiesModel } from "./topic_copies_model.ts";
-import { topicNameOf } from "../format/topic.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 import { DispatcherModel } from "./dispatcher_model.ts";
-import type { MessageLabels } from "../format/feeds.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
 import { HistoryModel, type PartialEvent } from "./history_model.ts";
 import { KeyModel } from "./key_model.ts";
 import {
@@ -34,16 +34,16 @@ import {
 import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
 import { OutcomesModel } from "./outcomes_model.ts";
-import type { PartitionStats } from "../partition/partition_stats.ts";
-import type { Duplicate } from "../format/replies.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { PartitionStats } from "../../../format/views/partition_stats.ts";
+import type { Duplicate } from "../../../format/replies.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
-import type { MemberLabels } from "../format/job_batch.ts";
+import type { MemberLabels } from "../../../format/job_batch.ts";
 import { JobBatchesModel, keyIn } from "./job_batch_model.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { JobsModel } from "./jobs_model.ts";
-import { changesDestination } from "../routing/dead_letter_route.ts";
-import { isDeadLetterQueue } from "../format/queue_name.ts";
+import { changesDestination } from "../../../format/rules/dead_letter_route.ts";
+import { isDeadLetterQueue } from "../../../format/queue_name.ts";
 
 /** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };

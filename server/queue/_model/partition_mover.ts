@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { Command } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import type { Command } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { ShardMachine } from "../machine/machine.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import type { Reply } from "../format/replies.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
+import type { Reply } from "../../../format/replies.ts";
 
 /** The source or target shard of a move. */
 export interface Port {

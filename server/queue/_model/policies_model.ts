@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Policy, QueueInfo } from "../format/queue_info.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { Policy, QueueInfo } from "../../../format/queue_info.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 
 /** The settings that the random steps limit. */

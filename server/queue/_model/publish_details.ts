@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { MessageDetails, PublishDetails } from "../format/commands.ts";
-import type { MessageLabels } from "../format/feeds.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
 
 /** Builds the per-message fields of a command. */
 export function publishDetails(

@@ -5,7 +5,7 @@
  */
 
 import fc from "fast-check";
-import type { MessageDetails } from "../format/commands.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 
 const debouncedDetails: fc.Arbitrary<MessageDetails> = fc.record({
   unique: fc.constantFrom("u", "v"),

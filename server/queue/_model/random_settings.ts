@@ -5,8 +5,8 @@
  */
 
 import fc from "fast-check";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
-import type { TagChanges } from "../format/tags.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
+import type { TagChanges } from "../../../format/tags.ts";
 
 /** The generators for single settings, which random queue edits also use. */
 export const leaseMs = fc.constantFrom(100, 250, 1_000);

@@ -6,10 +6,10 @@
  */
 
 import fc from "fast-check";
-import type { PolicyLimits } from "../format/queue_info.ts";
-import type { QueueSettings } from "../format/settings.ts";
-import type { Command, CommandOf } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import type { PolicyLimits } from "../../../format/queue_info.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
+import type { Command, CommandOf } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { manyDetails, scheduledDetails } from "./random_details.ts";
 import {
   changeTags,

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { Redrive } from "../format/redrive.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { Redrive } from "../../../format/redrive.ts";
 import { isWaiting } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";

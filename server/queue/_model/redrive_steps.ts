@@ -5,7 +5,7 @@
  */
 
 import fc from "fast-check";
-import type { Command } from "../format/commands.ts";
+import type { Command } from "../../../format/commands.ts";
 import type { Model } from "./model.ts";
 
 /** A redrive is started, ended, or advanced by its reconciler. */

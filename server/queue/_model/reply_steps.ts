@@ -5,8 +5,8 @@
  */
 
 import fc from "fast-check";
-import type { Command } from "../format/commands.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { settings } from "./random_settings.ts";
 import { step } from "./random_steps.ts";
 import { feedPartitionsOf, REPLY_QUEUE as name, type Step } from "./step_commands.ts";

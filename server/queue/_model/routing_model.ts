@@ -4,7 +4,7 @@
  * @module
  */
 
-import { matches } from "../routing/glob.ts";
+import { matches } from "../../../format/rules/glob.ts";
 import type { Route, RoutingLabels } from "../routing/router.ts";
 
 /** The targets of the routes that match, each once, sorted by name. */

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { RejectionReason } from "../format/replies.ts";
-import type { ScheduleCommand } from "../format/commands.ts";
-import type { Schedule } from "../format/schedule.ts";
+import type { RejectionReason } from "../../../format/replies.ts";
+import type { ScheduleCommand } from "../../../format/commands.ts";
+import type { Schedule } from "../../../format/schedule.ts";
 
 /** The result of a command. For `fire`, the model must publish the message. */
 export type ScheduleVerdict =

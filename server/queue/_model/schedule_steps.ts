@@ -6,8 +6,8 @@
  */
 
 import fc from "fast-check";
-import type { Command, MessageDetails } from "../format/commands.ts";
-import type { ScheduledMessage } from "../format/schedule.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
+import type { ScheduledMessage } from "../../../format/schedule.ts";
 import type { Step } from "./step_commands.ts";
 
 const passMs = fc.constantFrom(0, 0, 20, 400);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import type { SessionInfo } from "../sessions/session_table.ts";
 import type { ModelConsumer } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Command } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { feedPartitionsOf } from "./step_commands.ts";
 
 /**

@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { Command, MessageDetails } from "../format/commands.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { isWaiting, type ModelMessage } from "./message_model.ts";
 import type { Model } from "./model.ts";
 import { labelsOf, publishDetails } from "./publish_details.ts";
 import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
-import { replyQueueOf } from "../format/reply_queue.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { replyQueueOf } from "../../../format/reply_queue.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { jobBatchCommand, type JobBatchStep } from "./job_batch_steps.ts";
 import { topicCommand, type TopicStep } from "./topic_steps.ts";
 

@@ -5,11 +5,11 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import type { Command } from "../format/commands.ts";
+import type { Command } from "../../../format/commands.ts";
 import { NO_SHARD, type PartitionShard } from "../features/history.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { ShardMachine } from "../machine/machine.ts";
-import type { Reply } from "../format/replies.ts";
+import type { Reply } from "../../../format/replies.ts";
 
 /** Some estimates drift by a few bytes until the partition's next command. */
 const UNCHARGED_BYTES_MAX = 256;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MessageLabels } from "../format/feeds.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
 import { CopiesModel } from "./copies_model.ts";
 import type { ModelMessage } from "./message_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";

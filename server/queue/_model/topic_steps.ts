@@ -6,10 +6,10 @@
  */
 
 import fc from "fast-check";
-import type { Command, MessageDetails } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
-import { ROUTING_KEY_HEADER, type Subscription, topicTarget } from "../format/topic.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import { ROUTING_KEY_HEADER, type Subscription, topicTarget } from "../../../format/topic.ts";
 import type { Model } from "./model.ts";
 import { publishDetails } from "./publish_details.ts";
 import type { Step } from "./step_commands.ts";

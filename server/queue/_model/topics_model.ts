@@ -5,15 +5,15 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import type { QueueInfo } from "../format/queue_info.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
 import {
   ROUTING_KEY_HEADER,
   type Subscription,
   subscriptionKey,
   type TopicSettings,
   topicTarget,
-} from "../format/topic.ts";
+} from "../../../format/topic.ts";
 import type { ModelMessage } from "./message_model.ts";
 import type { Model } from "./model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";

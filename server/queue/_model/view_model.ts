@@ -9,7 +9,7 @@ import type {
   LeaseView,
   MessageView,
   ScanOptions,
-} from "../partition/message_view.ts";
+} from "../../../format/views/message_view.ts";
 import { isLive, isParked, type ModelMessage } from "./message_model.ts";
 import type { PartitionModel } from "./partition_model.ts";
 

@@ -13,9 +13,9 @@ import {
   type JobBatchPart,
   type MemberLabels,
   parseMembership,
-} from "../format/job_batch.ts";
-import { PART_LEASES_MAX } from "../format/machine_snapshot.ts";
-import type { Duplicate } from "../format/replies.ts";
+} from "../../../format/job_batch.ts";
+import { PART_LEASES_MAX } from "../../../format/machine_snapshot.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";

@@ -13,7 +13,7 @@ import {
   type JobBatchState,
   type MemberVerdict,
   type SourceReport,
-} from "../format/job_batch.ts";
+} from "../../../format/job_batch.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 

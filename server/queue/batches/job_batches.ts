@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { JobBatchPart, JobBatchSnapshot, SourceReport } from "../format/job_batch.ts";
+import type { JobBatchPart, JobBatchSnapshot, SourceReport } from "../../../format/job_batch.ts";
 import type { Messages } from "../messages/messages.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";

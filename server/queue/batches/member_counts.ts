@@ -8,7 +8,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** How a member ended. The values are positions in the encoded form. */

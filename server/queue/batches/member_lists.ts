@@ -10,8 +10,8 @@ import {
   batchIdOfTicket,
   type JobBatchPart,
   type MemberListSnapshot,
-} from "../format/job_batch.ts";
-import { PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
+} from "../../../format/job_batch.ts";
+import { PART_ITEMS_MAX } from "../../../format/machine_snapshot.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The approximate memory use of an empty list, and of each run of consecutive members. */

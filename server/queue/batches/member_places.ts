@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { JobBatchPart, MemberPlace } from "../format/job_batch.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import { PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
+import type { JobBatchPart, MemberPlace } from "../../../format/job_batch.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import { PART_ITEMS_MAX } from "../../../format/machine_snapshot.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 

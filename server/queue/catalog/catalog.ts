@@ -30,25 +30,25 @@ import {
   type Task,
   totalPartitionCount,
 } from "./catalog_queue.ts";
-import type { CommandOf, PartitionAction } from "../format/commands.ts";
+import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { protectionProblem, protectionRejection } from "./deletion_protection.ts";
 import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../format/limits.ts";
-import type { CatalogCounters, QueueSnapshot } from "../format/machine_snapshot.ts";
+import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../../../format/limits.ts";
+import type { CatalogCounters, QueueSnapshot } from "../../../format/machine_snapshot.ts";
 import { planMoves } from "./moving_queues.ts";
 import { extrasOf } from "./extras.ts";
 import { NO_MAP } from "../structures/empty_collections.ts";
 import { OwnedQueues, ownerRejection } from "./owned_queues.ts";
 import { PartitionCounts } from "./partition_counts.ts";
 import type { PartitionTask } from "./partition_task.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
 import { Policies } from "../policies/policies.ts";
 import { QueueLinks, replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./queue_links.ts";
-import { queueNameProblem } from "../format/queue_name.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import { migratedSettings, requestedSettings } from "../ports/reserved_tags.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import { queueNameProblem } from "../../../format/queue_name.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { migratedSettings, requestedSettings } from "../../../format/rules/reserved_tags.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import { isStaged, type OpenRestore, RestoreIndex } from "./restore_index.ts";
 import {
   editProblem,
@@ -58,13 +58,13 @@ import {
   settingsConflict,
   settingsDifferences,
   sharedSettings,
-} from "../format/settings.ts";
-import { type TopicSettings, topicSettingsAt } from "../format/topic.ts";
+} from "../../../format/settings.ts";
+import { type TopicSettings, topicSettingsAt } from "../../../format/topic.ts";
 import { notAQueue, restoredKindProblem } from "../topics/entry_kinds.ts";
 import { Topics } from "../topics/topics.ts";
 import { FLOOR_MAX, OffsetFloors } from "./offset_floors.ts";
 import { Counts } from "../structures/counts.ts";
-import { textSettingsBytes } from "../format/settings.ts";
+import { textSettingsBytes } from "../../../format/settings.ts";
 
 const NONE: readonly never[] = [];
 

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { PartitionAction } from "../format/commands.ts";
+import type { PartitionAction } from "../../../format/commands.ts";
 import { extrasOf, type PartitionExtras } from "./extras.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import { partitionSettings, type QueueSettings } from "../format/settings.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
+import { partitionSettings, type QueueSettings } from "../../../format/settings.ts";
 
 export interface CatalogQueue {
   info: QueueInfo;

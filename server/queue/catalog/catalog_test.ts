@@ -1,11 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Catalog, snapshotOfQueue } from "./catalog.ts";
-import type { CommandOf } from "../format/commands.ts";
-import { resolveLimits } from "../format/limits.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { resolveLimits } from "../../../format/limits.ts";
 import { taskCommand } from "./partition_task.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import type { Reply } from "../format/replies.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const LIMITS = resolveLimits({ queues: 3, partitionsPerShard: 3 });
 

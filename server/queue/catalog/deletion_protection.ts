@@ -7,8 +7,8 @@
  * @module
  */
 
-import { refused, type Reply } from "../format/replies.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 /** Rejects the deletion or replacement of a protected queue. */
 export function protectionRejection(name: string, settings: QueueSettings): Reply | undefined {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { DEFAULT_LIMITS } from "../format/limits.ts";
-import type { Reply } from "../format/replies.ts";
-import { type GivenSettings, levelOfSettings, queueSettings } from "../format/settings.ts";
+import { DEFAULT_LIMITS } from "../../../format/limits.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type GivenSettings, levelOfSettings, queueSettings } from "../../../format/settings.ts";
 import { Catalog } from "./catalog.ts";
 
 const PROTECTED = { deletionProtection: true };

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 
 export type PartitionExtras = Pick<
   PartitionIdentity,

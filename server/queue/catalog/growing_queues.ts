@@ -13,12 +13,12 @@
  */
 
 import { type CatalogQueue, type Growth, totalPartitionCount } from "./catalog_queue.ts";
-import type { PartitionAction } from "../format/commands.ts";
+import type { PartitionAction } from "../../../format/commands.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import type { QueueSnapshot } from "../format/machine_snapshot.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import { refused, type Reply } from "../format/replies.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import type { QueueSnapshot } from "../../../format/machine_snapshot.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
 
 /** The catalog operations that growth depends on. */
 export interface GrowthHost {

@@ -4,8 +4,8 @@
  */
 
 import { assertEquals } from "@std/assert";
-import type { MessageDetails, PublishCommand } from "../format/commands.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { MessageDetails, PublishCommand } from "../../../format/commands.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const [OLD, NEW] = [1, 2];

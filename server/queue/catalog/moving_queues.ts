@@ -11,10 +11,10 @@
  */
 
 import type { CatalogQueue } from "./catalog_queue.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import type { PartitionCounts } from "./partition_counts.ts";
-import type { PartitionInfo } from "../format/queue_info.ts";
-import { refused, type Reply } from "../format/replies.ts";
+import type { PartitionInfo } from "../../../format/queue_info.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
 
 /**
  * Returns the new info of all partitions, an empty array if nothing changes, or the rejection.

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import type { CatalogCounters } from "../format/machine_snapshot.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { CatalogCounters } from "../../../format/machine_snapshot.ts";
 import { hashKey } from "../structures/key_hash.ts";
 
 /** The number of deleted queues that are remembered. Older ones raise the floor of all names. */

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { QueueInfo } from "../format/queue_info.ts";
-import { refused, type Reply } from "../format/replies.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
 import type { CatalogQueue } from "./catalog_queue.ts";
 
 /** The temporary queues that are not being deleted, by owner. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PartitionInfo } from "../format/queue_info.ts";
+import type { PartitionInfo } from "../../../format/queue_info.ts";
 import { Counts } from "../structures/counts.ts";
 
 export class PartitionCounts {

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { CommandOf, PartitionAction } from "../format/commands.ts";
+import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { extrasOf, type PartitionExtras } from "./extras.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 export interface PartitionTask extends PartitionExtras {
   readonly action: PartitionAction;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { TestShard } from "../_model/test_shard.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 for (const ending of ["closes", "expires"]) {
   Deno.test(`a session ${ending} with the last consumer of an auto-delete queue and a stopped one`, () => {

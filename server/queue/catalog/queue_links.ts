@@ -10,15 +10,15 @@
  * @module
  */
 
-import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
-import type { QueueInfo } from "../format/queue_info.ts";
-import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL, hasFeature } from "../../../format/feature_level.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../../format/queue_name.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import {
   changesDestination,
   destinationProblem,
   routeTargetOf,
-} from "../routing/dead_letter_route.ts";
+} from "../../../format/rules/dead_letter_route.ts";
 
 /** The settings of an automatically created shared dead-letter queue. */
 export const SHARED_DEAD_LETTER_SETTINGS: QueueSettings = queueSettings({ forDeadLetters: true });

@@ -1,9 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Catalog, snapshotOfQueue } from "./catalog.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { resolveLimits } from "../format/limits.ts";
-import type { Reply } from "../format/replies.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { resolveLimits } from "../../../format/limits.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 
 /** A catalog, with shorthands for its commands. */
 class Rig {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 import { OffsetFloors } from "./offset_floors.ts";
 

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { jobOrigin } from "../format/job_record.ts";
-import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
+import { jobOrigin } from "../../../format/job_record.ts";
+import type { FingerprintSnapshot } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { countStep } from "../structures/work.ts";
 import { appendTo, dueMsOf, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.ts";

@@ -13,7 +13,7 @@
  * @module
  */
 
-import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
+import type { FingerprintSnapshot } from "../../../format/machine_snapshot.ts";
 import type { Fingerprint } from "./fingerprint.ts";
 
 export const ROW_BITS = 10;

@@ -18,10 +18,10 @@
  * @module
  */
 
-import type { MessageLabels } from "../format/feeds.ts";
-import type { CopiesPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
-import type { TransferTarget } from "../format/transfer.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
+import type { CopiesPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
+import type { TransferTarget } from "../../../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { OffsetSet, PAGE_BYTES } from "../structures/offset_set.ts";
 import { laneKey, type Outbox } from "../tables/outbox.ts";

@@ -8,8 +8,8 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { Router } from "../routing/router.ts";
 import { Copies, type NewBatch, type PlaceOf } from "./copies.ts";
 

@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { CopiesPart } from "../format/machine_snapshot.ts";
-import { ROUTING_KEY_HEADER, topicNameOf } from "../format/topic.ts";
+import type { CopiesPart } from "../../../format/machine_snapshot.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../../format/topic.ts";
 import {
   listPositions,
   type Positions,

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { TestShard } from "../_model/test_shard.ts";
-import type { Command } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const TOPIC = 1;
 

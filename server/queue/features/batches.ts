@@ -5,7 +5,7 @@
  */
 
 import { JobBatches } from "../batches/job_batches.ts";
-import { type JobBatchPart, type MemberPlace, renameTicket } from "../format/job_batch.ts";
+import { type JobBatchPart, type MemberPlace, renameTicket } from "../../../format/job_batch.ts";
 import type { Move, PartitionFeature, PartRules, Restore } from "./feature.ts";
 
 const BATCH_PARTS = { feature: "jobBatches", subject: "Job batches" } as const;

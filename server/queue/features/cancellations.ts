@@ -10,7 +10,7 @@
  * @module
  */
 
-import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
+import { CANCELLATION_BOUNDS } from "../../../format/cancellation.ts";
 import type { FeatureHost, PartitionFeature } from "./feature.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 

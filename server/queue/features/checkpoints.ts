@@ -6,7 +6,7 @@
  * @module
  */
 
-import { PART_LEASES_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_LEASES_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 import type { PartitionFeature } from "./feature.ts";

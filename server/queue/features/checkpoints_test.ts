@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
 
 function withLeases(limits: Partial<MachineLimits> = {}) {

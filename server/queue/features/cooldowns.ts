@@ -7,7 +7,7 @@
  * @module
  */
 
-import { type Cooldown, PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { type Cooldown, PART_ITEMS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import type { Messages } from "../messages/messages.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";

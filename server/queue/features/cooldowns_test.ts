@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { COMMAND_BOUNDS, type MachineLimits } from "../format/limits.ts";
-import { queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { COMMAND_BOUNDS, type MachineLimits } from "../../../format/limits.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { JobsShard } from "../_model/jobs_shard.ts";
 
 function keyedShard(limits: Partial<MachineLimits> = {}): JobsShard {

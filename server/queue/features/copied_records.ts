@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { RecordRange } from "../format/job_record.ts";
+import type { RecordRange } from "../../../format/job_record.ts";
 import { JobBytes } from "./job_budget.ts";
 import { JobRecords, type RecordObserver } from "./job_records.ts";
 import { LargeMap } from "../structures/large_collections.ts";

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { movePartition } from "../_model/partition_mover.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { ShardMachine } from "../machine/machine.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const P = 1;

@@ -10,7 +10,7 @@
 
 import { KeyRows, type PackedKey, packKey, ROW_BYTES } from "../dedup/key_rows.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "../dedup/window_index.ts";
-import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_ITEMS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 
 /** The charge for an id without its text. Below feature level 5, replicated limits depend on it. */

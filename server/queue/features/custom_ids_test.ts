@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import { CUSTOM_ID_HEADER } from "../format/job_record.ts";
-import { queueSettings } from "../format/settings.ts";
-import { PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
+import { CUSTOM_ID_HEADER } from "../../../format/job_record.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import { PART_ITEMS_MAX } from "../../../format/machine_snapshot.ts";
 import { CustomIds, partsOfCustomIds } from "./custom_ids.ts";
 
 function setUp(level: number) {

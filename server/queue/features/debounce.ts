@@ -11,8 +11,8 @@
  * @module
  */
 
-import type { MessageDetails, PublishDetails } from "../format/commands.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { DedupKeyOwner } from "../messages/dedup_key_table.ts";
 import { DEDUPLICATION } from "./deduplication.ts";
 import type { FeatureHost } from "./feature.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import type { PartOf } from "../format/machine_snapshot.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { PartOf } from "../../../format/machine_snapshot.ts";
 import { Deduplicator, type DedupState } from "../messages/deduplicator.ts";
 import type { PartitionFeature } from "./feature.ts";
 

@@ -7,7 +7,7 @@
 import type { Copies, WaitingCopies } from "../fanout/copies.ts";
 import { FeedCopies } from "../fanout/feed_copies.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
-import { PART_RUNS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import type { PartitionFeature } from "./feature.ts";
 
 export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {

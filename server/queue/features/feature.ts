@@ -11,17 +11,21 @@
 import type { ArrivingMembers } from "../batches/batch_members.ts";
 import type { MemberOutcome } from "../batches/member_counts.ts";
 import type { NewBatch } from "../fanout/copies.ts";
-import type { PublishDetails } from "../format/commands.ts";
-import type { Feature } from "../format/feature_level.ts";
-import type { JobEnding, JobResult, StoredResult } from "../format/job_record.ts";
-import type { OffsetRuns, PartitionContent, PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
-import type { Duplicate } from "../format/replies.ts";
-import type { DeathReason } from "../format/transfer.ts";
+import type { PublishDetails } from "../../../format/commands.ts";
+import type { Feature } from "../../../format/feature_level.ts";
+import type { JobEnding, JobResult, StoredResult } from "../../../format/job_record.ts";
+import type {
+  OffsetRuns,
+  PartitionContent,
+  PartitionPart,
+} from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity, RetainedBytes } from "../../../format/queue_info.ts";
+import type { Duplicate } from "../../../format/replies.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
-import type { HappeningName } from "../partition/message_view.ts";
+import type { HappeningName } from "../../../format/views/message_view.ts";
 import type { PartitionShard } from "./history.ts";
 
 type Hook<State, Arguments extends unknown[] = [], Result = void> =

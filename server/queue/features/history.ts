@@ -26,7 +26,7 @@ import {
   type HistoryEventsCapture,
 } from "./history_events.ts";
 import type { TopicShard } from "../fanout/topic_copies.ts";
-import { DEFAULT_LIMITS, type MachineLimits } from "../format/limits.ts";
+import { DEFAULT_LIMITS, type MachineLimits } from "../../../format/limits.ts";
 import { HistoryBudget } from "./history_budget.ts";
 import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -35,10 +35,10 @@ import type {
   HistoryPart,
   OffsetRuns,
   Throttles,
-} from "../format/machine_snapshot.ts";
-import type { HistoryReport } from "../partition/message_view.ts";
+} from "../../../format/machine_snapshot.ts";
+import type { HistoryReport } from "../../../format/views/message_view.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";

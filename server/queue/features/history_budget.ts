@@ -5,7 +5,7 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { LargeSet } from "../structures/large_collections.ts";
 
 /** A history, as the budget sees it. */

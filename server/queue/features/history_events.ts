@@ -8,8 +8,8 @@
  * @module
  */
 
-import { type HistoryEventsSnapshot, PART_LEASES_MAX } from "../format/machine_snapshot.ts";
-import type { HappeningName } from "../partition/message_view.ts";
+import { type HistoryEventsSnapshot, PART_LEASES_MAX } from "../../../format/machine_snapshot.ts";
+import type { HappeningName } from "../../../format/views/message_view.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** The event kinds. Stored as one byte, so the numbers must not change. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { PART_LEASES_MAX, PART_RUNS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_LEASES_MAX, PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import type { PartitionFeature } from "./feature.ts";
 import { History, type HistoryState } from "./history.ts";
 import { HistoryEventKind } from "./history_events.ts";

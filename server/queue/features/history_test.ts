@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { MachineLimits } from "../format/limits.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
-import type { Reply } from "../format/replies.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 /** A machine with partition 1 of queue `jobs`, a session, and a consumer of it. */

@@ -27,7 +27,7 @@ import {
   storedResultAt,
   storedResultsIn,
   viewOf,
-} from "../format/job_record.ts";
+} from "../../../format/job_record.ts";
 import { invariant } from "../structures/invariant.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { INLINE_RESULT_BYTES_MAX } from "../format/job_record.ts";
+import { INLINE_RESULT_BYTES_MAX } from "../../../format/job_record.ts";
 import { JobRecords } from "./job_records.ts";
 
 const COUNT = 1_000_000;

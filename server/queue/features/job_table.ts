@@ -21,19 +21,19 @@ import {
   type RecordsPause,
   type StoredResult,
   storedResultsIn,
-} from "../format/job_record.ts";
-import { hasFeature } from "../format/feature_level.ts";
+} from "../../../format/job_record.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { CopiedRecords } from "./copied_records.ts";
 import { JobBudget, JobBytes, type JobUse } from "./job_budget.ts";
-import type { MessageLabels } from "../format/feeds.ts";
-import { PART_ITEMS_MAX, type PartOf, type Throttles } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
+import { PART_ITEMS_MAX, type PartOf, type Throttles } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { Messages } from "../messages/messages.ts";
 import { countStep, type SlicedShard, sliceOf } from "../structures/work.ts";
 import { type PurgedJob, PurgedJobs } from "./purged_jobs.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
-import type { DeathReason } from "../format/transfer.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import { CustomIds, type CustomIdsCapture, partsOfCustomIds } from "./custom_ids.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 

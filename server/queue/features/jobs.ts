@@ -4,8 +4,8 @@
  * @module
  */
 
-import { moveRecords, resultLocator } from "../format/job_record.ts";
-import type { DeathReason } from "../format/transfer.ts";
+import { moveRecords, resultLocator } from "../../../format/job_record.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { PartitionFeature } from "./feature.ts";
 import { type JobPart, JobTable, partsOfJobs } from "./job_table.ts";

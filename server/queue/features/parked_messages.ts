@@ -7,8 +7,8 @@
  * @module
  */
 
-import { PART_RUNS_MAX, type PartOf } from "../format/machine_snapshot.ts";
-import type { DeathCause } from "../format/transfer.ts";
+import { PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
+import type { DeathCause } from "../../../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import type { PartitionFeature } from "./feature.ts";

@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { movePartition } from "../_model/partition_mover.ts";
-import { SettleOperation } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
-import type { Transfer } from "../format/transfer.ts";
+import { SettleOperation } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
+import type { Transfer } from "../../../format/transfer.ts";
 import { RestoreDryRun } from "../machine/restore_dry_run.ts";
 import { PARKED_BLOCK_OFFSETS, PARKED_GROUPS_MAX, ParkedMessages } from "./parked_messages.ts";
 

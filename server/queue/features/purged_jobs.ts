@@ -7,7 +7,7 @@
  * @module
  */
 
-import { PART_LEASES_MAX, PART_RUNS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_LEASES_MAX, PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import { FreshMessages } from "../messages/fresh_messages.ts";
 import { MessageState, MessageTable } from "../messages/message_table.ts";
 import type { WaitingMessages } from "../messages/messages.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 export interface KeyLimits {
   /** The maximum number of leased messages per key. */

@@ -23,7 +23,7 @@ import { NO_KEY } from "../structures/key_hash.ts";
 import { type KeyLimits, NO_LIMITS } from "./key_limits.ts";
 import type { KeyRuns } from "./key_runs.ts";
 import { type KeyTable, Place } from "./key_table.ts";
-import type { Cooldown, KeyTimes } from "../format/machine_snapshot.ts";
+import type { Cooldown, KeyTimes } from "../../../format/machine_snapshot.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { sortedNumbers } from "../structures/large_collections.ts";

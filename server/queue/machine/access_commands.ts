@@ -13,12 +13,12 @@ import {
   limitsOf,
   type StoredUser,
   withoutSecrets,
-} from "../format/users.ts";
+} from "../../../format/users.ts";
 import { lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts";
-import type { CommandOf } from "../format/commands.ts";
-import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** Creates or updates a user. */
 export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Reply {

@@ -1,8 +1,8 @@
 import { assertEquals, assertObjectMatch } from "@std/assert";
 import { array, assert as assertProperty, constantFrom, nat, property, record } from "fast-check";
-import type { UserChanges, UserRecord } from "../format/users.ts";
-import type { CommandOf } from "../format/commands.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import type { UserChanges, UserRecord } from "../../../format/users.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const token = (digit: string) => ({ hash: digit.repeat(64), createdAtMs: 7 });

@@ -8,14 +8,14 @@
  * @module
  */
 
-import type { PublishCommand, PublishDetails } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { MessageKeys } from "../format/feeds.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
+import type { PublishCommand, PublishDetails } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { MessageKeys } from "../../../format/feeds.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
-import { topicNameOf } from "../format/topic.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
-import { type Duplicate, refused, type Reply } from "../format/replies.ts";
+import { topicNameOf } from "../../../format/topic.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
+import { type Duplicate, refused, type Reply } from "../../../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 

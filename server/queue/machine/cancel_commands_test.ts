@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
-import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
-import { SettleOperation, SettleStatus } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
+import { CANCELLATION_BOUNDS } from "../../../format/cancellation.ts";
+import { SettleOperation, SettleStatus } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
 
 const { retentionMs, countMax } = CANCELLATION_BOUNDS;
 

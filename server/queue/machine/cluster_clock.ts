@@ -9,10 +9,10 @@
  * @module
  */
 
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /**
  * Sets the wall clock, and reschedules the messages that have a delivery date. If the clock goes

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import { SettleOperation } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
+import { SettleOperation } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { Outbox } from "../tables/outbox.ts";
 
 const stack = "Error\n    at send (mail.ts:12:7)";

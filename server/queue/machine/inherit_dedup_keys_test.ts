@@ -1,7 +1,7 @@
 /** Deduplication windows while partitions are added to a queue. */
 import { assertEquals } from "@std/assert";
-import type { Command } from "../format/commands.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 /** A shard with the third partition of a queue that had two. */

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { CommandMeta, CommandOf, CreateBatchCommand } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { MemberLabels } from "../format/job_batch.ts";
-import { COMMAND_BOUNDS, isIntegerIn, rowsMaxOf } from "../format/limits.ts";
-import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
-import { isReplyQueue } from "../format/reply_queue.ts";
+import type { CommandMeta, CommandOf, CreateBatchCommand } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { MemberLabels } from "../../../format/job_batch.ts";
+import { COMMAND_BOUNDS, isIntegerIn, rowsMaxOf } from "../../../format/limits.ts";
+import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
+import { isReplyQueue } from "../../../format/reply_queue.ts";
 import { type ArrivingMembers, countNewSources } from "../batches/batch_members.ts";
 import type { JobBatch } from "../batches/job_batch.ts";
 import { MemberCounts } from "../batches/member_counts.ts";

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import type { Command } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { JobBatchHeader } from "../format/job_batch.ts";
-import { COMMAND_BOUNDS, type MachineLimits } from "../format/limits.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
+import { COMMAND_BOUNDS, type MachineLimits } from "../../../format/limits.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { ShardMachine } from "./machine.ts";
 
 const partitionId = 1;

@@ -7,9 +7,9 @@
 
 import type { MemberSource } from "../batches/batch_members.ts";
 import type { JobBatch } from "../batches/job_batch.ts";
-import type { MemberPlace } from "../format/job_batch.ts";
+import type { MemberPlace } from "../../../format/job_batch.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { BATCHES } from "../features/batches.ts";
 
 /** Table sizes. */

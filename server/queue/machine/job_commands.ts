@@ -8,18 +8,18 @@
 import { CanceledStage, CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
-import type { CancelReply } from "../format/cancellation.ts";
-import type { CommandOf, SettleCommand } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import { limitReached, refused, type Reply, sessionNotFound } from "../format/replies.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { CancelReply } from "../../../format/cancellation.ts";
+import type { CommandOf, SettleCommand } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { areSameJobSettings, jobSettingsOf } from "../../../format/job_status.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import { limitReached, refused, type Reply, sessionNotFound } from "../../../format/replies.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import { hashKey } from "../structures/key_hash.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { customIdOf, INLINE_RESULT_BYTES_MAX, type JobResult } from "../format/job_record.ts";
-import type { MessageLabels } from "../format/feeds.ts";
+import { customIdOf, INLINE_RESULT_BYTES_MAX, type JobResult } from "../../../format/job_record.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
 
 /** Why acks in a queue with job records are rejected; `undefined` if they are not. */
 export function ackRejection(

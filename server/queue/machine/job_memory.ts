@@ -4,8 +4,8 @@
  * @module
  */
 
-import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/resources.ts";
-import { type Feature, hasFeature } from "../format/feature_level.ts";
+import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../../../format/resources.ts";
+import { type Feature, hasFeature } from "../../../format/feature_level.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 

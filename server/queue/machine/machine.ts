@@ -18,7 +18,7 @@ import { copyUsers, removeUser, restoreUsers, setUser } from "./access_commands.
 import { earlyRejection, isNewBatch, type PendingPublish } from "./admission.ts";
 import { raiseLevel, setCalendar } from "./cluster_clock.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import type { Command, CommandMeta, CommandOf } from "../format/commands.ts";
+import type { Command, CommandMeta, CommandOf } from "../../../format/commands.ts";
 import { partsToMove } from "../moves/departures.ts";
 import type { Effects } from "../messages/effects.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
@@ -27,8 +27,8 @@ import {
   isIntegerIn,
   type MachineLimits,
   resolveLimits,
-} from "../format/limits.ts";
-import type { MemberList } from "../format/member_list.ts";
+} from "../../../format/limits.ts";
+import type { MemberList } from "../../../format/member_list.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
 import type {
@@ -37,13 +37,13 @@ import type {
   RetiredPartition,
   SnapshotPart,
   Throttles,
-} from "../format/machine_snapshot.ts";
-import type { JobMemory } from "../format/resources.ts";
+} from "../../../format/machine_snapshot.ts";
+import type { JobMemory } from "../../../format/resources.ts";
 import type { Partition } from "../partition/partition.ts";
 import { measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
-import type { PartitionFlow } from "../partition/message_view.ts";
-import type { TransferTarget } from "../format/transfer.ts";
+import type { PartitionFlow } from "../../../format/views/message_view.ts";
+import type { TransferTarget } from "../../../format/transfer.ts";
 import type { Outbox } from "../tables/outbox.ts";
 import {
   answerRequest,
@@ -84,8 +84,8 @@ import {
   updatePartition,
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
-import type { PartitionStats } from "../partition/partition_stats.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import type { PartitionStats } from "../../../format/views/partition_stats.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { Quarantine } from "../tables/quarantine.ts";
 import {
   dropPartition,
@@ -124,14 +124,14 @@ import type { TermHistory } from "../tables/term_history.ts";
 import { ShardTables } from "./shard_tables.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { hashAll } from "./state_hash.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import { hasQuotas, type PartitionIdentity, type QueueInfo } from "../format/queue_info.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { hasQuotas, type PartitionIdentity, type QueueInfo } from "../../../format/queue_info.ts";
 import { liftCooldowns, reportProgress, saveCheckpoint, setCooldown } from "./job_commands.ts";
 import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
 import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
-import type { TopicInfo } from "../format/topic.ts";
+import type { TopicInfo } from "../../../format/topic.ts";
 import { stepCount, stepsSince } from "../structures/work.ts";
 import { releasesBefore, type ReleaseSlice } from "../partition/lease_releases.ts";
 import type { MemoryLedger } from "../memory/memory_ledger.ts";
@@ -186,7 +186,7 @@ export interface MachineRestorer {
  * @example Publish, deliver, ack
  * ```ts
  * import { assertEquals } from "@std/assert";
- * import { queueSettings } from "../format/settings.ts";
+ * import { queueSettings } from "../../../format/settings.ts";
  *
  * const machine = new ShardMachine({ shard: 0 });
  * const meta = (index: number) => ({ index, term: 1, timestampMs: 1_000 + index });

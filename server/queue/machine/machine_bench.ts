@@ -5,9 +5,9 @@
  * One iteration is `MESSAGES` messages; divide to get messages per second.
  */
 
-import type { CommandMeta, PublishDetails } from "../format/commands.ts";
+import type { CommandMeta, PublishDetails } from "../../../format/commands.ts";
 import { ShardMachine } from "./machine.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 
 const BATCH = 32;
 const BATCHES = 1_000;

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 
 /** The captured state. It can be turned into a snapshot only once. */
 export class MachineCapture {

@@ -3,9 +3,9 @@
  * restoring a machine from them.
  */
 
-import type { Command } from "../format/commands.ts";
+import type { Command } from "../../../format/commands.ts";
 import { ShardMachine } from "./machine.ts";
-import { queueSettings } from "../format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const MESSAGES = 10_000_000;
 

@@ -6,16 +6,16 @@
 
 import { Arrival } from "../moves/arrival.ts";
 import { DepartureRestorer } from "../moves/departures.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import {
   type PartitionPart,
   type ShardPart,
   SNAPSHOT_VERSION,
   SNAPSHOT_VERSION_0,
   type SnapshotPart,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import type { PartitionRestorer } from "../partition/partition_restorer.ts";
 import { ShardTables } from "./shard_tables.ts";
 

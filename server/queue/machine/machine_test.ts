@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { Command, MessageDetails } from "../format/commands.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { InvariantError } from "../structures/invariant.ts";
 import { ShardMachine } from "./machine.ts";
 import { taskCommand } from "../catalog/partition_task.ts";
-import type { Reply } from "../format/replies.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
 import { TestShard } from "../_model/test_shard.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { refused, type Reply } from "../format/replies.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
 import type { MemberCommand } from "../tables/member_table.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 export function changeMembers(
   { shard, shardNumbers, members, access, level }: ShardTables,

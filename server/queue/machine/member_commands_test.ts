@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Reply } from "../format/replies.ts";
+import type { Reply } from "../../../format/replies.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 /** Shard 0 of a fully upgraded cluster with nodes 1 and 2 and two shards. */

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { BatchShard } from "../_model/batch_shard.ts";
-import type { MessageDetails } from "../format/commands.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 
 const WINDOW = { unique: "k", uniqueForMs: 60_000 };
 const KEYS: Record<string, MessageDetails> = {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { BatchShard, ticketOf } from "../_model/batch_shard.ts";
-import { JobBatchHeader } from "../format/job_batch.ts";
-import { queueSettings } from "../format/settings.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const RECORDS = { resultTtlMs: 5_000 };
 

@@ -8,22 +8,22 @@
  * the seed that reproduces it.
  */
 
-import { batchIdOfTicket } from "../format/job_batch.ts";
+import { batchIdOfTicket } from "../../../format/job_batch.ts";
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Command, CommandMeta } from "../format/commands.ts";
+import type { Command, CommandMeta } from "../../../format/commands.ts";
 import type { Effects } from "../messages/effects.ts";
-import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
+import { FEATURE_LEVEL, hasFeature } from "../../../format/feature_level.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { searchSize } from "../../../tests/search_size.ts";
 import { checkCharges } from "../_model/test_shard.ts";
 import { ShardMachine } from "./machine.ts";
 import type { MachineCapture } from "./machine_capture.ts";
-import type { MessagePage, MessageView } from "../partition/message_view.ts";
+import type { MessagePage, MessageView } from "../../../format/views/message_view.ts";
 import { taskCommand } from "../catalog/partition_task.ts";
-import type { Reply } from "../format/replies.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { movePartition, type Port } from "../_model/partition_mover.ts";
 import { keyRunStep, orderedSettings } from "../_model/key_run_steps.ts";
@@ -40,7 +40,7 @@ import { replySetUp, replyStep } from "../_model/reply_steps.ts";
 import { scheduleStep } from "../_model/schedule_steps.ts";
 import { commandOf, REPLY_QUEUE, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
-import type { Transfer } from "../format/transfer.ts";
+import type { Transfer } from "../../../format/transfer.ts";
 import { jobBatchStep } from "../_model/job_batch_steps.ts";
 import { topicSetUp, topicStep } from "../_model/topic_steps.ts";
 import { checkpointBefore, cooldownStep, withJobs } from "../_model/job_steps.ts";

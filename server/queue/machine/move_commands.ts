@@ -17,12 +17,12 @@ import type {
   ArriveStateCommand,
   CommandMeta,
   CommandOf,
-} from "../format/commands.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import { BACKUP_HOME } from "../tables/foreign_ids.ts";
+} from "../../../format/commands.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
+import { BACKUP_HOME } from "../../../format/rules/foreign_ids.ts";
 import type { Partition } from "../partition/partition.ts";
-import { OK, partitionNotFound, refused, type Reply } from "../format/replies.ts";
+import { OK, partitionNotFound, refused, type Reply } from "../../../format/replies.ts";
 import { deleteSession } from "./session_commands.ts";
 import { snapshotOfSession } from "../sessions/session_table.ts";
 import type { ShardTables } from "./shard_tables.ts";
@@ -33,7 +33,7 @@ import {
   partsOfSchedules,
   partsOfSessions,
 } from "./table_parts.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** Freezes a moving partition, and collects all of its state. */
 export function closePartition(tables: ShardTables, partitionId: number): Reply {

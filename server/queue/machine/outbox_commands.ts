@@ -12,17 +12,17 @@ import {
   SettleOperation,
   SettleStatus,
   type TransferCommand,
-} from "../format/commands.ts";
+} from "../../../format/commands.ts";
 import type { NewBatch } from "../fanout/copies.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import { fittingCount, hasMovedKey, queueFull } from "./admission.ts";
-import { queueNameProblem } from "../format/queue_name.ts";
-import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
-import { QUEUE_SETTINGS } from "../format/settings.ts";
+import { queueNameProblem } from "../../../format/queue_name.ts";
+import { OK, refused, type Reply, sessionNotFound } from "../../../format/replies.ts";
+import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 import type { TransferLane } from "../tables/outbox.ts";
-import type { MessageLocation } from "../partition/message_view.ts";
+import type { MessageLocation } from "../../../format/views/message_view.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import {
   ackRejection,
   arrivingCustomIds,

@@ -18,9 +18,9 @@ import {
   type PublishCommand,
   type SettleCommand,
   SettleOperation,
-} from "../format/commands.ts";
+} from "../../../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
 import { extrasOf } from "../catalog/extras.ts";
@@ -32,11 +32,11 @@ import {
   refused,
   type Reply,
   sessionNotFound,
-} from "../format/replies.ts";
-import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
+} from "../../../format/replies.ts";
+import { queueSettingsProblem, sharedSettings } from "../../../format/settings.ts";
 import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import {
   ackRejection,
   announceJobSettings,
@@ -47,7 +47,7 @@ import {
 } from "./job_commands.ts";
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
-import { LOST_MESSAGE_CAUSE } from "../format/job_status.ts";
+import { LOST_MESSAGE_CAUSE } from "../../../format/job_status.ts";
 import { HISTORY } from "../features/history_feature.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import { type MessageDetails, SettleOperation } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
+import { type MessageDetails, SettleOperation } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 /** A queue with order by key and a long backoff, and one session that has published `messages`. */
 function shardWith(...messages: MessageDetails[]) {

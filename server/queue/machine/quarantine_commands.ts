@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { PartitionContent, PartitionPart } from "../format/machine_snapshot.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { PartitionContent, PartitionPart } from "../../../format/machine_snapshot.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";
 import { freeze, unpack } from "./move_commands.ts";

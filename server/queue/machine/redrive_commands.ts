@@ -9,15 +9,15 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import { nameProblem, queueNameProblem } from "../format/queue_name.ts";
-import type { DeadLetterBatch, Redrive, SkippedDeadLetters } from "../format/redrive.ts";
-import { refused, type Reply } from "../format/replies.ts";
-import { QUEUE_SETTINGS } from "../format/settings.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import { nameProblem, queueNameProblem } from "../../../format/queue_name.ts";
+import type { DeadLetterBatch, Redrive, SkippedDeadLetters } from "../../../format/redrive.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
+import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** How far a redrive may fall behind its rate and still catch up. */
 const BEHIND_MS_MAX = 200;

@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { movePartition } from "../_model/partition_mover.ts";
-import type { Command, CommandOf } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { DeadLetterBatch, Redrive } from "../format/redrive.ts";
-import type { Reply } from "../format/replies.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Command, CommandOf } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { DeadLetterBatch, Redrive } from "../../../format/redrive.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { ENDED_REDRIVES_MAX } from "../tables/redrive_table.ts";
 import { ShardMachine } from "./machine.ts";
 

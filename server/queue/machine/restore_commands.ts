@@ -5,10 +5,10 @@
  * @module
  */
 
-import { declarationOf } from "../format/command_table.ts";
-import type { CommandOf } from "../format/commands.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../format/feature_level.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import { declarationOf } from "../../../format/command_table.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
 type BackupCommand = CommandOf<

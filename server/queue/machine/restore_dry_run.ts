@@ -8,11 +8,11 @@
  * @module
  */
 
-import type { ArriveStateCommand } from "../format/commands.ts";
-import { FEATURES, hasFeature } from "../format/feature_level.ts";
-import { SNAPSHOT_VERSION, type SnapshotPart } from "../format/machine_snapshot.ts";
-import { queueSettings } from "../format/settings.ts";
-import { restoredId } from "../tables/foreign_ids.ts";
+import type { ArriveStateCommand } from "../../../format/commands.ts";
+import { FEATURES, hasFeature } from "../../../format/feature_level.ts";
+import { SNAPSHOT_VERSION, type SnapshotPart } from "../../../format/machine_snapshot.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import { restoredId } from "../../../format/rules/foreign_ids.ts";
 import { ShardMachine } from "./machine.ts";
 import { isFeaturePart, rulesOf } from "../partition/features.ts";
 

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { ArriveStateCommand } from "../format/commands.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import { queueSettings } from "../format/settings.ts";
-import { restoredId } from "../tables/foreign_ids.ts";
+import type { ArriveStateCommand } from "../../../format/commands.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import { restoredId } from "../../../format/rules/foreign_ids.ts";
 import { TestShard } from "../_model/test_shard.ts";
 import { RestoreDryRun } from "./restore_dry_run.ts";
 

@@ -9,13 +9,13 @@
  */
 
 import { hasMovedKey } from "./admission.ts";
-import type { CommandMeta, CommandOf, FireScheduleCommand } from "../format/commands.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import { nameProblem, utf8Length } from "../format/queue_name.ts";
-import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
-import type { Schedule, ScheduledMessage, ScheduleTiming } from "../format/schedule.ts";
+import type { CommandMeta, CommandOf, FireScheduleCommand } from "../../../format/commands.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import { nameProblem, utf8Length } from "../../../format/queue_name.ts";
+import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
+import type { Schedule, ScheduledMessage, ScheduleTiming } from "../../../format/schedule.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { arrivingCustomIds, customIdsRejection } from "./job_commands.ts";
 
 /**

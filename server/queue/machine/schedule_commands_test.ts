@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { Command, MessageDetails } from "../format/commands.ts";
-import type { Schedule, ScheduledMessage, ScheduleTiming } from "../format/schedule.ts";
-import { queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
+import type { Schedule, ScheduledMessage, ScheduleTiming } from "../../../format/schedule.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { ShardMachine } from "./machine.ts";
 
 const everySecond = { everyMs: 1_000 };

@@ -12,17 +12,17 @@
  */
 
 import type { AccessTable } from "../tables/access.ts";
-import type { CommandMeta, CommandOf } from "../format/commands.ts";
+import type { CommandMeta, CommandOf } from "../../../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import type { Failure } from "../features/feature.ts";
 import { sliceOf } from "../structures/work.ts";
 import type { Partition } from "../partition/partition.ts";
-import { limitReached, OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
+import { limitReached, OK, refused, type Reply, sessionNotFound } from "../../../format/replies.ts";
 import type { Session } from "../sessions/session_table.ts";
-import { QUEUE_SETTINGS } from "../format/settings.ts";
+import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /**
  * Opens an attached session. With a producer name, it takes over from the last session of that

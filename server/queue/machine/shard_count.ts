@@ -16,13 +16,13 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import type { ShardCountSnapshot, ShardInitialMember } from "../format/machine_snapshot.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import type { ShardCountSnapshot, ShardInitialMember } from "../../../format/machine_snapshot.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 export function changeShards(
   { shard, shardNumbers, members, level }: ShardTables,

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ShardMachine } from "./machine.ts";
-import type { Reply } from "../format/replies.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 /** Shard 0 of a fully upgraded cluster. */

@@ -17,8 +17,8 @@ import { EffectBuffer } from "../messages/effects.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
 import { HistoryBudget } from "../features/history_budget.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { Command } from "../format/commands.ts";
-import type { MachineLimits } from "../format/limits.ts";
+import type { Command } from "../../../format/commands.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { MachineCapture } from "./machine_capture.ts";
 import {
   type LastBackups,
@@ -28,14 +28,14 @@ import {
   SNAPSHOT_VERSION,
   SNAPSHOT_VERSION_0,
   type Throttle,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
 import { sliceOf } from "../structures/work.ts";
 import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
-import { partitionNotFound, refused, type Reply } from "../format/replies.ts";
+import { partitionNotFound, refused, type Reply } from "../../../format/replies.ts";
 import { Quarantine } from "../tables/quarantine.ts";
 import { RedriveTable } from "../tables/redrive_table.ts";
 import { ScheduleTable } from "../tables/schedule_table.ts";
@@ -59,7 +59,7 @@ import { Tombstones } from "../moves/tombstones.ts";
 import { NULL_TALLY } from "../messages/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "../tables/term_history.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { JobBudget } from "../features/job_budget.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
 import { MemoryLedger } from "../memory/memory_ledger.ts";

@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { movePartition } from "../_model/partition_mover.ts";
-import { ARRIVED_RESULTS_AT } from "../format/commands.ts";
-import { queueSettings } from "../format/settings.ts";
+import { ARRIVED_RESULTS_AT } from "../../../format/commands.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { FEATURE_BYTES } from "../partition/features.ts";
 

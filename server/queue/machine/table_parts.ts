@@ -14,13 +14,13 @@ import {
   type SubscriptionsPart,
   type TransferMark,
   type UserSnapshot,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { type PartitionState, partsOfPartition } from "../partition/partition_capture.ts";
 import type { ProducerCapture } from "../sessions/publisher_table.ts";
-import type { Policy, QueueInfo } from "../format/queue_info.ts";
-import type { Redrive } from "../format/redrive.ts";
-import type { Schedule, ScheduledMessage } from "../format/schedule.ts";
-import type { Transfer } from "../format/transfer.ts";
+import type { Policy, QueueInfo } from "../../../format/queue_info.ts";
+import type { Redrive } from "../../../format/redrive.ts";
+import type { Schedule, ScheduledMessage } from "../../../format/schedule.ts";
+import type { Transfer } from "../../../format/transfer.ts";
 
 /** Groups items by weight, to limit the size of each part. */
 function* groups<T>(

@@ -9,11 +9,11 @@
 
 import type { Catalog } from "../catalog/catalog.ts";
 import { taskCommand } from "../catalog/partition_task.ts";
-import type { CommandOf } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { QueueInfo } from "../format/queue_info.ts";
-import { OK, refused, type Reply } from "../format/replies.ts";
-import { type TopicInfo, topicNameOf } from "../format/topic.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
+import { OK, refused, type Reply } from "../../../format/replies.ts";
+import { type TopicInfo, topicNameOf } from "../../../format/topic.ts";
 import { restoreRejection, topicNotFound } from "../topics/topics.ts";
 import { createPartition, deletePartition } from "./partition_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";

@@ -1,10 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { taskCommand } from "../catalog/partition_task.ts";
-import type { Command } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import { queueSettings } from "../format/settings.ts";
-import type { Subscription, TopicOptions } from "../format/topic.ts";
+import type { Command } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import type { Subscription, TopicOptions } from "../../../format/topic.ts";
 import { ShardMachine } from "./machine.ts";
 
 /** Shard 0 of a cluster with one shard. After each command, it is replaced by its own snapshot. */

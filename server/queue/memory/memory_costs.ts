@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 /** The memory of a row in the tables whose rows have about the same size. */
 export const ROW_BYTES = {

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { retentionAdvice } from "../../../lib/text/memory_use.ts";
 import { BatchShard } from "../_model/batch_shard.ts";
-import type { Command } from "../format/commands.ts";
-import type { RetainedBytes } from "../format/queue_info.ts";
-import { type GivenSettings, queueSettings } from "../format/settings.ts";
+import type { Command } from "../../../format/commands.ts";
+import type { RetainedBytes } from "../../../format/queue_info.ts";
+import { type GivenSettings, queueSettings } from "../../../format/settings.ts";
 
 const COUNT = 10_000;
 const RECORDS = { resultTtlMs: 3_600_000 };

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { textSettingsBytes } from "../format/settings.ts";
+import { textSettingsBytes } from "../../../format/settings.ts";
 import type { Tenants } from "../policies/tenants.ts";
 import { ROW_BYTES } from "./memory_costs.ts";
 import type { ChargedTables } from "./memory_ledger.ts";

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 
 export type BackoffSettings = Pick<
   QueueSettings,

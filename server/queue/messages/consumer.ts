@@ -14,7 +14,7 @@
 
 import type { EffectBuffer } from "./effects.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { ConsumerSnapshot } from "../format/machine_snapshot.ts";
+import type { ConsumerSnapshot } from "../../../format/machine_snapshot.ts";
 import { NO_SET, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { LargeSet } from "../structures/large_collections.ts";

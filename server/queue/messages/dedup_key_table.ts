@@ -21,7 +21,7 @@
 import { type DedupKeyOwner, KeyRows, type PackedKey, packKey } from "../dedup/key_rows.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "../dedup/window_index.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { DedupKeySnapshot } from "../format/machine_snapshot.ts";
+import type { DedupKeySnapshot } from "../../../format/machine_snapshot.ts";
 
 export type { DedupKeyOwner };
 

@@ -12,8 +12,8 @@ import { appendTo, type ExpiryList } from "../dedup/expiry_lists.ts";
 import type { FirstMessage } from "../dedup/window_rows.ts";
 import { invariant } from "../structures/invariant.ts";
 import { hashKey } from "../structures/key_hash.ts";
-import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
-import { jobOrigin } from "../format/job_record.ts";
+import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../../../format/machine_snapshot.ts";
+import { jobOrigin } from "../../../format/job_record.ts";
 import { unscopedKey } from "./member_keys.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 

@@ -11,10 +11,10 @@
  * @module
  */
 
-import { DIGEST_PREFIX_END, type MessageDetails } from "../format/commands.ts";
+import { DIGEST_PREFIX_END, type MessageDetails } from "../../../format/commands.ts";
 import type { MessageRanges } from "./message_ranges.ts";
 import type { Messages } from "./messages.ts";
-import type { Duplicate } from "../format/replies.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 import {
   type DedupBudget,
   type DedupWindow,
@@ -23,7 +23,7 @@ import {
   EVERY_PLACE,
 } from "./dedup_windows.ts";
 import { type DedupKeyCapture, type DedupKeyOwner, DedupKeyTable } from "./dedup_key_table.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { type ScopedDetails, unscopedKey } from "./member_keys.ts";
 import {
   type Fingerprint,

@@ -1,14 +1,14 @@
 /** When a deduplication key is in use, and what frees it. */
 import { assertEquals } from "@std/assert";
-import { type MessageDetails, SettleOperation } from "../format/commands.ts";
+import { type MessageDetails, SettleOperation } from "../../../format/commands.ts";
 import { Consumer } from "./consumer.ts";
 import { EffectBuffer } from "./effects.ts";
 import { Partition } from "../partition/partition.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { DedupBudget } from "./dedup_windows.ts";
 import { deadLetteringShard } from "../_model/test_shard.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
-import type { Duplicate } from "../format/replies.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 
 const { ack, nack, reject } = SettleOperation;
 const LEASE_MS = 1_000;

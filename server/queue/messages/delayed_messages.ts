@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { OffsetRuns } from "../format/machine_snapshot.ts";
+import type { OffsetRuns } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { DelayKind, type MessageTable } from "./message_table.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";

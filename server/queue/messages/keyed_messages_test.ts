@@ -1,16 +1,16 @@
 /** Partitions that deliver round-robin by key. */
 
 import { assert, assertEquals } from "@std/assert";
-import { type MessageDetails, SettleOperation } from "../format/commands.ts";
+import { type MessageDetails, SettleOperation } from "../../../format/commands.ts";
 import { Consumer } from "./consumer.ts";
 import { EffectBuffer } from "./effects.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { NO_SHARD } from "../features/history.ts";
-import type { MessageView } from "../partition/message_view.ts";
+import type { MessageView } from "../../../format/views/message_view.ts";
 import { Partition } from "../partition/partition.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";
-import type { PartitionContent } from "../format/machine_snapshot.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { PartitionContent } from "../../../format/machine_snapshot.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 
 const { ack, extend, nack, reject } = SettleOperation;
 

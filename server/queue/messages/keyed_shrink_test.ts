@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { queueSettings } from "../format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { ShardMachine } from "../machine/machine.ts";
-import type { Command } from "../format/commands.ts";
+import type { Command } from "../../../format/commands.ts";
 
 Deno.test("the key tables shrink as a backlog drains, and keep each key's order", () => {
   let machine = new ShardMachine({ shard: 0 });

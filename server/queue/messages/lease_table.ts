@@ -18,11 +18,11 @@
  * @module
  */
 
-import { SHARED_CONSUMER_ID } from "../format/commands.ts";
+import { SHARED_CONSUMER_ID } from "../../../format/commands.ts";
 import { Consumer, type LeaseLane, NO_POISON_CANDIDATE, SlotList } from "./consumer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { Chain, LeaseSlots } from "./lease_slots.ts";
-import type { LeaseSnapshot, SessionlessLeaseSnapshot } from "../format/machine_snapshot.ts";
+import type { LeaseSnapshot, SessionlessLeaseSnapshot } from "../../../format/machine_snapshot.ts";
 import { NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";

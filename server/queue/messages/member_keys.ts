@@ -7,14 +7,14 @@
  * @module
  */
 
-import type { MessageDetails, PublishDetails } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import {
   BATCH_TOKEN_LENGTH,
   JobBatchHeader,
   type MemberLabels,
   parseMembership,
-} from "../format/job_batch.ts";
+} from "../../../format/job_batch.ts";
 
 const SCOPE = new RegExp(`^\0[0-9a-f]{${BATCH_TOKEN_LENGTH}}`);
 

@@ -8,7 +8,7 @@
 import { BatchIndex } from "../structures/batch_index.ts";
 import { ExpiryIndex } from "./expiry_index.ts";
 import { StoredBytes } from "./stored_bytes.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { NO_RANGES, type RangeCapture } from "../structures/range_index.ts";
 
 /** The number of rows that never triggers compaction, even if all their messages are gone. */

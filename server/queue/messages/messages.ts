@@ -26,7 +26,7 @@
  * @module
  */
 
-import type { MessageDetails, PublishDetails } from "../format/commands.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
 import type { Consumer } from "./consumer.ts";
 import { DelayedMessages } from "./delayed_messages.ts";
 import type { SettingChange } from "./expiry_index.ts";
@@ -48,14 +48,14 @@ import type {
   SessionlessLeaseSnapshot,
   SnapshotPart,
   WaitingSnapshot,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import type { MessageRanges } from "./message_ranges.ts";
 import { DelayKind, MessageState, MessageTable } from "./message_table.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { ReadyLists } from "./ready_lists.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { countStep } from "../structures/work.ts";
 import { afterGap, skippedTo } from "../structures/offset_gaps.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 
 /** The highest priority. The lowest is 0, the default. */

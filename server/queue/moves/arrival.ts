@@ -12,14 +12,14 @@
 import { CopiedRecords } from "../features/copied_records.ts";
 import { groupRecords } from "../features/job_records.ts";
 import { JOBS } from "../features/jobs.ts";
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import {
   moveRecords,
   RecordField,
   type RecordRange,
   resultLocator,
   viewOf,
-} from "../format/job_record.ts";
+} from "../../../format/job_record.ts";
 import { BatchIndex } from "../structures/batch_index.ts";
 import { invariant } from "../structures/invariant.ts";
 import {
@@ -27,7 +27,7 @@ import {
   PART_BATCHES_MAX,
   type PartitionContent,
   type SnapshotPart,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 import { ArrivedResults } from "./arrived_results.ts";
 import type { Partition } from "../partition/partition.ts";

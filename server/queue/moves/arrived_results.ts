@@ -7,9 +7,9 @@
  * @module
  */
 
-import { ARRIVED_RESULTS_AT } from "../format/commands.ts";
-import type { StoredResult } from "../format/job_record.ts";
-import type { ArrivedResultsPart } from "../format/machine_snapshot.ts";
+import { ARRIVED_RESULTS_AT } from "../../../format/commands.ts";
+import type { StoredResult } from "../../../format/job_record.ts";
+import type { ArrivedResultsPart } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 
 export class ArrivedResults {

@@ -8,9 +8,9 @@
  */
 
 import type { Move } from "../features/feature.ts";
-import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
+import type { KeyTimes, SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { isFeaturePart, movedFeatureFields, rulesOf } from "../partition/features.ts";
-import { translateId } from "../tables/foreign_ids.ts";
+import { translateId } from "../../../format/rules/foreign_ids.ts";
 
 /** How the target shard of a move differs from the source shard. */
 export interface ShardDifference extends Omit<Move, "sessionIn"> {

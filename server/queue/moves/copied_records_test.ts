@@ -1,8 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { copyJobs, copyMessages, copyResults, movePartition } from "../_model/partition_mover.ts";
-import { ARRIVED_RESULTS_AT } from "../format/commands.ts";
-import { queueSettings } from "../format/settings.ts";
+import { ARRIVED_RESULTS_AT } from "../../../format/commands.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 const TTL_MS = 5_000;
 const settings = queueSettings({ resultTtlMs: TTL_MS, leaseMs: 600_000 });

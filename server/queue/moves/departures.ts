@@ -21,7 +21,7 @@ import type {
   PartitionContent,
   PartitionPart,
   SnapshotPart,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRestorer, RestoredSessions } from "../partition/partition_restorer.ts";

@@ -4,11 +4,11 @@
  */
 
 import { assertEquals } from "@std/assert";
-import type { Command, MessageDetails } from "../format/commands.ts";
+import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { copyMessages, movePartition } from "../_model/partition_mover.ts";
-import { translateId } from "../tables/foreign_ids.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { translateId } from "../../../format/rules/foreign_ids.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const P = 7;

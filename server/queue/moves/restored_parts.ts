@@ -9,9 +9,9 @@
  * @module
  */
 
-import { restoredId } from "../tables/foreign_ids.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
+import { restoredId } from "../../../format/rules/foreign_ids.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
 import { isFeaturePart, rulesOf } from "../partition/features.ts";
 
 /** The target of a partition's restore. */

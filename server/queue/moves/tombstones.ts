@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { ShardPart } from "../format/machine_snapshot.ts";
+import type { ShardPart } from "../../../format/machine_snapshot.ts";
 
 type TombstonesPart = Pick<ShardPart, "tombstones" | "tombstoneOffsets">;
 

@@ -8,7 +8,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import type { TransferMark } from "../format/machine_snapshot.ts";
+import type { TransferMark } from "../../../format/machine_snapshot.ts";
 
 export class TransferMarks {
   /** By partition, then by shard. */

@@ -1,8 +1,8 @@
 /** From feature level 1 on, leases and sessions that are due together expire in batches. */
 
 import { assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 /** A shard with a partition, and helpers for it. */

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 
 /** The partition members that determine its share. */
 export interface LimitedPartition {

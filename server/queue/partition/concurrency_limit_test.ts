@@ -1,8 +1,8 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import { type CommandOf, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { type GivenSettings, queueSettings } from "../format/settings.ts";
+import { type CommandOf, SettleOperation, SHARED_CONSUMER_ID } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { type GivenSettings, queueSettings } from "../../../format/settings.ts";
 import { columnsOf } from "../messages/dedup_windows.ts";
 
 const LEASE_MS = 1_000;

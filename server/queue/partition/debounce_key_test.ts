@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import type { MessageDetails } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { queueSettings } from "../format/settings.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { queueSettings } from "../../../format/settings.ts";
 
 Deno.test("a debounced message deduplicates other publishes only until its delivery", () => {
   const shard = new JobsShard({}, 0);

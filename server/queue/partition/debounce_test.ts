@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { movePartition } from "../_model/partition_mover.ts";
-import type { MessageDetails } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
-import { JobBatchHeader, type MemberLabels } from "../format/job_batch.ts";
-import type { Reply } from "../format/replies.ts";
-import { type GivenSettings, queueSettings } from "../format/settings.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
+import { JobBatchHeader, type MemberLabels } from "../../../format/job_batch.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { type GivenSettings, queueSettings } from "../../../format/settings.ts";
 
 const DAY_MS = 86_400_000;
 const DEBOUNCED = { unique: "u", debounceMs: 100, debounceMaxMs: 250 };

@@ -20,7 +20,7 @@
  */
 
 import { COOLDOWNS } from "../features/cooldowns.ts";
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import { concurrencyShare, type LimitedPartition } from "./concurrency_limit.ts";
 import {
   type Consumer,
@@ -33,13 +33,13 @@ import type { MessageRanges } from "../messages/message_ranges.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { Messages } from "../messages/messages.ts";
 import type { Lifecycle } from "./lifecycle.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import { PartitionRate, type RatePart } from "./partition_limits.ts";
-import type { ReceivedMessage } from "../format/replies.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { ReceivedMessage } from "../../../format/replies.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import type { NumberRange } from "../structures/range_index.ts";
 import type { Tally } from "../messages/tally.ts";
-import { rowsMaxOf } from "../format/limits.ts";
+import { rowsMaxOf } from "../../../format/limits.ts";
 
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {

@@ -21,7 +21,11 @@ import type {
 import { HISTORY } from "../features/history_feature.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
-import type { PartitionContent, PartitionPart, SnapshotPart } from "../format/machine_snapshot.ts";
+import type {
+  PartitionContent,
+  PartitionPart,
+  SnapshotPart,
+} from "../../../format/machine_snapshot.ts";
 
 /**
  * Hooks run in the order of the rows. `deadlines` orders the work that is due, which shares a limit

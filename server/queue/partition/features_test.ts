@@ -3,7 +3,7 @@ import { DEDUPLICATION } from "../features/deduplication.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
-import { queueSettings } from "../format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { Partition } from "./partition.ts";
 
 const IDENTITY = { id: 1, queueId: 1, queueName: "jobs", number: 0, paused: false, revision: 0 };

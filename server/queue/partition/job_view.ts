@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type JobEnding, type JobNote, jobOrigin } from "../format/job_record.ts";
-import type { FoundJob, JobState, LocatedJob } from "../format/job_status.ts";
+import { type JobEnding, type JobNote, jobOrigin } from "../../../format/job_record.ts";
+import type { FoundJob, JobState, LocatedJob } from "../../../format/job_status.ts";
 import { replacementId } from "../features/debounce.ts";
 import { isFailure } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type CommandOf, SettleOperation } from "../format/commands.ts";
+import { type CommandOf, SettleOperation } from "../../../format/commands.ts";
 import type { SessionTable } from "../sessions/session_table.ts";
 import { type SlicedShard, sliceOf } from "../structures/work.ts";
 import type { PartitionTable } from "./partition_table.ts";

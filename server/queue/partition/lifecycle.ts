@@ -32,29 +32,29 @@ import type {
 import type { PartitionShard } from "../features/history.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKED_DUE_MS, PARKING } from "../features/parked_messages.ts";
-import { CANCELED_REQUEST } from "../format/cancellation.ts";
+import { CANCELED_REQUEST } from "../../../format/cancellation.ts";
 import {
   type MessageDetails,
   type SettleCommand,
   SettleOperation,
   SettleStatus,
   SHARED_CONSUMER_ID,
-} from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import { appliedDelayMs } from "../ports/exchange_delay.ts";
-import type { JobResult } from "../format/job_record.ts";
-import { jobOrigin } from "../format/job_record.ts";
-import { COMMAND_BOUNDS, rowsMaxOf } from "../format/limits.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
-import { countsOnlyBodies, type QueueSettings } from "../format/settings.ts";
-import type { DeadLetterRecord, DeathCause, DeathReason } from "../format/transfer.ts";
+} from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { appliedDelayMs } from "../../../format/rules/exchange_delay.ts";
+import type { JobResult } from "../../../format/job_record.ts";
+import { jobOrigin } from "../../../format/job_record.ts";
+import { COMMAND_BOUNDS, rowsMaxOf } from "../../../format/limits.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
+import { countsOnlyBodies, type QueueSettings } from "../../../format/settings.ts";
+import type { DeadLetterRecord, DeathCause, DeathReason } from "../../../format/transfer.ts";
 import { backoffMs } from "../messages/backoff.ts";
 import type { Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import type { Tally } from "../messages/tally.ts";
-import { deadLetterTargetOf, routeOf } from "../routing/dead_letter_route.ts";
+import { deadLetterTargetOf, routeOf } from "../../../format/rules/dead_letter_route.ts";
 import { NO_SET } from "../structures/empty_collections.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";

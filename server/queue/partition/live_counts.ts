@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { LongestWait, MessageLocation } from "./message_view.ts";
+import type { LongestWait, MessageLocation } from "../../../format/views/message_view.ts";
 import type { Partition } from "./partition.ts";
 
 export interface LiveCounts {

@@ -14,11 +14,11 @@ import type {
   OffsetRuns,
   PartitionPart,
   SnapshotPart,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
-import { storedResultsIn } from "../format/job_record.ts";
-import { entriesOf } from "../format/transfer.ts";
+import { storedResultsIn } from "../../../format/job_record.ts";
+import { entriesOf } from "../../../format/transfer.ts";
 import { isFeaturePart, rulesOf } from "./features.ts";
 
 /** The state collected so far from one partition's snapshot parts. */

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { MessageDetails } from "../format/commands.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 import { LiveEntries } from "./live_entries.ts";
-import { queueSettings } from "../format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 Deno.test("LiveEntries finds the entries of many batches in small steps, for messages in any state", () => {

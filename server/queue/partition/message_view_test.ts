@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import type { MessageDetails } from "../format/commands.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { EffectBuffer } from "../messages/effects.ts";
 import { ShardMachine } from "../machine/machine.ts";
-import type { MessagePage, ScanOptions } from "./message_view.ts";
+import type { MessagePage, ScanOptions } from "../../../format/views/message_view.ts";
 import { Partition } from "./partition.ts";
-import { queueSettings } from "../format/settings.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const LEASE_MS = 1_000;

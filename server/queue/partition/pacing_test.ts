@@ -1,8 +1,8 @@
 /** Delays that involve no failure: releases, a queue's default delay, and its rate limit. */
 
 import { assert, assertEquals } from "@std/assert";
-import { type Command, type MessageDetails, SettleOperation } from "../format/commands.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type Command, type MessageDetails, SettleOperation } from "../../../format/commands.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const { ack, nack, return: release } = SettleOperation;

@@ -22,25 +22,25 @@ import { HISTORY } from "../features/history_feature.ts";
 import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
-import type { MessageDetails, PublishDetails } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import type { MessageLabels } from "../format/feeds.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
-import { isDeadLetterQueue } from "../format/queue_name.ts";
+import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { MessageLabels } from "../../../format/feeds.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity, RetainedBytes } from "../../../format/queue_info.ts";
+import { isDeadLetterQueue } from "../../../format/queue_name.ts";
 import {
   countsOnlyBodies,
   hasSizeLimit,
   type QueueSettings,
   sharedSettings,
-} from "../format/settings.ts";
+} from "../../../format/settings.ts";
 import { type Consumer, CONSUMER_BYTES, PartitionConsumers } from "../messages/consumer.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
 import type { VisibleKeys } from "../messages/keyed_messages.ts";
 import { Messages } from "../messages/messages.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
-import { changesDestination } from "../routing/dead_letter_route.ts";
+import { changesDestination } from "../../../format/rules/dead_letter_route.ts";
 import { invariant } from "../structures/invariant.ts";
 import { sliceOf } from "../structures/work.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -55,7 +55,7 @@ import {
 import { PartitionGrowth } from "./partition_growth.ts";
 import { PartitionLimits } from "./partition_limits.ts";
 import { PartitionRestorer, type RestoredSessions } from "./partition_restorer.ts";
-import { type PartitionStats, statsOf } from "./partition_stats.ts";
+import { type PartitionStats, statsOf } from "../../../format/views/partition_stats.ts";
 import { PartitionView } from "./partition_view.ts";
 import { checkRetention } from "./retention.ts";
 

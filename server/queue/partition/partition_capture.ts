@@ -22,14 +22,14 @@ import {
   type PartitionPart,
   type SnapshotPart,
   type WaitingSnapshot,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/message_ranges.ts";
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
 import type { FeaturesCapture } from "./features.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
 
 export interface PartitionTables {

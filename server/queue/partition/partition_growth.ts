@@ -12,7 +12,7 @@
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import type { FeatureHost } from "../features/feature.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import { LargeSet } from "../structures/large_collections.ts";

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { StoredBytes } from "../messages/stored_bytes.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
-import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
+import { hasByteLimit, type QueueSettings } from "../../../format/settings.ts";
 
 interface Thresholds {
   /** At this many messages or bytes, publishes are rejected. */

@@ -10,7 +10,7 @@ import type {
   ConsumerSnapshot,
   LeaseSnapshot,
   PartitionContent,
-} from "../format/machine_snapshot.ts";
+} from "../../../format/machine_snapshot.ts";
 import type { PartitionTables } from "./partition_capture.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { isFeaturePart } from "./features.ts";

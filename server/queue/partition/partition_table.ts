@@ -9,13 +9,13 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionFlow } from "./message_view.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionFlow } from "../../../format/views/message_view.ts";
 import { Partition } from "./partition.ts";
 import type { PartitionState } from "./partition_capture.ts";
-import { flowOf, type PartitionStats, statsOf } from "./partition_stats.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
-import { sharedSettings } from "../format/settings.ts";
+import { flowOf, type PartitionStats, statsOf } from "../../../format/views/partition_stats.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
+import { sharedSettings } from "../../../format/settings.ts";
 import { hasFeatureFields } from "./features.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Consumer } from "../messages/consumer.ts";
 import { Partition } from "./partition.ts";
 import { PartitionTable } from "./partition_table.ts";
-import { queueSettings, sharedSettings } from "../format/settings.ts";
+import { queueSettings, sharedSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 import { HISTORY } from "../features/history_feature.ts";
 

@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import { type MessageDetails, SettleOperation, SettleStatus } from "../format/commands.ts";
+import { type MessageDetails, SettleOperation, SettleStatus } from "../../../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { EffectBuffer } from "../messages/effects.ts";
 import { Partition } from "./partition.ts";
 import { partsOfPartition } from "./partition_capture.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { deadLetteringShard } from "../_model/test_shard.ts";
-import type { DeadLetterRecord } from "../format/transfer.ts";
+import type { DeadLetterRecord } from "../../../format/transfer.ts";
 
 const { ack, nack, extend, reject } = SettleOperation;
 const LEASE_MS = 1_000;

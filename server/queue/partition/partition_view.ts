@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
+import type { KeyCountsPage, KeyRange } from "../../../format/views/key_counts.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import type {
@@ -24,13 +24,13 @@ import type {
   MessageView,
   PartitionFlow,
   ScanOptions,
-} from "./message_view.ts";
+} from "../../../format/views/message_view.ts";
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
 import { type PartitionState, partsOfPartition } from "./partition_capture.ts";
-import { flowOf, type PartitionStats } from "./partition_stats.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import { flowOf, type PartitionStats } from "../../../format/views/partition_stats.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { DedupScope } from "../messages/deduplicator.ts";
 import { PARKED_DUE_MS, PARKING } from "../features/parked_messages.ts";
@@ -38,7 +38,7 @@ import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
-import type { LocatedJob } from "../format/job_status.ts";
+import type { LocatedJob } from "../../../format/job_status.ts";
 import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";

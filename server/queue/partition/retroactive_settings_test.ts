@@ -4,9 +4,9 @@
  */
 import { assertEquals } from "@std/assert";
 import { deadLetteringShard } from "../_model/test_shard.ts";
-import type { MessageDetails } from "../format/commands.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import { Partition } from "./partition.ts";
 

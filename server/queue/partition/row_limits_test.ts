@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { SettleOperation } from "../format/commands.ts";
+import { SettleOperation } from "../../../format/commands.ts";
 import { BatchShard } from "../_model/batch_shard.ts";
 
 /** A partition with a limit of four rows, six messages, and a consumer with credit for all. */

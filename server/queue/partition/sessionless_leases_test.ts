@@ -4,9 +4,9 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { type Command, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type Command, SettleOperation, SHARED_CONSUMER_ID } from "../../../format/commands.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const { ack, nack, reject, extend, return: giveBack } = SettleOperation;

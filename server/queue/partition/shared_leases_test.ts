@@ -4,8 +4,12 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { type SettleCommand, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import {
+  type SettleCommand,
+  SettleOperation,
+  SHARED_CONSUMER_ID,
+} from "../../../format/commands.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const { ack, nack, reject, extend, return: giveBack } = SettleOperation;

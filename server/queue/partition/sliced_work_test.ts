@@ -2,8 +2,8 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { TestShard } from "../_model/test_shard.ts";
-import { type Command, type CommandOf, SettleOperation } from "../format/commands.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { type Command, type CommandOf, SettleOperation } from "../../../format/commands.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { hashAll } from "../machine/state_hash.ts";
 
 const SLICE = 4;

@@ -8,10 +8,10 @@
  * @module
  */
 
-import type { Policy, PolicyInfo, QueueInfo } from "../format/queue_info.ts";
-import { limitReached, refused, type Reply } from "../format/replies.ts";
-import { isReplyQueue } from "../format/reply_queue.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import type { Policy, PolicyInfo, QueueInfo } from "../../../format/queue_info.ts";
+import { limitReached, refused, type Reply } from "../../../format/replies.ts";
+import { isReplyQueue } from "../../../format/reply_queue.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import { invariant } from "../structures/invariant.ts";
 import {
   aliasOf,
@@ -25,7 +25,7 @@ import {
   policyProblem,
   READY_LIMITS,
   type SettingName,
-} from "./policy_rules.ts";
+} from "../../../format/rules/policy_rules.ts";
 
 export const POLICIES_MAX = 1_000;
 

@@ -1,13 +1,13 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { TestShard } from "../_model/test_shard.ts";
-import { FEATURE_LEVEL, FEATURES } from "../format/feature_level.ts";
-import type { Policy } from "../format/queue_info.ts";
-import type { Reply } from "../format/replies.ts";
-import { replyQueueOf } from "../format/reply_queue.ts";
-import { SETTING_DESCRIPTIONS } from "../format/setting_descriptions.ts";
-import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import { FEATURE_LEVEL, FEATURES } from "../../../format/feature_level.ts";
+import type { Policy } from "../../../format/queue_info.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { replyQueueOf } from "../../../format/reply_queue.ts";
+import { SETTING_DESCRIPTIONS } from "../../../format/setting_descriptions.ts";
+import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { POLICIES_MAX } from "./policies.ts";
-import { magnitude, POLICY_LIMIT_NAMES } from "./policy_rules.ts";
+import { magnitude, POLICY_LIMIT_NAMES } from "../../../format/rules/policy_rules.ts";
 
 type Settings = Partial<QueueSettings>;
 

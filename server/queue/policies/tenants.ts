@@ -4,7 +4,12 @@
  * @module
  */
 
-import { hasQuotas, type Policy, QUOTA_FIELDS, type QuotaName } from "../format/queue_info.ts";
+import {
+  hasQuotas,
+  type Policy,
+  QUOTA_FIELDS,
+  type QuotaName,
+} from "../../../format/queue_info.ts";
 import { Policies, prefixOf } from "./policies.ts";
 
 const CACHED_NAMES_MAX = 16_384;

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { levelOfSettings, queueSettings } from "../format/settings.ts";
-import { routeOf } from "./dead_letter_route.ts";
+import { levelOfSettings, queueSettings } from "../../../format/settings.ts";
+import { routeOf } from "../../../format/rules/dead_letter_route.ts";
 
 Deno.test("{localRoutingKey} needs level 4, and is part of a name before that", () => {
   const [local, wide] = ["a/{localRoutingKey}", "a/{routingKey}"]

@@ -14,7 +14,7 @@ import {
   type DeathEntry,
   deathHistoryOf,
   IS_AUTOMATIC,
-} from "../format/transfer.ts";
+} from "../../../format/transfer.ts";
 
 type Headers = { readonly [name: string]: string };
 

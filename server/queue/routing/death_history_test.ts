@@ -4,7 +4,7 @@ import {
   type DeathEntry,
   deathHistoryOf,
   type DeathReason,
-} from "../format/transfer.ts";
+} from "../../../format/transfer.ts";
 import { cycleQueuesOf, formatDeathHistory, isInCycle, withDeath } from "./death_history.ts";
 
 const death = (queue: string, reason: DeathReason = "expired") => {

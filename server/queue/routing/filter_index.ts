@@ -4,7 +4,7 @@
  * @module
  */
 
-import { matches } from "./glob.ts";
+import { matches } from "../../../format/rules/glob.ts";
 import { TargetSet } from "./target_set.ts";
 
 /** The fields of a message that filters read. */

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { FILTER_BOUNDS } from "../format/topic.ts";
+import { FILTER_BOUNDS } from "../../../format/topic.ts";
 import { type Filter, FilterIndex, type RoutingLabels } from "./filter_index.ts";
 import { PatternCost } from "./pattern_cost.ts";
 import { PatternTrie } from "./pattern_trie.ts";

@@ -8,7 +8,11 @@
  * @module
  */
 
-import { decodeDuplicateDetail, type Duplicate, encodeDuplicateDetail } from "../format/replies.ts";
+import {
+  decodeDuplicateDetail,
+  type Duplicate,
+  encodeDuplicateDetail,
+} from "../../../format/replies.ts";
 
 /**
  * The fields per run: the batch position of its first duplicate; the offset, log index and term of

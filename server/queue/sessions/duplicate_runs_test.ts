@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { packDuplicates, RUN_FIELDS, unpackDuplicates } from "./duplicate_runs.ts";
-import type { Duplicate } from "../format/replies.ts";
+import type { Duplicate } from "../../../format/replies.ts";
 
 function repeatsAt(offsets: readonly number[]): Duplicate[] {
   return offsets.map((offset, position) => ({ position, offset, index: 9, term: 2 }));

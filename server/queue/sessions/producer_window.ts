@@ -10,9 +10,9 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import type { ProducerWindowSnapshot } from "../format/machine_snapshot.ts";
+import type { ProducerWindowSnapshot } from "../../../format/machine_snapshot.ts";
 import { packDuplicates, RUN_FIELDS, unpackDuplicates } from "./duplicate_runs.ts";
-import type { Duplicate, RejectionReason } from "../format/replies.ts";
+import type { Duplicate, RejectionReason } from "../../../format/replies.ts";
 
 /** V8 allocates typed arrays of up to 64 bytes on its heap, which is much cheaper. */
 const CAPACITY_MIN = 3;

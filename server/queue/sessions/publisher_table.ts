@@ -8,10 +8,10 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import type { ProducerSnapshot } from "../format/machine_snapshot.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { ProducerSnapshot } from "../../../format/machine_snapshot.ts";
 import { ProducerWindow } from "./producer_window.ts";
-import type { ProducerPosition } from "../format/replies.ts";
+import type { ProducerPosition } from "../../../format/replies.ts";
 import { Counts } from "../structures/counts.ts";
 
 /** A captured window. */

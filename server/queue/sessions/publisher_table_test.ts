@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { resolveLimits } from "../format/limits.ts";
-import type { ProducerSnapshot } from "../format/machine_snapshot.ts";
+import { resolveLimits } from "../../../format/limits.ts";
+import type { ProducerSnapshot } from "../../../format/machine_snapshot.ts";
 import { PublisherTable } from "./publisher_table.ts";
 
 const LIMITS = resolveLimits({ producersPerSession: 2 });

@@ -21,10 +21,10 @@
 
 import { type Consumer, CONSUMER_BYTES } from "../messages/consumer.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
-import { isForeign } from "../tables/foreign_ids.ts";
+import { isForeign } from "../../../format/rules/foreign_ids.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import type { SessionSnapshot, SessionState } from "../format/machine_snapshot.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { SessionSnapshot, SessionState } from "../../../format/machine_snapshot.ts";
 import { SettleWindow } from "./settle_window.ts";
 import { Counts } from "../structures/counts.ts";
 

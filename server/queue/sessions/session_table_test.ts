@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { Consumer, CONSUMER_BYTES } from "../messages/consumer.ts";
 import { InvariantError } from "../structures/invariant.ts";
-import { resolveLimits } from "../format/limits.ts";
+import { resolveLimits } from "../../../format/limits.ts";
 import { SessionTable } from "./session_table.ts";
 
 const LIMITS = resolveLimits({ sessions: 3, producerRetentionMs: 1_000 });

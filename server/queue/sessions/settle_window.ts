@@ -9,8 +9,8 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import type { SettleWindowSnapshot } from "../format/machine_snapshot.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { SettleWindowSnapshot } from "../../../format/machine_snapshot.ts";
 
 export class SettleWindow {
   /** The client has responses for all lower sequence numbers. */

@@ -9,7 +9,7 @@
  */
 
 import { invariant } from "./invariant.ts";
-import type { BatchRun } from "../format/machine_snapshot.ts";
+import type { BatchRun } from "../../../format/machine_snapshot.ts";
 import { RangeIndex } from "./range_index.ts";
 import { IncreasingNumbers } from "./increasing_numbers.ts";
 import { StepReader } from "./step_codec.ts";

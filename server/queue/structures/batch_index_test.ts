@@ -2,7 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { batchesIn, BatchIndex } from "./batch_index.ts";
 import { InvariantError } from "./invariant.ts";
-import type { BatchRun } from "../format/machine_snapshot.ts";
+import type { BatchRun } from "../../../format/machine_snapshot.ts";
 import type { RangeCapture } from "./range_index.ts";
 import { StepWriter } from "./step_codec.ts";
 

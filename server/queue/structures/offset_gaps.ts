@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { PartitionPart } from "../format/machine_snapshot.ts";
+import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import type { OffsetSet } from "./offset_set.ts";
 
 /** Ascending, non-adjacent ranges `[start, end)`. */

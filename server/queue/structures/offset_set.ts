@@ -5,7 +5,7 @@
  */
 
 import { invariant } from "./invariant.ts";
-import type { OffsetRuns } from "../format/machine_snapshot.ts";
+import type { OffsetRuns } from "../../../format/machine_snapshot.ts";
 import { type Page, Pages } from "./pages.ts";
 import { StepReader, StepWriter } from "./step_codec.ts";
 

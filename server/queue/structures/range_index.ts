@@ -14,7 +14,7 @@
  */
 
 import { invariant } from "./invariant.ts";
-import { type BatchRun, PART_BATCHES_MAX } from "../format/machine_snapshot.ts";
+import { type BatchRun, PART_BATCHES_MAX } from "../../../format/machine_snapshot.ts";
 import { IncreasingNumbers } from "./increasing_numbers.ts";
 import { StepWriter } from "./step_codec.ts";
 

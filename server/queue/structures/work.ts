@@ -7,7 +7,7 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** At about a microsecond per message, this leaves a margin for code that is not optimized yet. */
 const SLICE_MAX = 2_048;

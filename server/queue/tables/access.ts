@@ -13,7 +13,7 @@ import {
   permissionProblem,
   type Verb,
   VERBS,
-} from "./permissions.ts";
+} from "../../../format/rules/permissions.ts";
 import {
   type AccessKey,
   hasLimits,
@@ -23,12 +23,12 @@ import {
   type UserChanges,
   type UserRecord,
   withoutSecrets,
-} from "../format/users.ts";
+} from "../../../format/users.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import type { AccessCounters, UserSnapshot } from "../format/machine_snapshot.ts";
-import { isReplyQueue, isReplyQueueOf } from "../format/reply_queue.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { AccessCounters, UserSnapshot } from "../../../format/machine_snapshot.ts";
+import { isReplyQueue, isReplyQueueOf } from "../../../format/reply_queue.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 
 /** The count of a `join` permission; `undefined` for any other permission. */
 function joinCountOf(permission: string): number | undefined {

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { assert as assertProperty, constantFrom, property, string } from "fast-check";
-import type { UserRecord } from "../format/users.ts";
-import { matches } from "../routing/glob.ts";
+import type { UserRecord } from "../../../format/users.ts";
+import { matches } from "../../../format/rules/glob.ts";
 import { AccessTable, losesAccess, userNameProblem, userProblem } from "./access.ts";
-import { permissionProblem, VERBS } from "./permissions.ts";
-import { replyQueueOf } from "../format/reply_queue.ts";
+import { permissionProblem, VERBS } from "../../../format/rules/permissions.ts";
+import { replyQueueOf } from "../../../format/reply_queue.ts";
 
 const token = (digit: string, endsAtMs?: number) => ({
   hash: digit.repeat(64),

@@ -17,11 +17,11 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
+import type { CommandOf } from "../../../format/commands.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import type { ListedNode, MemberList } from "../format/member_list.ts";
-import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { ListedNode, MemberList } from "../../../format/member_list.ts";
+import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
 
 /** The commands that change the list. */
 export type MemberCommand = CommandOf<

@@ -26,10 +26,10 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { DeadLetterRecord, Transfer, TransferTarget } from "../format/transfer.ts";
+import type { DeadLetterRecord, Transfer, TransferTarget } from "../../../format/transfer.ts";
 
 /** The transfers to one partition. */
 export interface TransferLane {

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { DEFAULT_LIMITS } from "../format/limits.ts";
-import type { TransferTarget } from "../format/transfer.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
+import { DEFAULT_LIMITS } from "../../../format/limits.ts";
+import type { TransferTarget } from "../../../format/transfer.ts";
 import { Outbox } from "./outbox.ts";
 
 const { outboxTransfers, outboxDeadLetters } = DEFAULT_LIMITS;

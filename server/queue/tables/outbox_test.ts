@@ -1,14 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
-import { type Command, SettleStatus } from "../format/commands.ts";
-import { FEATURES } from "../format/feature_level.ts";
+import { type Command, SettleStatus } from "../../../format/commands.ts";
+import { FEATURES } from "../../../format/feature_level.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import { Outbox } from "./outbox.ts";
-import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";
-import type { Reply } from "../format/replies.ts";
-import { replyQueueOf } from "../format/reply_queue.ts";
-import { queueSettings } from "../format/settings.ts";
-import type { DeadLetterRecord } from "../format/transfer.ts";
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../../format/queue_name.ts";
+import type { Reply } from "../../../format/replies.ts";
+import { replyQueueOf } from "../../../format/reply_queue.ts";
+import { queueSettings } from "../../../format/settings.ts";
+import type { DeadLetterRecord } from "../../../format/transfer.ts";
 
 const death: DeadLetterRecord = {
   queue: "mail",

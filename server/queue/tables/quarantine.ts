@@ -6,14 +6,14 @@
  * @module
  */
 
-import { declarationOf } from "../format/command_table.ts";
-import type { Command } from "../format/commands.ts";
+import { declarationOf } from "../../../format/command_table.ts";
+import type { Command } from "../../../format/commands.ts";
 import type {
   PausedCommand,
   QuarantinedPartition,
   QuarantineSnapshot,
-} from "../format/machine_snapshot.ts";
-import { refused, type Reply } from "../format/replies.ts";
+} from "../../../format/machine_snapshot.ts";
+import { refused, type Reply } from "../../../format/replies.ts";
 
 /** The first of these that a command has narrows its pause. Without one, its whole kind is paused. */
 const SUBJECT_FIELDS = ["partitionId", "sessionId", "name", "queue", "topic", "clientName"];

@@ -6,8 +6,8 @@
 
 import { Counts } from "../structures/counts.ts";
 import { invariant } from "../structures/invariant.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
-import type { Redrive } from "../format/redrive.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import type { Redrive } from "../../../format/redrive.ts";
 
 /** The number of ended background redrives that are kept per partition. */
 export const ENDED_REDRIVES_MAX = 10;

@@ -6,8 +6,8 @@
 
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import type { Schedule } from "../format/schedule.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { Schedule } from "../../../format/schedule.ts";
 import { Counts } from "../structures/counts.ts";
 
 export class ScheduleTable {

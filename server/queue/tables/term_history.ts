@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { CommandMeta } from "../format/commands.ts";
-import type { TermEnd } from "../format/machine_snapshot.ts";
+import type { CommandMeta } from "../../../format/commands.ts";
+import type { TermEnd } from "../../../format/machine_snapshot.ts";
 
 const TERMS_MAX = 64;
 

@@ -4,14 +4,14 @@
  * @module
  */
 
-import type { QueueInfo } from "../format/queue_info.ts";
-import { nonDefaultSettings, type QueueSettings } from "../format/settings.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
+import { nonDefaultSettings, type QueueSettings } from "../../../format/settings.ts";
 import {
   topicNameOf,
   topicNameProblem,
   type TopicOptions,
   topicOptionsProblem,
-} from "../format/topic.ts";
+} from "../../../format/topic.ts";
 
 /** The error message for an operation on queues that names a topic. */
 export function notAQueue(name: string): string {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Subscription, subscriptionKey } from "../format/topic.ts";
+import { type Subscription, subscriptionKey } from "../../../format/topic.ts";
 import type { KeyedSubscriptions } from "./subscription_table.ts";
 
 export class StagedSubscriptions {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Subscription, subscriptionKey } from "../format/topic.ts";
+import { type Subscription, subscriptionKey } from "../../../format/topic.ts";
 import { Counts } from "../structures/counts.ts";
 
 /** Subscriptions by their `subscriptionKey`. */

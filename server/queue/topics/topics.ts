@@ -11,15 +11,15 @@
  * @module
  */
 
-import type { CommandOf } from "../format/commands.ts";
-import type { MachineLimits } from "../format/limits.ts";
-import type { SubscriptionsPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity, QueueInfo } from "../format/queue_info.ts";
-import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
-import { isSameSetting, type QueueSettings, sharedSettings } from "../format/settings.ts";
-import { hasFeature } from "../format/feature_level.ts";
-import { withoutReservedTags } from "../ports/reserved_tags.ts";
-import { tagsProblem } from "../format/tags.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { SubscriptionsPart } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity, QueueInfo } from "../../../format/queue_info.ts";
+import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
+import { isSameSetting, type QueueSettings, sharedSettings } from "../../../format/settings.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { withoutReservedTags } from "../../../format/rules/reserved_tags.ts";
+import { tagsProblem } from "../../../format/tags.ts";
 import {
   normalSubscription,
   type Subscription,
@@ -33,7 +33,7 @@ import {
   topicSettings,
   topicSettingsAt,
   topicTarget,
-} from "../format/topic.ts";
+} from "../../../format/topic.ts";
 import { Router } from "../routing/router.ts";
 import type { TopicGraph } from "../routing/topic_graph.ts";
 import { invariant } from "../structures/invariant.ts";

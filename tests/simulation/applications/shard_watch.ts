@@ -6,7 +6,7 @@
  * @module
  */
 
-import { isForeign } from "../../../server/queue/tables/foreign_ids.ts";
+import { isForeign } from "../../../format/rules/foreign_ids.ts";
 import type { ByteStream, Dialer } from "../../../lib/runtime/runtime.ts";
 import {
   frameHeaderBytes,

@@ -8,7 +8,7 @@
  */
 
 import { type Client, FlowMQError } from "../../../client/mod.ts";
-import { topicTarget } from "../../../server/queue/format/topic.ts";
+import { topicTarget } from "../../../format/topic.ts";
 import { type Application, trackPublish } from "./workload.ts";
 
 const TOPIC = "events";

@@ -8,7 +8,7 @@
  */
 
 import type { BatchStatus } from "../../../client/mod.ts";
-import { cancelsMembers, isFinished } from "../../../server/queue/format/job_batch.ts";
+import { cancelsMembers, isFinished } from "../../../format/job_batch.ts";
 import type { JobBatchModel, ModelBatch } from "../model/job_batch_model.ts";
 import { isAlive, type MessageState, type ModelMessage } from "../model/message_model.ts";
 import type { World } from "../world/world.ts";

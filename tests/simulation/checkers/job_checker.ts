@@ -13,7 +13,7 @@
 
 import type { Cancellation, JobStatus } from "../../../client/mod.ts";
 import { formatMessageId, type MessagePlace } from "../../../client/common/message_id.ts";
-import { isPendingJob } from "../../../server/queue/format/job_status.ts";
+import { isPendingJob } from "../../../format/job_status.ts";
 import { isAlive, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition, StoredMessage } from "../model/partition_model.ts";
 import type { World } from "../world/world.ts";

@@ -17,7 +17,7 @@ import type {
   ShardMachine,
   Transfer,
 } from "../../../server/queue/mod.ts";
-import { deadLetterTargetOf } from "../../../server/queue/routing/dead_letter_route.ts";
+import { deadLetterTargetOf } from "../../../format/rules/dead_letter_route.ts";
 import type { Shard } from "../../../server/broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { BackupChecker } from "./backup_checker.ts";

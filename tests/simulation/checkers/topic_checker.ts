@@ -12,7 +12,7 @@
  * @module
  */
 
-import { TOPIC_HEADER } from "../../../server/queue/format/topic.ts";
+import { TOPIC_HEADER } from "../../../format/topic.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { World } from "../world/world.ts";
 import type { PublishRecord } from "./queue_checker.ts";

@@ -11,7 +11,7 @@ import {
   type Membership,
   parseMembership,
   parseTicket,
-} from "../../../server/queue/format/job_batch.ts";
+} from "../../../format/job_batch.ts";
 import type { Command, CommandOf, Reply, Transfer } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../lib/wire/mod.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { JobState } from "../../../server/queue/format/job_status.ts";
-import type { DeathReason } from "../../../server/queue/format/transfer.ts";
+import type { JobState } from "../../../format/job_status.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import { isAlive, type MessageState, type ModelMessage } from "./message_model.ts";
 
 /** What is recorded about a job beyond the state of its message. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { DeathReason } from "../../../server/queue/format/transfer.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 /** The states of a message. */
 export type MessageState =
   | "ready"

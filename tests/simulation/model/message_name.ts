@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { DeadLetterRecord } from "../../../server/queue/format/transfer.ts";
+import type { DeadLetterRecord } from "../../../format/transfer.ts";
 import { DeadLetterHeader, REPLAYED_FROM_HEADER, ScheduleHeader } from "../../../lib/wire/mod.ts";
 
 /** What is known about a dead-lettered message. */

@@ -13,7 +13,7 @@ import {
   messageStart,
   publishedWith,
 } from "../../../lib/wire/mod.ts";
-import { JobBatchHeader } from "../../../server/queue/format/job_batch.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
 import { scopedKey } from "../../../server/queue/messages/member_keys.ts";
 import { nameOfMessage } from "./message_name.ts";
 import type { NewMessage } from "./message_model.ts";

@@ -11,12 +11,9 @@ import type {
   ArriveMessagesCommand,
   ArriveStateCommand,
   CommandOf,
-} from "../../../server/queue/format/commands.ts";
-import { translateId } from "../../../server/queue/tables/foreign_ids.ts";
-import type {
-  SessionSnapshot,
-  SnapshotPart,
-} from "../../../server/queue/format/machine_snapshot.ts";
+} from "../../../format/commands.ts";
+import { translateId } from "../../../format/rules/foreign_ids.ts";
+import type { SessionSnapshot, SnapshotPart } from "../../../format/machine_snapshot.ts";
 import type { Reply } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { AccessModel } from "./access_model.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { CANCELLATION_BOUNDS } from "../../../server/queue/format/cancellation.ts";
+import { CANCELLATION_BOUNDS } from "../../../format/cancellation.ts";
 import {
   type CommandOf,
   isDeadLetterQueue,
@@ -15,7 +15,7 @@ import {
   SHARED_CONSUMER_ID,
 } from "../../../server/queue/mod.ts";
 import { backoffMs } from "../../../server/queue/messages/backoff.ts";
-import type { DeathReason } from "../../../server/queue/format/transfer.ts";
+import type { DeathReason } from "../../../format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
 import { JobRecordModel } from "./job_record_model.ts";
 import { KeyChecker } from "../checkers/key_checker.ts";

@@ -29,8 +29,8 @@
 import { FINGERPRINT_CHARACTERS } from "../../../server/queue/dedup/fingerprint.ts";
 import { hashed } from "./dedup_model.ts";
 import { failsWhenFull } from "../../../lib/wire/commands/publish_batch.ts";
-import { BACKUP_HOME } from "../../../server/queue/tables/foreign_ids.ts";
-import { deadLetterTargetOf } from "../../../server/queue/routing/dead_letter_route.ts";
+import { BACKUP_HOME } from "../../../format/rules/foreign_ids.ts";
+import { deadLetterTargetOf } from "../../../format/rules/dead_letter_route.ts";
 import { AccessModel } from "./access_model.ts";
 import { type Entry, EntryKind } from "../../../raft/mod.ts";
 import {
@@ -136,7 +136,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly posted = new Map<string, number>();
   index = 0;
   nowMs = 0;
-  /** The feature level of the machine. See `server/queue/format/feature_level.ts`. */
+  /** The feature level of the machine. See `format/feature_level.ts`. */
   level = 0;
   /** How far the cluster clock is ahead of log time. */
   calendarAheadMs = 0;

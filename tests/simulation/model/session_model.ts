@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { CommandOf } from "../../../server/queue/format/commands.ts";
-import type { Reply } from "../../../server/queue/format/replies.ts";
+import type { CommandOf } from "../../../format/commands.ts";
+import type { Reply } from "../../../format/replies.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { ModelConsumer } from "./message_model.ts";
 import type { ProducerModel } from "./producer_model.ts";

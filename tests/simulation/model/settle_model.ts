@@ -13,7 +13,7 @@ import {
   SettleStatus,
   SHARED_CONSUMER_ID,
 } from "../../../server/queue/mod.ts";
-import { HOMES_MAX, translateId } from "../../../server/queue/tables/foreign_ids.ts";
+import { HOMES_MAX, translateId } from "../../../format/rules/foreign_ids.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { namesPublishedWith } from "./message_reader.ts";
 import type { OutboxModel } from "./outbox_model.ts";

@@ -13,7 +13,7 @@ import {
   type Subscription,
   subscriptionKey,
   topicTarget,
-} from "../../../server/queue/format/topic.ts";
+} from "../../../format/topic.ts";
 import type { CommandOf, QueueInfo } from "../../../server/queue/mod.ts";
 import type { ModelMessage } from "./message_model.ts";
 

@@ -7,7 +7,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { CreateQueueOptions } from "../../../client/mod.ts";
-import { FEATURE_LEVEL } from "../../../server/queue/format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 const COUNT = 6_000;

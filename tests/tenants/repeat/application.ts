@@ -14,7 +14,7 @@ import {
   serviceOf,
 } from "../../../server/ports/http/sqs/protocol/shapes.ts";
 import { type Client, connect } from "../../../mod.ts";
-import type { QueueSettings } from "../../../server/queue/format/settings.ts";
+import type { QueueSettings } from "../../../format/settings.ts";
 import {
   type ClientRequest,
   encodePublishCommand,

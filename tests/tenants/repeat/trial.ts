@@ -6,7 +6,7 @@
 
 import { sleep } from "../../../cli/terminal/waiting.ts";
 import { blockedOwners } from "../../../lib/health/quotas.ts";
-import type { Verdict } from "../../../server/queue/format/resources.ts";
+import type { Verdict } from "../../../format/resources.ts";
 import { until, within } from "../../waiting.ts";
 import type { CalmTenant } from "../calm_tenant.ts";
 import type { SharedCluster, Tenant } from "../shared_cluster.ts";

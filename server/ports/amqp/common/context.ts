@@ -11,7 +11,7 @@
 import type { Logger } from "../../../broker/mod.ts";
 import type { ClientCore } from "../../../../client/internal.ts";
 import type { Client } from "../../../../client/mod.ts";
-import type { Feature } from "../../../queue/format/feature_level.ts";
+import type { Feature } from "../../../../format/feature_level.ts";
 import type { Clock } from "../../../../lib/runtime/runtime.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";
 import type { AmqpCounters } from "./counters.ts";

@@ -7,7 +7,7 @@
 
 import { coreOf } from "../../../../client/internal.ts";
 import { type Client, connect, type ConnectOptions } from "../../../../client/mod.ts";
-import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../../format/limits.ts";
 import { localDialer } from "../../../../lib/runtime/local_streams.ts";
 import type { ByteStream } from "../../../../lib/runtime/runtime.ts";
 import { AmqpError, ByteWriter, decodeTable, lossyUtf8Of, type MethodOf } from "../codec/mod.ts";

@@ -5,14 +5,14 @@
  * @module
  */
 
-import { topicNameOf, topicTarget } from "../../../queue/format/topic.ts";
+import { topicNameOf, topicTarget } from "../../../../format/topic.ts";
 import {
   AMQP_LOGIN_PREFIX,
   covers,
   coversPrefix,
   type ParsedPermission,
   type Verb,
-} from "../../../queue/tables/permissions.ts";
+} from "../../../../format/rules/permissions.ts";
 import { AmqpError } from "../codec/mod.ts";
 import type { AccessRules } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../../../queue/format/setting_kinds.ts";
-import { forwardPrefixOf } from "../../../queue/routing/dead_letter_route.ts";
+import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../../../../format/setting_kinds.ts";
+import { forwardPrefixOf } from "../../../../format/rules/dead_letter_route.ts";
 import type { QueueSettings } from "../../../../lib/wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";

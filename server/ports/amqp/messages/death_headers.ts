@@ -10,8 +10,8 @@ import {
   DEATH_HISTORY_HEADER,
   type DeathEntry,
   deathHistoryOf,
-} from "../../../queue/format/transfer.ts";
-import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../queue/format/topic.ts";
+} from "../../../../format/transfer.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../../format/topic.ts";
 import { parseDeadLetterHeaders } from "../../../../lib/wire/mod.ts";
 import { type FieldTable, type FieldValue, propertyOf, Timestamp } from "../codec/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";

@@ -5,8 +5,8 @@
  */
 
 import type { MessageHeaders } from "../../../../client/mod.ts";
-import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../queue/format/topic.ts";
-import { EXCHANGE_DELAY_HEADER } from "../../../queue/ports/exchange_delay.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../../format/topic.ts";
+import { EXCHANGE_DELAY_HEADER } from "../../../../format/rules/exchange_delay.ts";
 import { utf8Length } from "../../../../lib/wire/mod.ts";
 import {
   AmqpError,

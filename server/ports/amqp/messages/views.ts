@@ -15,7 +15,7 @@ import {
   Timestamp,
 } from "../codec/mod.ts";
 
-export { PROPERTIES_HEADER } from "../../../queue/format/feeds.ts";
+export { PROPERTIES_HEADER } from "../../../../format/feeds.ts";
 
 /** Larger headers are not cached: an idle channel would keep them, outside the port's memory limit. */
 export const CACHED_BYTES_MAX = 4_096;

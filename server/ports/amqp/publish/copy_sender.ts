@@ -12,7 +12,7 @@ import {
   hostOf,
 } from "../../../../client/internal.ts";
 import { type Client, MessageTooLargeError } from "../../../../client/mod.ts";
-import { requestedDelayMs, withAppliedDelay } from "../../../queue/ports/exchange_delay.ts";
+import { requestedDelayMs, withAppliedDelay } from "../../../../format/rules/exchange_delay.ts";
 import {
   COMMAND_BOUNDS,
   encodeMessageOptions,

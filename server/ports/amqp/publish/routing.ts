@@ -11,7 +11,7 @@
 
 import { coreOf, ifQueueExists } from "../../../../client/internal.ts";
 import { type QueueInfo, type Route, TopicNotFoundError } from "../../../../client/mod.ts";
-import { topicTarget } from "../../../queue/format/topic.ts";
+import { topicTarget } from "../../../../format/topic.ts";
 import { forEachConcurrently } from "../../../../lib/runtime/waiting.ts";
 import type { ChannelContext, PortContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";

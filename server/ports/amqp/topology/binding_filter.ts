@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { SubscriptionFilter } from "../../../queue/format/topic.ts";
+import type { SubscriptionFilter } from "../../../../format/topic.ts";
 import type { FieldTable, FieldValue } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import { headerName, headerText } from "../messages/mod.ts";

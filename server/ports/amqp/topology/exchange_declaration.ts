@@ -4,8 +4,8 @@
  * @module
  */
 
-import { amqpField, asPortTags, type Declared } from "../../../queue/ports/reserved_tags.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
+import { amqpField, asPortTags, type Declared } from "../../../../format/rules/reserved_tags.ts";
+import type { Tags } from "../../../../format/tags.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";

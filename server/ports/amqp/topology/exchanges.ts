@@ -7,12 +7,8 @@
 import { coreOf, hasCode, topicRequest, withPermission } from "../../../../client/internal.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../../../client/mod.ts";
 import { sleep } from "../../../../lib/runtime/waiting.ts";
-import { amqpField } from "../../../queue/ports/reserved_tags.ts";
-import {
-  type SubscriptionFilter,
-  subscriptionKey,
-  topicTarget,
-} from "../../../queue/format/topic.ts";
+import { amqpField } from "../../../../format/rules/reserved_tags.ts";
+import { type SubscriptionFilter, subscriptionKey, topicTarget } from "../../../../format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";

@@ -6,9 +6,9 @@
 
 import type { PartitionReport, QueueReport } from "../../../../client/mod.ts";
 import { consumersOf } from "../../../../lib/health/queue_health.ts";
-import { FEATURE_LEVEL } from "../../../queue/format/feature_level.ts";
-import { countsOnlyBodies } from "../../../queue/format/settings.ts";
-import { covers, parsePermission } from "../../../queue/tables/permissions.ts";
+import { FEATURE_LEVEL } from "../../../../format/feature_level.ts";
+import { countsOnlyBodies } from "../../../../format/settings.ts";
+import { covers, parsePermission } from "../../../../format/rules/permissions.ts";
 import { NO_PROPERTIES } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { LIST_QUEUE, type QueueLimit, type QueueStatus, STATUS_QUEUE } from "../common/shovel.ts";

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { amqpField, asPortTags, type Declared } from "../../../queue/ports/reserved_tags.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
+import { amqpField, asPortTags, type Declared } from "../../../../format/rules/reserved_tags.ts";
+import type { Tags } from "../../../../format/tags.ts";
 import type { FieldValue, MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { QUEUE_SETTINGS, type QueueSettings } from "../../../queue/format/settings.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
+import { QUEUE_SETTINGS, type QueueSettings } from "../../../../format/settings.ts";
+import type { Tags } from "../../../../format/tags.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 import { deadLetterSettings, nativePriority } from "../messages/mod.ts";
 import { declaredArgument, type DeclaredName } from "./queue_declaration.ts";

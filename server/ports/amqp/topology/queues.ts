@@ -13,8 +13,8 @@ import {
   hasCode,
   invalidateQueue,
 } from "../../../../client/internal.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
+import type { Tags } from "../../../../format/tags.ts";
+import { topicNameOf } from "../../../../format/topic.ts";
 import { ErrorCode, type QueueInfo } from "../../../../lib/wire/mod.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
+import { topicNameOf } from "../../../../format/topic.ts";
 import { live } from "../state/live.ts";
 import { queueLink, topicLink } from "../state/route.ts";
 

@@ -6,7 +6,7 @@
 
 import { formatQuotaUse } from "../../../../lib/health/quotas.ts";
 import type { Policy } from "../../http/common/policy_shapes.ts";
-import type { QuotaUse } from "../../../queue/format/resources.ts";
+import type { QuotaUse } from "../../../../format/resources.ts";
 import { formatBytes } from "../../../../lib/text/sizes.ts";
 import { endpoint } from "../api/request.ts";
 import { clusterStats } from "../state/live.ts";

@@ -4,11 +4,7 @@
  * @module
  */
 
-import {
-  batchIdOfTicket,
-  JobBatchHeader,
-  parseMembership,
-} from "../../../queue/format/job_batch.ts";
+import { batchIdOfTicket, JobBatchHeader, parseMembership } from "../../../../format/job_batch.ts";
 import type { Job } from "../../http/common/job_json.ts";
 import type { Body, Message } from "../../http/common/shapes.ts";
 

@@ -4,19 +4,19 @@
  * @module
  */
 
-import { SETTING_DESCRIPTIONS } from "../../../queue/format/setting_descriptions.ts";
+import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
 import {
   type PortSettingName,
   QUEUE_SETTINGS,
   type QueueSettings,
-} from "../../../queue/format/settings.ts";
+} from "../../../../format/settings.ts";
 import { parseFeeds, writeFeeds } from "../../../../lib/text/feeds.ts";
 import { parseRate, writeRate } from "../../../../lib/text/rates.ts";
 import { parseTags, writeTags } from "../../../../lib/text/tags.ts";
 import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
 import { pluralize } from "./numbers.ts";
 
-export { hasSizeLimit } from "../../../queue/format/settings.ts";
+export { hasSizeLimit } from "../../../../format/settings.ts";
 
 /** The ports maintain their settings, so those cannot be edited here. */
 export type SettingName = Exclude<keyof QueueSettings, PortSettingName>;

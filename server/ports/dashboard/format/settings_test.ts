@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { queueSettings } from "../../../queue/format/settings.ts";
+import { queueSettings } from "../../../../format/settings.ts";
 import {
   dataLossWarnings,
   defaultOf,

@@ -5,7 +5,7 @@
  */
 
 import { useMemo, useState } from "preact/hooks";
-import { isFinished } from "../../../queue/format/job_batch.ts";
+import { isFinished } from "../../../../format/job_batch.ts";
 import type { Batch } from "../../http/api/batches.ts";
 import type { Job } from "../../http/common/job_json.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";

@@ -5,7 +5,7 @@
  */
 
 import { useMemo } from "preact/hooks";
-import { isPendingJob } from "../../../queue/format/job_status.ts";
+import { isPendingJob } from "../../../../format/job_status.ts";
 import type { Job } from "../../http/common/job_json.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import { type ApiError, endpoint, fetchJson } from "../api/request.ts";

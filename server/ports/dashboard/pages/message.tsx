@@ -6,10 +6,10 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { isFinished } from "../../../queue/format/job_batch.ts";
-import { JOB_ID_HEADER } from "../../../queue/format/job_record.ts";
-import { isPendingJob } from "../../../queue/format/job_status.ts";
-import { isDeadLetterQueue, sourceQueueOf } from "../../../queue/format/queue_name.ts";
+import { isFinished } from "../../../../format/job_batch.ts";
+import { JOB_ID_HEADER } from "../../../../format/job_record.ts";
+import { isPendingJob } from "../../../../format/job_status.ts";
+import { isDeadLetterQueue, sourceQueueOf } from "../../../../format/queue_name.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import type { HistoryEventJson, Message, MessageHistory } from "../../http/common/shapes.ts";
 import { BodyView } from "../components/body_view.tsx";

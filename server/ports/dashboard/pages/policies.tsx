@@ -5,7 +5,7 @@
  */
 
 import type { Policy } from "../../http/common/policy_shapes.ts";
-import { QUOTA_NAMES, type QuotaName } from "../../../queue/format/queue_info.ts";
+import { QUOTA_NAMES, type QuotaName } from "../../../../format/queue_info.ts";
 import { parseSize, writeSize } from "../../../../lib/text/sizes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";

@@ -5,7 +5,7 @@
  */
 
 import type { ComponentType } from "preact";
-import { sourceQueueOf } from "../../../queue/format/queue_name.ts";
+import { sourceQueueOf } from "../../../../format/queue_name.ts";
 import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 import { ConditionBadge } from "../components/condition.tsx";

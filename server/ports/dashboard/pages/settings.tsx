@@ -6,7 +6,7 @@
 
 import { useState } from "preact/hooks";
 import { endpoint } from "../api/request.ts";
-import type { QueueSettings } from "../../../queue/format/settings.ts";
+import type { QueueSettings } from "../../../../format/settings.ts";
 import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
 import { Card, ErrorMessage } from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";

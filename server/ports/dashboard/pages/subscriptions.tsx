@@ -7,7 +7,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Subscription, SubscriptionPage, Topic } from "../../http/common/topic_shapes.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
+import { topicNameOf } from "../../../../format/topic.ts";
 import {
   describeFilter,
   looksLikePattern,

@@ -7,7 +7,7 @@
 import { formatBytes } from "../../../../lib/text/sizes.ts";
 import { useRef, useState } from "preact/hooks";
 import type { Route, Topic } from "../../http/common/topic_shapes.ts";
-import { topicTarget } from "../../../queue/format/topic.ts";
+import { topicTarget } from "../../../../format/topic.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton } from "../components/buttons.tsx";
 import { Chart } from "../components/chart.tsx";

@@ -8,7 +8,7 @@ import {
   deadLetterQueueOf,
   isDeadLetterQueue,
   sourceQueueOf,
-} from "../../../queue/format/queue_name.ts";
+} from "../../../../format/queue_name.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 
 function isForDeadLetters(

@@ -6,8 +6,8 @@
  */
 
 import { signal } from "@preact/signals";
-import { covers, parsePermission, type Verb } from "../../../queue/tables/permissions.ts";
-import { topicTarget } from "../../../queue/format/topic.ts";
+import { covers, parsePermission, type Verb } from "../../../../format/rules/permissions.ts";
+import { topicTarget } from "../../../../format/topic.ts";
 import {
   ApiError,
   endpoint,

@@ -5,7 +5,7 @@
  */
 
 import { batchMembers, coreOf } from "../../../../client/internal.ts";
-import { JOB_STATES } from "../../../queue/format/job_status.ts";
+import { JOB_STATES } from "../../../../format/job_status.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import { batchMemberShape, jobJson } from "../common/job_json.ts";
 import { type BatchStatus, RequestTimeoutError } from "../../../../client/mod.ts";

@@ -26,7 +26,7 @@ import {
   scanDeadLetters,
 } from "../../../../client/internal.ts";
 import { DEATH_REASONS, deathReason } from "../../../../lib/wire/messages/redrive_messages.ts";
-import { deadLetterQueueOf } from "../../../queue/format/queue_name.ts";
+import { deadLetterQueueOf } from "../../../../format/queue_name.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { describeProblem, RequestError } from "../common/problem.ts";

@@ -24,8 +24,8 @@ import {
   type PublishMessageOptions,
   type Receipt,
 } from "../../../../client/mod.ts";
-import { DIGEST_PREFIX_END } from "../../../queue/format/commands.ts";
-import { ROUTING_KEY_HEADER, topicNameOf } from "../../../queue/format/topic.ts";
+import { DIGEST_PREFIX_END } from "../../../../format/commands.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../../../format/topic.ts";
 import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";

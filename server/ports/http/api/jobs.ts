@@ -34,7 +34,7 @@ import {
 } from "./operation.ts";
 import { duration, text as textParameter, time } from "./parameters.ts";
 import { lostLeaseResponse } from "./receiving.ts";
-import { customIdProblem } from "../../../queue/format/job_record.ts";
+import { customIdProblem } from "../../../../format/job_record.ts";
 import { RequestError } from "../common/problem.ts";
 import * as shapes from "../common/shapes.ts";
 

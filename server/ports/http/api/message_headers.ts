@@ -7,11 +7,7 @@
 
 import type { RequestHeaders } from "../common/host.ts";
 import type { Delivery, MessageHeaders } from "../../../../client/mod.ts";
-import {
-  ROUTING_KEY_HEADER,
-  routingKeyProblem,
-  TOPIC_HEADER,
-} from "../../../queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem, TOPIC_HEADER } from "../../../../format/topic.ts";
 import { httpLimits } from "../common/limits.ts";
 import { decodeHeader } from "../common/text_decoding.ts";
 import type { Warn } from "./warnings.ts";

@@ -8,7 +8,7 @@
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import { type Extent, invalidateQueue, mayLimit } from "../../../../client/internal.ts";
 import type { Client, WaitOptions } from "../../../../client/mod.ts";
-import { topicTarget } from "../../../queue/format/topic.ts";
+import { topicTarget } from "../../../../format/topic.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import {

@@ -5,7 +5,7 @@
  */
 
 import type { PublishMessageOptions, Receipt } from "../../../../client/mod.ts";
-import { routingKeyProblem, topicNameOf, topicTarget } from "../../../queue/format/topic.ts";
+import { routingKeyProblem, topicNameOf, topicTarget } from "../../../../format/topic.ts";
 import {
   messageTimeMsMax,
   priorityMax,
@@ -39,7 +39,7 @@ import {
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
 import { warnIfUnmatched, warnOfMissingTopics } from "./warnings.ts";
-import { customIdProblem } from "../../../queue/format/job_record.ts";
+import { customIdProblem } from "../../../../format/job_record.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 

@@ -6,7 +6,7 @@
 
 import { coreOf, queueReports } from "../../../../client/internal.ts";
 import type { QueueReport } from "../../../../client/mod.ts";
-import { sourceQueueOf } from "../../../queue/format/queue_name.ts";
+import { sourceQueueOf } from "../../../../format/queue_name.ts";
 import { consumersOf } from "../../../../lib/health/queue_health.ts";
 import { RequestError } from "../common/problem.ts";
 import { requireOneOf } from "./dead_letters.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { UserWithToken } from "../../../../client/mod.ts";
-import { hasLimits, limitsOf } from "../../../queue/format/users.ts";
+import { hasLimits, limitsOf } from "../../../../format/users.ts";
 import { userLimits } from "../../../../lib/wire/messages/access_messages.ts";
 import { RequestError } from "../common/problem.ts";
 import { userJson } from "../common/json_forms.ts";

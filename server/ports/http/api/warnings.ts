@@ -15,10 +15,10 @@ import {
   TopicNotFoundError,
   type WaitOptions,
 } from "../../../../client/mod.ts";
-import { ROUTING_KEY_HEADER, topicNameOf } from "../../../queue/format/topic.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../../../format/topic.ts";
 import { coreOf, ignoredTags } from "../../../../client/internal.ts";
-import type { GivenSettings } from "../../../queue/format/settings.ts";
-import type { Tags } from "../../../queue/format/tags.ts";
+import type { GivenSettings } from "../../../../format/settings.ts";
+import type { Tags } from "../../../../format/tags.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/reference/http.md. */

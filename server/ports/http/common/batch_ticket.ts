@@ -5,7 +5,7 @@
  */
 
 import { type Client, ErrorCode, FlowMQError, type WaitOptions } from "../../../../client/mod.ts";
-import { isFinished } from "../../../queue/format/job_batch.ts";
+import { isFinished } from "../../../../format/job_batch.ts";
 
 /**
  * Throws if the batch of a ticket does not exist or has finished. A publish does not report that,

@@ -11,7 +11,7 @@
 import { coreOf } from "../../../../client/internal.ts";
 import { type Client, FlowMQError, type QueueReport } from "../../../../client/mod.ts";
 import { consumersOf } from "../../../../lib/health/queue_health.ts";
-import { forwardPrefixOf } from "../../../queue/routing/dead_letter_route.ts";
+import { forwardPrefixOf } from "../../../../format/rules/dead_letter_route.ts";
 
 /** The most dead-letter topics whose subscriptions are fetched. Only their first page is. */
 const TOPICS_MAX = 32;

@@ -6,7 +6,7 @@
 
 import type { BufferPool, Logger, PortConnection, RunningNode } from "../../../broker/mod.ts";
 import type { Client } from "../../../../client/mod.ts";
-import { type Feature, hasFeature } from "../../../queue/format/feature_level.ts";
+import { type Feature, hasFeature } from "../../../../format/feature_level.ts";
 import type { AcceptedStream, Clock } from "../../../../lib/runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
 import type { HttpResponse } from "./response.ts";

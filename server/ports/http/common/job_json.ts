@@ -5,7 +5,7 @@
  */
 
 import type { JobStatus } from "../../../../client/mod.ts";
-import { JOB_STATES } from "../../../queue/format/job_status.ts";
+import { JOB_STATES } from "../../../../format/job_status.ts";
 import { DEATH_REASONS } from "../../../../lib/wire/mod.ts";
 import {
   annotate,

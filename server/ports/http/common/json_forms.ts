@@ -4,9 +4,9 @@
  * @module
  */
 
-import { customIdOf } from "../../../queue/format/job_record.ts";
+import { customIdOf } from "../../../../format/job_record.ts";
 import type { MessageHeaders } from "../../../../lib/wire/mod.ts";
-import { limitsOf } from "../../../queue/format/users.ts";
+import { limitsOf } from "../../../../format/users.ts";
 import {
   type Delivery,
   formatMessageId,

@@ -25,7 +25,7 @@ import {
 } from "../../../../lib/health/findings.ts";
 import { conditionOf, consumersOf, isFull } from "../../../../lib/health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
-import { describeRoute, routeTargetOf } from "../../../queue/routing/dead_letter_route.ts";
+import { describeRoute, routeTargetOf } from "../../../../format/rules/dead_letter_route.ts";
 import { DeadLetterCollectors } from "./dead_letter_collectors.ts";
 
 /** The minimum time for which queue statistics are cached, in milliseconds. */

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
 import type { Client, QueueReport } from "../../../../client/mod.ts";
-import { queueSettings } from "../../../queue/format/settings.ts";
+import { queueSettings } from "../../../../format/settings.ts";
 import { Overviews } from "./overview.ts";
 
 /** A fake two-node cluster that reports `queues` and counts requests. */

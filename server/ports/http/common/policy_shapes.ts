@@ -5,9 +5,9 @@
  */
 
 import type { PolicyInfo } from "../../../../client/mod.ts";
-import { SETTING_DESCRIPTIONS } from "../../../queue/format/setting_descriptions.ts";
-import type { QueueSettings } from "../../../queue/format/settings.ts";
-import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../queue/policies/policy_rules.ts";
+import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
+import type { QueueSettings } from "../../../../format/settings.ts";
+import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../../format/rules/policy_rules.ts";
 import { type Reader, record } from "../../../../lib/wire/format/readers.ts";
 import { quotaUse, verdict } from "../../../../lib/wire/messages/verdicts.ts";
 import { annotate, boolean, extend, named, text, type TypeOf, uint } from "./json_schema.ts";

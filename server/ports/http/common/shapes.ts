@@ -12,7 +12,7 @@ import type * as client from "../../../../client/mod.ts";
 import type { NodeState } from "../../../../lib/health/cluster_health.ts";
 import type { Finding } from "../../../../lib/health/findings.ts";
 import { QUEUE_CONDITIONS, type QueueCondition } from "../../../../lib/health/queue_health.ts";
-import { SETTING_DESCRIPTIONS } from "../../../queue/format/setting_descriptions.ts";
+import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
 import { metadata, nodeInfo, nodeStatus } from "../../../../lib/wire/messages/cluster_messages.ts";
 import { departure } from "../../../../lib/wire/messages/incoming_messages.ts";
 import {

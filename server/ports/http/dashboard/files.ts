@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import type { Logger } from "../../../broker/mod.ts";
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
-import type { DashboardFiles } from "../common/embedded_files.ts";
+import type { DashboardFiles } from "../../../../format/release/embedded_files.ts";
 
 /** A gzip-compressed file. All browsers accept gzip. */
 export interface ServedFile {

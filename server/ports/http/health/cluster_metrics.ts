@@ -7,7 +7,7 @@
 
 import type { ShardMeasures } from "../../../broker/mod.ts";
 import { localFaultTolerance } from "../../../../lib/health/quorum.ts";
-import type { ListedNode } from "../../../queue/format/member_list.ts";
+import type { ListedNode } from "../../../../format/member_list.ts";
 import type { NodeStatus } from "../../../../lib/wire/mod.ts";
 import { gauge, labeled, type Metric } from "./exposition.ts";
 

@@ -6,7 +6,7 @@
  */
 
 import { blockedOwners } from "../../../../lib/health/quotas.ts";
-import type { QueueMemory } from "../../../queue/format/queue_info.ts";
+import type { QueueMemory } from "../../../../format/queue_info.ts";
 import { dataKindOf, ownerBytes } from "../../../../lib/text/memory_use.ts";
 import type {
   LatencyCounts,
@@ -20,7 +20,7 @@ import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
 import { transitMetrics } from "./transit_metrics.ts";
-import type { JobMemoryPool } from "../../../queue/format/resources.ts";
+import type { JobMemoryPool } from "../../../../format/resources.ts";
 
 /** The inputs of a node's metrics. */
 export interface NodeFacts {

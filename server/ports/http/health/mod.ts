@@ -15,7 +15,7 @@ import {
   type TopicInfo,
 } from "../../../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../../../lib/runtime/address.ts";
-import { matches } from "../../../queue/routing/glob.ts";
+import { matches } from "../../../../format/rules/glob.ts";
 import {
   type Handler,
   hasClusterFeature,

@@ -7,7 +7,7 @@
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { rejectionResponse } from "../common/problem.ts";
 import { clientModules } from "./versions.ts";
-import type { ClientModules } from "../common/embedded_files.ts";
+import type { ClientModules } from "../../../../format/release/embedded_files.ts";
 
 /** Creates the request handler. */
 export function moduleHandler({ log }: HttpHost): Handler {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { createHash } from "node:crypto";
 import { silentLogger } from "../../../broker/mod.ts";
-import { version } from "../../../broker/common/version.ts";
+import { version } from "../../../../format/release/version.ts";
 import { createAuthority, createCertificate } from "../../../../cli/node/certificates.ts";
 import { exists } from "../../../../cli/terminal/paths.ts";
 import { releasedFolder } from "../../../../packaging/client_module.ts";

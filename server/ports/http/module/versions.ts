@@ -6,7 +6,7 @@
  */
 
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
-import type { ClientModules } from "../common/embedded_files.ts";
+import type { ClientModules } from "../../../../format/release/embedded_files.ts";
 import type { Logger } from "../../../broker/mod.ts";
 
 const packed = new EmbeddedArtifact<ClientModules>("$ClientModules$", "client_module.ts");

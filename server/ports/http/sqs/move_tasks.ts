@@ -18,8 +18,8 @@ import {
   type RedriveInfo,
   type RedriveState,
 } from "../../../../client/mod.ts";
-import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
-import type { Verb } from "../../../queue/tables/permissions.ts";
+import { isDeadLetterQueue } from "../../../../format/queue_name.ts";
+import type { Verb } from "../../../../format/rules/permissions.ts";
 import type { Call, Operations } from "./protocol/call.ts";
 import { badValue, SqsError } from "./protocol/errors.ts";
 import { queueNameOfArn } from "./protocol/queue_url.ts";

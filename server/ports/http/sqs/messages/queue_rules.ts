@@ -7,7 +7,7 @@
 import { httpLimits } from "../../common/limits.ts";
 import { withPermission } from "../../../../../client/internal.ts";
 import type { QueueInfo } from "../../../../../client/mod.ts";
-import { sqsAttribute } from "../../../../queue/ports/reserved_tags.ts";
+import { sqsAttribute } from "../../../../../format/rules/reserved_tags.ts";
 import type { HttpHost } from "../../common/host.ts";
 import type { Call } from "../protocol/call.ts";
 import { messageBytesMaxOf } from "../queues/attributes.ts";

@@ -12,7 +12,7 @@ import {
   parseDeadLetterHeaders,
   withoutDeadLetterHeaders,
 } from "../../../../../lib/wire/commands/dead_letter.ts";
-import { COMMAND_BOUNDS } from "../../../../queue/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../../../../format/limits.ts";
 import type { Call } from "../protocol/call.ts";
 import { ACCOUNT } from "../protocol/queue_url.ts";
 import type { InputOf, MessageToReceive } from "../protocol/shapes.ts";

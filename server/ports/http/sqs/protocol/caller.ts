@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { AccessKey } from "../../../../queue/format/users.ts";
+import type { AccessKey } from "../../../../../format/users.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../../../../client/mod.ts";
 import type { HttpHost, HttpRequest, Sender } from "../../common/host.ts";
 import { SqsError } from "./errors.ts";

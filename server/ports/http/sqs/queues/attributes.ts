@@ -9,7 +9,7 @@ import {
   asPortTags,
   sqsAttribute,
   type SqsAttributeName,
-} from "../../../../queue/ports/reserved_tags.ts";
+} from "../../../../../format/rules/reserved_tags.ts";
 import { SqsError } from "../protocol/errors.ts";
 import {
   badAttribute,

@@ -6,9 +6,9 @@
 
 import { coreOf, invalidateQueue } from "../../../../../client/internal.ts";
 import type { QueueInfo, QueueSettings, TagChanges } from "../../../../../client/mod.ts";
-import { asPortTags } from "../../../../queue/ports/reserved_tags.ts";
+import { asPortTags } from "../../../../../format/rules/reserved_tags.ts";
 import { hasClusterFeature } from "../../common/host.ts";
-import type { Verb } from "../../../../queue/tables/permissions.ts";
+import type { Verb } from "../../../../../format/rules/permissions.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
 import type { Attributes, QueueChange } from "./attributes.ts";

@@ -17,7 +17,7 @@ import {
   type QueueSettings,
   type WaitOptions,
 } from "../../../../../client/mod.ts";
-import { sqsAttribute } from "../../../../queue/ports/reserved_tags.ts";
+import { sqsAttribute } from "../../../../../format/rules/reserved_tags.ts";
 import { withTimeout } from "../../../../../lib/runtime/waiting.ts";
 
 /** The age at which an entry is refreshed, in milliseconds. */

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client } from "../../../../../client/client.ts";
 import type { ClientCore } from "../../../../../client/cluster/core.ts";
 import { type QueueInfo, QueueNotFoundError } from "../../../../../client/mod.ts";
-import { queueSettings } from "../../../../queue/format/settings.ts";
+import { queueSettings } from "../../../../../format/settings.ts";
 import { deduplicationWarning, forgetQueue, isFifo, queueInfo } from "./fifo.ts";
 
 /** A client whose responses and clock the test controls. */

@@ -6,7 +6,7 @@
 
 import { coreOf, hasCode, ifQueueExists } from "../../../../../client/internal.ts";
 import { ErrorCode, type QueueInfo } from "../../../../../client/mod.ts";
-import type { Verb } from "../../../../queue/tables/permissions.ts";
+import type { Verb } from "../../../../../format/rules/permissions.ts";
 import type { ReplyTo } from "../../../../../lib/wire/mod.ts";
 import type { Call } from "../protocol/call.ts";
 import { badValue } from "../protocol/errors.ts";

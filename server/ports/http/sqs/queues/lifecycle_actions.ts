@@ -6,7 +6,7 @@
 
 import { coreOf } from "../../../../../client/internal.ts";
 import { ErrorCode, FlowMQError, type QueueInfo } from "../../../../../client/mod.ts";
-import { nonDefaultSettings } from "../../../../queue/format/settings.ts";
+import { nonDefaultSettings } from "../../../../../format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
 import {

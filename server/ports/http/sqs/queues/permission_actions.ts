@@ -6,7 +6,7 @@
  */
 
 import type { QueueInfo } from "../../../../../client/mod.ts";
-import { sqsAttribute } from "../../../../queue/ports/reserved_tags.ts";
+import { sqsAttribute } from "../../../../../format/rules/reserved_tags.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, missing, type SqsError } from "../protocol/errors.ts";
 import { readObject } from "./attribute_values.ts";

@@ -5,11 +5,11 @@
  */
 
 import type { QueueInfo, QueueSettings } from "../../../../../client/mod.ts";
-import { deadLetterQueueOf, isDeadLetterQueue } from "../../../../queue/format/queue_name.ts";
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../../../../format/queue_name.ts";
 import { badValue, type SqsError } from "../protocol/errors.ts";
 import { queueNameOfArn } from "../protocol/queue_url.ts";
 import { badAttribute, readObject } from "./attribute_values.ts";
-import { describeRoute } from "../../../../queue/routing/dead_letter_route.ts";
+import { describeRoute } from "../../../../../format/rules/dead_letter_route.ts";
 
 /** The queue settings that a policy maps to. */
 export type RedriveSettings = Pick<QueueSettings, "deadLetterQueue" | "maxDeliveries">;

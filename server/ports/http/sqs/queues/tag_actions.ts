@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isHiddenFromSqs } from "../../../../queue/ports/reserved_tags.ts";
+import { isHiddenFromSqs } from "../../../../../format/rules/reserved_tags.ts";
 import type { Operations } from "../protocol/call.ts";
 import { badValue, missing } from "../protocol/errors.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";

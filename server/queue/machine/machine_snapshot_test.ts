@@ -1,10 +1,10 @@
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
-import type { Command } from "./commands.ts";
-import { FEATURE_LEVEL } from "./feature_level.ts";
+import type { Command } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { InvariantError } from "../structures/invariant.ts";
-import { ShardMachine } from "../machine/machine.ts";
-import type { SnapshotPart } from "./machine_snapshot.ts";
-import { queueSettings } from "./settings.ts";
+import { ShardMachine } from "./machine.ts";
+import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
 
 function snapshotOf(machine: ShardMachine): SnapshotPart[] {

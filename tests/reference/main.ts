@@ -5,48 +5,44 @@
  * @module
  */
 
-import { TABLE_DEPTH_MAX } from "../server/ports/amqp/codec/field_table.ts";
+import { TABLE_DEPTH_MAX } from "../../server/ports/amqp/codec/field_table.ts";
 import {
   amqpLimits,
   defaultTimeouts as amqpTimeouts,
-} from "../server/ports/amqp/connection/limits.ts";
-import { CONSUMERS_MAX as AMQP_CONSUMERS_MAX } from "../server/ports/amqp/consume/channel_consumers.ts";
+} from "../../server/ports/amqp/connection/limits.ts";
+import { CONSUMERS_MAX as AMQP_CONSUMERS_MAX } from "../../server/ports/amqp/consume/channel_consumers.ts";
 import {
   CLIENTS_MAX,
   MESSAGE_BYTES_MAX,
   SHARDS_MAX,
   THREADS_MAX,
-} from "../server/broker/common/config.ts";
-import { commandSections } from "../cli/commands/mod.ts";
-import { nodeSettings } from "../cli/commands/serve.ts";
-import { FILE_SCHEMA } from "../cli/definitions/file_schema.ts";
-import { flagForm, usageLine } from "../cli/flags/arguments.ts";
-import type { Command } from "../cli/flags/command.ts";
-import { clientFlags, flagGroups } from "../cli/flags/common_arguments.ts";
-import type { Flag } from "../cli/flags/flags.ts";
-import { variableOf } from "../cli/flags/variables.ts";
-import { settingFlags } from "../cli/messages/queue_settings.ts";
-import { exitCodeMeanings } from "../cli/terminal/exit_codes.ts";
-import { formatCount, formatMany } from "../cli/terminal/format.ts";
-import { clientLimits } from "../client/common/options.ts";
-import { httpLimits } from "../server/ports/http/common/limits.ts";
-import { FEEDS_MAX } from "../server/queue/format/feeds.ts";
-import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../server/queue/format/limits.ts";
+} from "../../server/broker/common/config.ts";
+import { commandSections } from "../../cli/commands/mod.ts";
+import { nodeSettings } from "../../cli/commands/serve.ts";
+import { FILE_SCHEMA } from "../../cli/definitions/file_schema.ts";
+import { flagForm, usageLine } from "../../cli/flags/arguments.ts";
+import type { Command } from "../../cli/flags/command.ts";
+import { clientFlags, flagGroups } from "../../cli/flags/common_arguments.ts";
+import type { Flag } from "../../cli/flags/flags.ts";
+import { variableOf } from "../../cli/flags/variables.ts";
+import { settingFlags } from "../../cli/messages/queue_settings.ts";
+import { exitCodeMeanings } from "../../cli/terminal/exit_codes.ts";
+import { formatCount, formatMany } from "../../cli/terminal/format.ts";
+import { clientLimits } from "../../client/common/options.ts";
+import { httpLimits } from "../../server/ports/http/common/limits.ts";
+import { FEEDS_MAX } from "../../format/feeds.ts";
+import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../../format/limits.ts";
 import {
   COMPATIBILITY_SETTINGS,
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
-} from "../server/queue/format/setting_descriptions.ts";
-import {
-  PORT_SETTING_NAMES,
-  QUEUE_SETTINGS,
-  type QueueSettings,
-} from "../server/queue/format/settings.ts";
+} from "../../format/setting_descriptions.ts";
+import { PORT_SETTING_NAMES, QUEUE_SETTINGS, type QueueSettings } from "../../format/settings.ts";
 import {
   CHARACTERS_MAX as TAG_CHARACTERS_MAX,
   NAME_MAX as TAG_NAME_MAX,
-} from "../server/queue/format/tags.ts";
-import { repositoryRoot } from "../tests/paths.ts";
+} from "../../format/tags.ts";
+import { repositoryRoot } from "../paths.ts";
 import {
   attachLimits,
   cborDepthMax,
@@ -57,8 +53,8 @@ import {
   keyBytesMax,
   reasonBytesMax,
   requestLimits,
-} from "../lib/wire/format/limits.ts";
-import { protocolTables } from "./protocol_reference.ts";
+} from "../../lib/wire/format/limits.ts";
+import { protocolTables } from "./protocol_tables.ts";
 
 type Row = readonly string[];
 

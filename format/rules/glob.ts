@@ -4,7 +4,7 @@
  * @module
  */
 
-import { topicNameOf } from "../format/topic.ts";
+import { topicNameOf } from "../topic.ts";
 
 /**
  * Whether a name matches a pattern in which `*` matches any characters. Takes at most linear time

@@ -5,7 +5,7 @@
  */
 
 import type { CancelReply } from "./cancellation.ts";
-import type { UserRecord } from "../format/users.ts";
+import type { UserRecord } from "./users.ts";
 import type { ListedNode } from "./member_list.ts";
 import type { QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";

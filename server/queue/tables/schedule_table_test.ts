@@ -9,11 +9,11 @@ import {
   property,
   record,
 } from "fast-check";
-import type { Command } from "./commands.ts";
-import type { MachineLimits } from "./limits.ts";
+import type { Command } from "../../../format/commands.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
-import type { Schedule } from "./schedule.ts";
-import { queueSettings } from "./settings.ts";
+import type { Schedule } from "../../../format/schedule.ts";
+import { queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
 const message = { headers: { type: "report" }, body: new Uint8Array([1, 2, 3]) };

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import { deadLetterQueueOf } from "../format/queue_name.ts";
-import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../format/setting_kinds.ts";
-import type { QueueSettings } from "../format/settings.ts";
-import { topicTarget } from "../format/topic.ts";
-import type { DeadLetterRoute } from "../format/transfer.ts";
+import { hasFeature } from "../feature_level.ts";
+import { deadLetterQueueOf } from "../queue_name.ts";
+import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../setting_kinds.ts";
+import type { QueueSettings } from "../settings.ts";
+import { topicTarget } from "../topic.ts";
+import type { DeadLetterRoute } from "../transfer.ts";
 
 /** The settings that each choose a destination for dead letters. */
 const DESTINATIONS = [

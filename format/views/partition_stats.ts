@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
+import { hasByteLimit, type QueueSettings } from "../settings.ts";
 import type { PartitionFlow } from "./message_view.ts";
 
 /**

@@ -30,9 +30,9 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
-import { nameProblem } from "../format/queue_name.ts";
-import { matches, matchesLocally } from "../routing/glob.ts";
+import { hasFeature } from "../feature_level.ts";
+import { nameProblem } from "../queue_name.ts";
+import { matches, matchesLocally } from "./glob.ts";
 
 /** The verbs that cover queues. */
 export const VERBS = ["publish", "consume", "cancel", "manage", "monitor", "admin"] as const;

@@ -17,7 +17,7 @@
  */
 
 import type { RecordRange, RecordsPause } from "./job_record.ts";
-import type { StoredUser } from "../format/users.ts";
+import type { StoredUser } from "./users.ts";
 import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
 import type { PartitionIdentity, PartitionInfo, Policy, QueueInfo } from "./queue_info.ts";

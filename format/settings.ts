@@ -6,7 +6,7 @@
  * {@linkcode QUEUE_SETTINGS}, and a missing field has the default.
  *
  * The JSDoc of the fields is generated from `setting_descriptions.ts`:
- * `deno test -A server/queue/format/settings_test.ts -- --update`.
+ * `deno test -A format/settings_test.ts -- --update`.
  *
  * @module
  */

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { REQUESTS } from "../server/broker/dispatch/request_table.ts";
-import { type CommandDeclaration, COMMANDS } from "../server/queue/format/command_table.ts";
-import { VERBS } from "../server/queue/tables/permissions.ts";
-import { repositoryRoot } from "../tests/paths.ts";
-import { endsConnection, ErrorCode, isRetryable } from "../lib/wire/format/error_codes.ts";
+import { REQUESTS } from "../../server/broker/dispatch/request_table.ts";
+import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
+import { VERBS } from "../../format/rules/permissions.ts";
+import { repositoryRoot } from "../paths.ts";
+import { endsConnection, ErrorCode, isRetryable } from "../../lib/wire/format/error_codes.ts";
 import {
   bytes,
   type Fields,
@@ -17,7 +17,7 @@ import {
   type JsonSchema,
   type Reader,
   type Shape,
-} from "../lib/wire/format/readers.ts";
+} from "../../lib/wire/format/readers.ts";
 import {
   messageDeclarations,
   publishDebounced,
@@ -28,8 +28,8 @@ import {
   RequestType,
   settleAndPublishExtended,
   settleByReturn,
-} from "../lib/wire/messages/client_messages.ts";
-import type { Declarations } from "../lib/wire/messages/message_table.ts";
+} from "../../lib/wire/messages/client_messages.ts";
+import type { Declarations } from "../../lib/wire/messages/message_table.ts";
 
 type Row = readonly string[];
 

@@ -10,18 +10,18 @@ import {
   type PolicyLimits,
   QUOTA_FIELDS,
   statedQuotas,
-} from "../format/queue_info.ts";
-import { nameProblem, sourceQueueOf } from "../format/queue_name.ts";
-import { withoutReplyPrefix } from "../format/reply_queue.ts";
+} from "../queue_info.ts";
+import { nameProblem, sourceQueueOf } from "../queue_name.ts";
+import { withoutReplyPrefix } from "../reply_queue.ts";
 import {
   partitionsProblem,
   QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
   queueSettingsProblem,
-} from "../format/settings.ts";
-import { topicNameOf } from "../format/topic.ts";
-import { matches, matchesLocally } from "../routing/glob.ts";
+} from "../settings.ts";
+import { topicNameOf } from "../topic.ts";
+import { matches, matchesLocally } from "./glob.ts";
 
 export type SettingName = keyof QueueSettings;
 export type LimitName = keyof PolicyLimits;

@@ -189,6 +189,6 @@ Deno.test("the JSDoc of QueueSettings has the description and the default of eac
   assertEquals(
     source.match(fields)![0],
     documented,
-    "deno test -A server/queue/format/settings_test.ts -- --update",
+    "deno test -A format/settings_test.ts -- --update",
   );
 });

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../limits.ts";
 
 type Headers = { readonly [name: string]: string };
 

@@ -15,14 +15,14 @@
  * @module
  */
 
-import { hasFeature } from "../format/feature_level.ts";
+import { hasFeature } from "../feature_level.ts";
 import {
   type GivenSettings,
   isSameSetting,
   type PortSettingName,
   type QueueSettings,
-} from "../format/settings.ts";
-import { changedTags, type TagChanges, tagChangesProblem, type Tags } from "../format/tags.ts";
+} from "../settings.ts";
+import { changedTags, type TagChanges, tagChangesProblem, type Tags } from "../tags.ts";
 
 const SQS_ATTRIBUTES = [
   "ContentBasedDeduplication",

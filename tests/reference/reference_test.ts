@@ -5,7 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { repositoryRoot } from "./paths.ts";
+import { repositoryRoot } from "../paths.ts";
 
 async function doc(...flags: string[]): Promise<string> {
   const { code, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
