@@ -141,6 +141,7 @@ Deno.test("flowmq log dump prints a queue's messages with their states", async (
     assertEquals(all.objects.length, objects.length + 1);
 
     const { stdout } = await flowmq(["log", "dump", directory]);
+    assertMatch(stdout, /^ +offset +state +index +queue\/partition +key +body$/m);
     assertMatch(stdout, /^ +59 {2}ready +\d+ {2}mail\/0 +k2 +letter 59 x+$/m);
     assertMatch(stdout, /^ +0 {2}ready +\d+ {2}files\/0 +- +\(2 bytes\)$/m);
   });

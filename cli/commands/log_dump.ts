@@ -42,7 +42,7 @@ function jsonLine(message: LoggedMessage, shard: number): string {
   });
 }
 
-const titles = "     offset  state         index  server/queue/partition   key       body";
+const titles = "     offset  state         index  queue/partition   key       body";
 
 function textLine(message: LoggedMessage, columns: number): string {
   const { queue, partition, offset, fate, key, body, index } = message;
