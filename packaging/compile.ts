@@ -27,7 +27,7 @@ import { runProgram } from "./run_program.ts";
  * Worker entry modules, keyed by their file names next to the program. No import refers to them, so
  * they must be listed.
  */
-const workers: Readonly<Record<string, string>> = {
+export const WORKERS: Readonly<Record<string, string>> = {
   "shard_worker.ts": "server/broker/threads/shard_worker.ts",
   "seed_worker.ts": "tests/simulation/seed_worker.ts",
 };
@@ -38,13 +38,13 @@ const workers: Readonly<Record<string, string>> = {
  */
 export async function bundle(): Promise<string> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-bundle-" });
-  const entries = ["main.ts", ...Object.values(workers)];
+  const entries = ["main.ts", ...Object.values(WORKERS)];
   const split = ["--code-splitting", `--outdir=${folder}`];
   const [parts] = await Promise.all([
     packParts(),
     runProgram(Deno.execPath(), ["bundle", "--quiet", "--platform=deno", ...split, ...entries]),
   ]);
-  for (const [name, path] of Object.entries(workers)) {
+  for (const [name, path] of Object.entries(WORKERS)) {
     await Deno.writeTextFile(`${folder}/${name}`, `import "./${path.replace(/ts$/, "js")}";\n`);
   }
   await finish(folder, parts);
@@ -132,7 +132,7 @@ export async function compile(
   const warnings = await runCompileCommand(command, [
     ...RUNTIME_FLAGS,
     ...(target === undefined ? [] : [`--target=${target}`]),
-    ...Object.keys(workers).map((name) => `--include=${folder}/${name}`),
+    ...Object.keys(WORKERS).map((name) => `--include=${folder}/${name}`),
     `--output=${output}`,
     `${folder}/main.js`,
   ]);

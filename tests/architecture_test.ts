@@ -8,147 +8,38 @@
 import { assert, assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
 import { fromFileUrl, repositoryRoot as root } from "./paths.ts";
+import { listFiles } from "./runner/test_files.ts";
 
-/** The folders that each folder may import. `types` lists those allowed only for type imports. */
+/**
+ * The folders, or single files, that each folder may import. `types` lists those allowed only for
+ * type imports.
+ */
 const allowed: Record<string, { readonly any: string[]; readonly types: string[] }> = {
   runtime: { any: [], types: [] },
   text: { any: [], types: [] },
   raft: { any: [], types: [] },
-  queue: { any: [], types: [] },
-  storage: { any: ["runtime"], types: ["raft", "queue"] },
-  wire: { any: ["runtime"], types: ["raft", "queue"] },
-  health: { any: ["text"], types: ["queue", "wire"] },
-  client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
-  broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
-  http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
-  amqp: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
-  testing: { any: ["runtime", "client", "broker", "mod.ts"], types: ["queue"] },
+  format: { any: [], types: [] },
+  queue: { any: ["format"], types: [] },
+  // The log stores Raft's entries, but does not run its algorithm.
+  storage: { any: ["runtime", "raft/state/types.ts"], types: ["raft", "format"] },
+  wire: { any: ["runtime", "format"], types: ["raft"] },
+  health: { any: ["text", "format"], types: ["wire"] },
+  client: { any: ["runtime", "text", "format", "wire", "health"], types: [] },
+  broker: { any: ["runtime", "text", "raft", "format", "queue", "storage", "wire"], types: [] },
+  http: { any: ["runtime", "text", "format", "wire", "health", "client"], types: ["broker"] },
+  amqp: { any: ["runtime", "text", "format", "wire", "health", "client"], types: ["broker"] },
+  testing: { any: ["runtime", "format", "client", "broker", "mod.ts"], types: [] },
   // The dashboard runs in a browser, and uses only a node's public API.
-  dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
+  dashboard: { any: ["text", "format", "health"], types: ["client", "http"] },
   // Only `flowmq simulate` loads the simulator from tests/, on demand.
   cli: {
     any: [
-      "runtime",
-      "text",
-      "raft",
-      "queue",
-      "storage",
-      "wire",
-      "health",
-      "client",
-      "broker",
-      "http",
-      "amqp",
+      ...["runtime", "text", "raft", "format", "queue", "storage", "wire", "health", "client"],
+      ...["broker", "http", "amqp", "mod.ts"],
     ],
     types: ["tests"],
   },
 };
-
-/**
- * Constants that may be imported even where only types are allowed, because they are part of a
- * format that another folder defines.
- */
-const constants = new Set([
-  "ARRIVED_RESULTS_AT",
-  "CANCELED_REQUEST",
-  "CANCELLATION_BOUNDS",
-  "COMMAND_BOUNDS",
-  "COMMANDS",
-  "DIGEST_PREFIX_END",
-  "FEATURE_LEVEL",
-  "FEATURES",
-  "hasFeature",
-  "isPendingJob",
-  "isNearlyFull",
-  "LEVEL_VERSIONS",
-  "EntryKind",
-  "SHARED_CONSUMER_ID",
-  "SettleOperation",
-  "SettleStatus",
-  "QUEUE_SETTINGS",
-  "POLICY_DEFAULT_NAMES",
-  "POLICY_LIMIT_NAMES",
-  "hasByteLimit",
-  "hasSizeLimit",
-  "SETTING_DESCRIPTIONS",
-  "queueSettings",
-  "sharedSettings",
-  "nonDefaultSettings",
-  "withoutNewerDefaults",
-  "deadLetterQueueOf",
-  "isDeadLetterQueue",
-  "sourceQueueOf",
-  "isReplyQueue",
-  "replyQueueOf",
-  "DEATH_HISTORY_HEADER",
-  "deathHistoryOf",
-  "OWN_ROUTING_KEY",
-  "LOCAL_ROUTING_KEY",
-  "describeRoute",
-  "forwardPrefixOf",
-  "routeTargetOf",
-  "ROUTING_KEY_HEADER",
-  "TOPIC_HEADER",
-  "JOB_ID_HEADER",
-  "CHECKPOINT_HEADER",
-  "JOB_STATES",
-  "jobSettingsOf",
-  "placeOfId",
-  "CUSTOM_ID_HEADER",
-  "customIdOf",
-  "customIdProblem",
-  "LOST_MESSAGE_CAUSE",
-  "placeOfOrigin",
-  "translateId",
-  "matches",
-  "covers",
-  "coversPrefix",
-  "parsePermission",
-  "AMQP_LOGIN_PREFIX",
-  "MANAGEMENT_LOGIN",
-  "PASSWORD_SALT_BYTES",
-  "parsePasswordHash",
-  "passwordHashProblem",
-  "USER_LIMITS",
-  "hasLimits",
-  "limitsOf",
-  "encodeDuplicateDetail",
-  "decodeDuplicateDetail",
-  "JOB_BATCH_STATES",
-  "BATCH_TOKEN_LENGTH",
-  "JobBatchHeader",
-  "formatMembership",
-  "parseMembership",
-  "formatTicket",
-  "parseTicket",
-  "renameTicket",
-  "batchIdOfTicket",
-  "markToken",
-  "cancelsMembers",
-  "isFinished",
-  "TOPIC_PREFIX",
-  "routingKeyProblem",
-  "subscriptionKey",
-  "subscriptionProblem",
-  "topicNameOf",
-  "topicNotFoundMessage",
-  "topicSettings",
-  "topicTarget",
-  "amqpField",
-  "appliedDelayMs",
-  "countsOnlyBodies",
-  "PROPERTIES_HEADER",
-  "EXCHANGE_DELAY_HEADER",
-  "requestedDelayMs",
-  "withAppliedDelay",
-  "asPortTags",
-  "isHiddenFromSqs",
-  "QUOTA_NAMES",
-  "hasQuotas",
-  "statedQuotas",
-  "reservedNamesIn",
-  "sqsAttribute",
-]);
 
 /** The directories that only group folders. */
 const PARENTS = ["lib/", "server/ports/", "server/"];
@@ -245,15 +136,22 @@ Deno.test("imports point one way", () => {
         }
         const target = fromFileUrl(new URL(specifier, `file://${root}${path}`)).slice(root.length);
         const other = folderOf(target);
-        if (other === folder || any.includes(other)) continue;
-        if (other === "mod.ts" && folder === "cli") continue;
-        const onlyFormat = types.includes(other) &&
-          (isType || names.every((name) => constants.has(name)));
-        if (!onlyFormat) offences.push(`${path}: ${specifier}`);
+        if (other === folder || any.includes(other) || any.includes(target)) continue;
+        const isOnlyTypes = isType || names.length === 0;
+        if (!isOnlyTypes || !types.includes(other)) offences.push(`${path}: ${specifier}`);
       }
     }
   }
   assertEquals(offences, []);
+});
+
+Deno.test("only server/, cli/, testing/ and tests import from server/, even types", () => {
+  const paths = listFiles().filter((path) =>
+    /\.[jt]sx?$/.test(path) && !/^(server|cli|testing|tests)\/|_test\.ts$/.test(path)
+  );
+  assert(paths.includes("packaging/compile.ts") && paths.includes("client/client.ts"));
+  const serverImport = /(from |import ?\(?)"(\.\.?\/)+server\//;
+  assertEquals(paths.filter((path) => serverImport.test(Deno.readTextFileSync(root + path))), []);
 });
 
 Deno.test("amqp/, http/ and cli/ import the client only through its entry points", () => {
@@ -367,11 +265,11 @@ Deno.test("the client loads neither the test broker nor its internal entry point
   assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);
 });
 
-Deno.test("raft/, queue/ and health/ have no I/O, clock, randomness or async", () => {
+Deno.test("raft/, format/, queue/ and health/ have no I/O, clock, randomness or async", () => {
   const forbidden =
     /\bDeno\.|\bDate\b|\bMath\.random\b|\bsetTimeout\b|\bsetInterval\b|\bqueueMicrotask\b|\basync\b|\bawait\b(?!\()|\bPromise\b|\bperformance\b|\bfetch\b|\bcrypto\b/;
   const offences: string[] = [];
-  for (const path of ["raft", "queue", "health"].flatMap(sources)) {
+  for (const path of ["raft", "format", "queue", "health"].flatMap(sources)) {
     const lines = withoutComments(Deno.readTextFileSync(root + path)).split("\n");
     for (const line of lines) if (forbidden.test(line)) offences.push(`${path}: ${line.trim()}`);
   }

@@ -10,7 +10,7 @@
 
 import { repositoryRoot } from "../../tests/paths.ts";
 import { bundleTypes } from "../client_module.ts";
-import { finish, packParts } from "../compile.ts";
+import { finish, packParts, WORKERS } from "../compile.ts";
 import { licenses } from "../licenses.ts";
 import { minify } from "../minify.ts";
 import { isUpToDate } from "../up_to_date.ts";
@@ -53,7 +53,23 @@ async function bundleCommonJs(source: string, output: string): Promise<void> {
   });
 }
 
-/** Makes the program start its worker threads from its own file. See `program.ts`. */
+/**
+ * Bundles the program into one file. Worker threads run the same file, and the URL fragment selects
+ * their role. The entry point reads the fragment from `location`, which only workers have, because
+ * Deno strips it from `import.meta.url` in `node_modules`.
+ */
+async function bundleProgram(output: string): Promise<void> {
+  const load = (path: string): string => `await import("../../${path}")`;
+  const roles = Object.entries(WORKERS)
+    .map(([name, path]) => `if (globalThis.location?.hash === "#${name}") ${load(path)};`);
+  const entry = `${folder}/entry.js`;
+  await Deno.writeTextFile(entry, [...roles, `await (${load("main.ts")}).main();`].join("\nelse "));
+  await bundle(entry, output);
+  await Deno.remove(entry);
+  await rewriteWorkerUrls(output);
+}
+
+/** Makes the program start its worker threads from its own file. */
 async function rewriteWorkerUrls(program: string): Promise<void> {
   const text = await Deno.readTextFile(`${folder}/${program}`);
   const named = text.replaceAll(
@@ -68,8 +84,8 @@ const manifestPath = `${folder}/package.json`;
 if (Deno.args.includes("--if-stale") && isUpToDate(manifestPath, "README.md")) Deno.exit();
 
 await Deno.remove(folder, { recursive: true }).catch(() => {});
-await bundle("packaging/npm/program.ts", "flowmq.js");
-await rewriteWorkerUrls("flowmq.js");
+await Deno.mkdir(folder, { recursive: true });
+await bundleProgram("flowmq.js");
 await bundle("mod.ts", "client.js");
 await bundleTesting(folder);
 await finish(folder, await packParts());

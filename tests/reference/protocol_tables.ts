@@ -1,6 +1,6 @@
 /**
  * The tables of `docs/reference/protocol.md`, from the declarations of messages, permissions, error
- * codes and log commands. `reference.ts` assembles the page.
+ * codes and log commands. `main.ts` assembles the page.
  *
  * @module
  */
