@@ -13,6 +13,9 @@ import { repositoryRoot } from "../tests/paths.ts";
 /** Names a program that takes the arguments of `deno compile`. */
 export const COMPILE_COMMAND_VARIABLE = "FLOWMQ_COMPILE_COMMAND";
 
+/** Runs the broker with only npm. The README starts with the same line. */
+export const START_FROM_SOURCES = "npx -y deno@2.9.6 task start";
+
 /**
  * Defines a `flowmq` command that needs only npm. The README has the same line. A command from
  * `deno install` would need Deno on the `PATH`.
@@ -81,29 +84,31 @@ export async function runCompileCommand(
   }
   const stderr = new TextDecoder().decode(output.stderr).trimEnd();
   if (output.success) return stderr;
+  const url = command.isCustom ? undefined : RUNTIME_URL.exec(stderr)?.[0];
+  if (url !== undefined) throw new CompileError(describeFailedDownload(url, stderr));
   const details = stderr.replaceAll(/^(?=.)/gm, "  ");
   throw new CompileError(
-    `${describeFailure(command, output.code, stderr)}\n\n${details}`.trimEnd(),
+    `${describeFailure(command, output.code)}\n\n${details}`.trimEnd(),
   );
 }
 
 /** Deno's errors about the download contain the URL of the runtime's archive. */
 const RUNTIME_URL = /https?:\/\/\S+\/denort-[\w-]+\.zip/;
 
-function describeFailure({ path, isCustom }: CompileCommand, code: number, stderr: string): string {
-  if (isCustom) {
-    return `${COMPILE_COMMAND_VARIABLE}=${path} failed with exit code ${code}. ` +
-      "Fix that command, or unset the variable to use Deno's official runtime.";
-  }
-  const url = RUNTIME_URL.exec(stderr)?.[0];
-  if (url === undefined) return `deno compile failed with exit code ${code}.`;
+function describeFailure({ path, isCustom }: CompileCommand, code: number): string {
+  if (!isCustom) return `deno compile failed with exit code ${code}.`;
+  return `${COMPILE_COMMAND_VARIABLE}=${path} failed with exit code ${code}. ` +
+    "Fix that command, or unset the variable to use Deno's official runtime.";
+}
+
+function describeFailedDownload(url: string, stderr: string): string {
+  // Deno numbers the chain of causes, and the last one is the most specific.
+  const causes = stderr.split("Stack backtrace:")[0]!.trim().split("\n");
   return `Cannot download Deno's runtime from ${url}.
-To get the flowmq command without that download, run it from the sources. In the checkout:
-
-  ${RUN_FROM_SOURCES}
-
-Or set ${COMPILE_COMMAND_VARIABLE} to a program that takes the arguments of deno compile and has
-its own runtime. Deno reported:`;
+Cause: ${causes.at(-1)!.replace(/^\s*(\d+|error): /, "").trim()}
+Run the broker without it:  ${START_FROM_SOURCES}
+Get the flowmq command:     ${RUN_FROM_SOURCES}
+To build with another runtime, set ${COMPILE_COMMAND_VARIABLE} (docs/guide/install.md).`;
 }
 
 /** Prints a `CompileError` and exits. Rethrows any other error. */

@@ -9,6 +9,7 @@ import {
   CompileError,
   RUN_FROM_SOURCES,
   runCompileCommand,
+  START_FROM_SOURCES,
 } from "../../packaging/compile_command.ts";
 import { repositoryRoot } from "../paths.ts";
 
@@ -81,18 +82,24 @@ const downloadFailure = `error: Writing deno compile executable to temporary fil
 
 Caused by:
     0: Setting up base binary.
-    1: error sending request for url (${runtimeUrl}): client error (Connect): dns error`;
+    1: error sending request for url (${runtimeUrl}): client error (Connect): dns error
+    2: failed to lookup address information
+
+Stack backtrace:
+   0: <unknown>`;
 
 Deno.test("a failed download names the command that needs none, as the README does", () =>
   withScript(`echo "${downloadFailure}" >&2; exit 1`, async (path) => {
     const message = await failureOf(official(path));
     assertStringIncludes(message, `Cannot download Deno's runtime from ${runtimeUrl}.`);
     assertStringIncludes(message, "FLOWMQ_COMPILE_COMMAND");
-    assertStringIncludes(message, RUN_FROM_SOURCES);
-    assertStringIncludes(
-      await Deno.readTextFile(`${repositoryRoot}README.md`),
-      RUN_FROM_SOURCES,
-    );
+    assertStringIncludes(message, "\nCause: failed to lookup address information\n");
+    assertEquals(message.split("\n").length, 5);
+    const readme = await Deno.readTextFile(`${repositoryRoot}README.md`);
+    for (const command of [START_FROM_SOURCES, RUN_FROM_SOURCES]) {
+      assertStringIncludes(message, command);
+      assertStringIncludes(readme, command);
+    }
   }));
 
 Deno.test("another failure of deno compile is not blamed on the download", () =>
