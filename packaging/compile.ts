@@ -11,7 +11,7 @@
 
 import { brotliCompressSync, constants } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
-import { v8Flags } from "../cli/node/memory.ts";
+import { v8Flags } from "../lib/runtime/platforms/v8_flags.ts";
 import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import {

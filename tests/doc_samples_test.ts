@@ -6,7 +6,7 @@
  */
 
 import { assert } from "@std/assert";
-import { TYPE_CHECK_FLAGS } from "./batch_flags.ts";
+import { TYPE_CHECK_FLAGS } from "../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [

@@ -1,20 +1,23 @@
 /**
- * Preloaded by every test task. Gives each test a timeout, and fails a test that uses a default port or the default
+ * Preloaded by every test suite. Gives each test a timeout, and fails a test that uses a default port or the default
  * data directory, which belong to the node that `deno task start` runs.
  *
  * The guarded call throws, and the test fails even if the code under test catches that error. Child processes and
  * workers are not guarded; `.ci/run` covers them by running a node beside the tests.
  *
  * Deno reports this file as the location of every test, and the test runner loads many files into
- * one isolate. The name of each test therefore starts with its file and line.
+ * one isolate. The name of each test therefore starts with its file and line, and its time is added
+ * to that file's.
  *
  * @module
  */
 
 import { Server, Socket } from "node:net";
 import { resolve, sep } from "node:path";
+import { cpuUsage } from "node:process";
 import "./load_libc.ts";
 import { fromFileUrl, repositoryRoot } from "./paths.ts";
+import type { FileTime } from "./runner/file_times.ts";
 
 const DEFAULT_PORTS: ReadonlySet<number> = new Set([7400, 7401, 7402]);
 const DEFAULT_DATA = resolve("flowmq-data");
@@ -24,6 +27,22 @@ const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(
 const TIMEOUT_MS = (isSlow ? 20 : 5) * 60_000;
 
 const violations: Error[] = [];
+
+/** The time that the tests of each file have taken in this isolate. */
+export const fileTimes: Record<string, FileTime> = {};
+
+/** Starts to measure a test. @returns The function that ends the measurement. */
+function measure(file: string): () => void {
+  const [startMs, start] = [performance.now(), cpuUsage()];
+  return () => {
+    const { user, system } = cpuUsage(start);
+    const { wallMs, cpuMs } = fileTimes[file] ?? { wallMs: 0, cpuMs: 0 };
+    fileTimes[file] = {
+      wallMs: wallMs + Math.round(performance.now() - startMs),
+      cpuMs: cpuMs + Math.round((user + system) / 1_000),
+    };
+  };
+}
 
 function forbid(problem: string): never {
   const error = new Error(`The test uses ${problem}`);
@@ -89,15 +108,18 @@ function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
   });
   const definition: Deno.TestDefinition = Object.assign({}, ...parts);
   const { fn, name = fn.name, timeout } = definition;
+  const prefix = filePrefix();
   return {
     ...definition,
-    name: filePrefix() + name,
+    name: prefix + name,
     timeout: timeout || TIMEOUT_MS,
     async fn(context: Deno.TestContext): Promise<void> {
       let violation: Error | undefined;
+      const endMeasurement = measure(prefix.split(":")[0]!);
       try {
         await fn(context);
       } finally {
+        endMeasurement();
         [violation] = violations.splice(0);
       }
       if (violation !== undefined) throw violation;

@@ -1,14 +1,6 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertMatch } from "@std/assert";
 import { withDirectory } from "../cli/_testing.ts";
 import { repositoryRoot } from "./paths.ts";
-
-Deno.test("every test task preloads the guards", () => {
-  const { tasks } = JSON.parse(Deno.readTextFileSync(`${repositoryRoot}deno.json`));
-  const unguarded = Object.values<{ command?: string }>(tasks).filter(({ command = "" }) => {
-    return command.startsWith("deno test") && !command.includes("--preload=tests/guards.ts");
-  });
-  assertEquals(unguarded, []);
-});
 
 Deno.test("a test fails if it uses a default port or ./flowmq-data, even if it catches the error", () =>
   withDirectory(async (cwd) => {

@@ -62,7 +62,8 @@ jobs:
       - run: |
           git config --system --add safe.directory '*'
           FLOWMQ_FLOWER_SOURCE=$PWD/dist/flower deno task gate ${{ matrix.suite }} $FLAGS --install \
-            --seed ${{ needs.plan.outputs.seed }} --allow-skips kubernetes,test,properties
+            --seed ${{ needs.plan.outputs.seed }} \
+            --allow-skips kubernetes,lib/wire/format/cbor_test.ts,tests/interaction/scenarios_test.ts
       - name: Collect the logs, and the data of failed disk fault trials
         if: failure()
         run: tar -czf dist/logs.tar.gz --ignore-failed-read dist/gate "${TMPDIR:-/tmp}"/flowmq-trial-*

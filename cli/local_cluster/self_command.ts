@@ -5,7 +5,7 @@
  * @module
  */
 
-import { v8Flags } from "../node/memory.ts";
+import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 
 /** An executable and the arguments that precede the FlowMQ command. */
 export interface SelfCommand {

@@ -38,7 +38,7 @@ import { AmqpPort, type AmqpSettings } from "../ports/amqp_port.ts";
 import { HttpPort, type HttpSettings } from "../ports/http_port.ts";
 import { hostsOf, isValidForHost } from "./certificates.ts";
 import { listenFailure, type ListenTarget } from "./listen_failure.ts";
-import { heapFlag } from "./memory.ts";
+import { heapFlag } from "../../lib/runtime/platforms/v8_flags.ts";
 import { openFilesWanted } from "./open_files.ts";
 import { formatReadyLine } from "./ready_line.ts";
 import type { StderrLogger } from "./stderr_logger.ts";

@@ -13,7 +13,7 @@ import { type Broker, startFlowMq, startRabbitMq } from "./brokers.ts";
 import { type Load, type LoadFigures, QUEUE, runLoad } from "./load.ts";
 import { AmqpPrograms } from "./programs.ts";
 
-const usage = `Usage: deno task bench:amqp [options]
+const usage = `Usage: deno task bench amqp [options]
 
   --rabbitmq DIR   The directory with rabbitmq-server and Erlang. Default: install from conda-forge.
   --only NAME      FlowMQ or RabbitMQ.

@@ -1,6 +1,6 @@
 /**
  * Follows a message with a body of 16 MiB through real nodes, also with released versions. It is
- * too heavy for CI: run `deno task test:large`.
+ * too heavy for CI: run `deno task gate run large`.
  *
  * @module
  */

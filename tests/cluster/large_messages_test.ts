@@ -1,4 +1,4 @@
-/** Messages with a body of 16 MiB. `deno task test:large` follows one through more parts. */
+/** Messages with a body of 16 MiB. `deno task gate run large` follows one through more parts. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";

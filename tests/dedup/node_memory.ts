@@ -5,10 +5,8 @@
  */
 
 import type { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-import config from "../../deno.json" with { type: "json" };
+import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "../paths.ts";
-
-const v8Flags = config.tasks.start.command.match(/--v8-flags=\S+/)![0];
 
 export const program = {
   path: Deno.execPath(),

@@ -1,6 +1,6 @@
 /**
  * Applies a definitions file to three local nodes, and prints the time and peak memory of each
- * command: `deno task bench:definitions --queues 10000 --executable dist/flowmq`. Every queue has a
+ * command: `deno task bench definitions --queues 10000 --executable dist/flowmq`. Every queue has a
  * subscription. Needs Linux.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * A one-minute sample of everything that `deno task test:faults` covers.
+ * A one-minute sample of everything that `deno task gate run faults` covers.
  *
  * Skipped, with the reason, if the machine lacks the prerequisites.
  */

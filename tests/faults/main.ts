@@ -2,11 +2,11 @@
  * Disk fault injection on real processes.
  *
  * ```sh
- * deno task test:faults                        # everything: 30 to 60 minutes
- * deno task test:faults --stride 20            # every 20th call only
- * deno task test:faults --part 2/4             # every fourth study, from the second on
- * deno task test:faults kill power --first 100 # two of the studies, from the 100th call on
- * deno task test:faults power --shards 4       # shards of a node share syncs
+ * deno task gate run faults                        # everything: 30 to 60 minutes
+ * deno task gate run faults --stride 20            # every 20th call only
+ * deno task gate run faults --part 2/4             # every fourth study, from the second on
+ * deno task gate run faults kill power --first 100 # two of the studies, from the 100th call on
+ * deno task gate run faults power --shards 4       # shards of a node share syncs
  * ```
  *
  * Needs Linux and gcc, and root for the studies that mount a file system.

@@ -2,8 +2,8 @@
  * Measures how long a killed node takes to serve a backlog again, on a cold page cache.
  *
  * ```sh
- * deno task bench:restart --gigabytes 20    # large messages
- * deno task bench:restart --keyed 3000000   # small messages, each with its own key
+ * deno task bench restart --gigabytes 20    # large messages
+ * deno task bench restart --keyed 3000000   # small messages, each with its own key
  * ```
  *
  * For a smaller backlog, scale `--snapshot-bytes` down too.

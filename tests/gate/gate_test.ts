@@ -39,7 +39,7 @@ Deno.test("a suite fails if its exit code or its summary says so, or if no test 
 
 Deno.test("the report ends with the causes of failures, wherever they are in the log", async () => {
   using directory = temporaryDirectory();
-  const results = new Results(directory.path);
+  const results = new Results(directory.path, () => "");
   const suites = [
     { name: "tests", command: "printf 'a_test.ts:1: sums\\nerror: 1 is not 2\\n'; seq 99; false" },
     { name: "seeds", command: "printf 'seed 7 FAILED\\n  no leader\\n'; seq 99; false" },
@@ -61,9 +61,9 @@ Deno.test("a resumed run keeps its seed and results, and shows earlier failures"
   using directory = temporaryDirectory();
   const suite = { name: "search", command: "search 1" };
   const passed = { passed: 3, failed: 0, skipped: [], seconds: 1, missing: [] };
-  const first = new Results(directory.path);
+  const first = new Results(directory.path, () => "");
   first.add(suite, { ...passed, failed: 1 });
-  const resumed = new Results(directory.path);
+  const resumed = new Results(directory.path, () => "");
   assertEquals([resumed.seed, resumed.status(suite)], [first.seed, "FAILED"]);
   const reseeded = { ...suite, command: "search 3" };
   resumed.add(reseeded, passed);
@@ -75,7 +75,33 @@ Deno.test("a resumed run keeps its seed and results, and shows earlier failures"
   resumed.add(suite, { ...passed, skipped: ["Celery"], missing: ["micromamba"] });
   assertEquals(resumed.status(suite), "skipped");
   assertMatch(resumed.report([suite]).join("\n"), /search: Celery\nMissing: micromamba/);
-  assertNotEquals(new Results(`${directory.path}/another-commit`).seed, first.seed);
+  assertNotEquals(new Results(`${directory.path}/another-clone`, () => "").seed, first.seed);
+});
+
+Deno.test("a result counts while the suite's inputs are unchanged, on any commit", () => {
+  using directory = temporaryDirectory();
+  const suite = { name: "search", command: "search", commitSeed: 1 };
+  const later = { ...suite, commitSeed: 2 };
+  const passed = { passed: 3, failed: 0, skipped: [], seconds: 1, missing: [] };
+  const withInputs = (fingerprint: string) => new Results(directory.path, () => fingerprint);
+  withInputs("a").add(suite, passed);
+  assertEquals([withInputs("a").status(later), withInputs("a").next(later)], ["passed", later]);
+  assertMatch(withInputs("b").report([later])[1]!, /pending \(inputs changed\)/);
+  assertEquals(withInputs("b").totals([later]), "0 passed, 0 failed");
+  // Another commit's seed does not hide a failure.
+  const results = withInputs("b");
+  results.add(suite, { ...passed, failed: 1 });
+  results.add(later, passed);
+  assertEquals([results.status(later), results.next(later).commitSeed], ["FAILED", 1]);
+  assertEquals(withInputs("a").status(later), "passed");
+});
+
+Deno.test("a suite in CI gets the seed of its commit", async () => {
+  using directory = temporaryDirectory();
+  const log = `${directory.path}/log`;
+  const suite = { ...ciSuites("00000ff")[0]!, command: "echo $FLOWMQ_TEST_SEED" };
+  await runSuite(suite, log, new AbortController().signal);
+  assertEquals(Deno.readTextFileSync(log), "256\n");
 });
 
 Deno.test("an interrupted suite has no result, and leaves no process in another group", async () => {

@@ -28,7 +28,7 @@ export interface Result extends Counts {
 export type Status = "passed" | "FAILED" | "skipped" | "pending";
 
 /** A finished run of a suite. Other seeds give the suite another command. */
-type Attempt = Suite & Result;
+type Attempt = Suite & Result & { readonly fingerprint: string };
 
 export function countTests(output: string, hasSucceeded: boolean): Counts {
   const summary = output.match(/^(ok|FAILED) \| \d+ passed.*/gm)?.at(-1);
@@ -55,16 +55,21 @@ function statusOf(result: Result | undefined): Status {
   return result.failed > 0 ? "FAILED" : result.skipped.length > 0 ? "skipped" : "passed";
 }
 
-/** The results of one version of the sources. */
+/** The saved results. Only those count whose suites still have the same inputs. */
 export class Results {
   /** The first seed. It is saved, so that a resumed run cannot evade a failing seed. */
   readonly seed: number;
   readonly #directory: string;
+  readonly #fingerprintOf: (suite: Suite) => string;
   readonly #attempts: Attempt[];
 
-  /** @param seed Defaults to the saved seed, or to a random one. */
-  constructor(directory: string, seed?: number) {
+  /**
+   * @param fingerprintOf Identifies the current inputs of a suite.
+   * @param seed Defaults to the saved seed, or to a random one.
+   */
+  constructor(directory: string, fingerprintOf: (suite: Suite) => string, seed?: number) {
     this.#directory = directory;
+    this.#fingerprintOf = fingerprintOf;
     const saved = exists(this.#file) ? JSON.parse(Deno.readTextFileSync(this.#file)) : {};
     this.seed = seed ?? saved.seed ?? 1 + Math.floor(Math.random() * 1e9);
     this.#attempts = saved.attempts ?? [];
@@ -82,17 +87,24 @@ export class Results {
   }
 
   #of(suite: Suite): Attempt[] {
+    const current = this.#fingerprintOf(suite);
+    return this.#everyAttempt(suite).filter(({ fingerprint }) => fingerprint === current);
+  }
+
+  #everyAttempt(suite: Suite): Attempt[] {
     return this.#attempts.filter(({ name }) => name === suite.name);
   }
 
-  /** The attempt that counts. A failure stands until its own command passes. */
+  /** The attempt that counts. A failure stands until its own command and seed pass. */
   #deciding(suite: Suite): Attempt | undefined {
-    const latest = new Map(this.#of(suite).map((attempt) => [attempt.command, attempt]));
-    return latest.values().find(({ failed }) => failed > 0) ?? latest.get(suite.command);
+    const attempts = this.#of(suite);
+    const latest = new Map(attempts.map((one) => [`${one.commitSeed} ${one.command}`, one]));
+    return latest.values().find(({ failed }) => failed > 0) ??
+      attempts.findLast(({ command }) => command === suite.command);
   }
 
   add(suite: Suite, result: Result): void {
-    this.#attempts.push({ ...suite, ...result });
+    this.#attempts.push({ ...suite, ...result, fingerprint: this.#fingerprintOf(suite) });
     this.save();
   }
 
@@ -102,12 +114,18 @@ export class Results {
 
   /** The suite as it must run next: with the seeds of its failure, if it has one. */
   next(suite: Suite): Suite {
-    return this.#deciding(suite) ?? suite;
+    return this.status(suite) === "FAILED" ? this.#deciding(suite)! : suite;
+  }
+
+  /** The names of the tests that the suite skipped. */
+  skipped(suite: Suite): readonly string[] {
+    return this.#deciding(suite)?.skipped ?? [];
   }
 
   /** The log file for the suite's next attempt. */
   nextLog(suite: Suite): string {
-    return `${this.#directory}/${suite.name.replace(":", "-")}.${this.#of(suite).length + 1}.log`;
+    const number = this.#everyAttempt(suite).length + 1;
+    return `${this.#directory}/${suite.name.replace(":", "-")}.${number}.log`;
   }
 
   /**
@@ -118,14 +136,16 @@ export class Results {
     const rows = suites.map((suite) => {
       const last = this.#deciding(suite);
       const failures = this.#of(suite).filter((one) => one !== last && one.failed > 0).length;
-      const status = statusOf(last) + (failures > 0 ? ` (failed ${failures} before)` : "");
+      const isOutdated = this.#of(suite).length === 0 && this.#everyAttempt(suite).length > 0;
+      const status = statusOf(last) + (isOutdated ? " (inputs changed)" : "") +
+        (failures > 0 ? ` (failed ${failures} before)` : "");
       const numbers = [last?.passed, last?.failed, last?.skipped.length, last?.seconds];
       const { seeds = "" } = last ?? suite;
       return [suite.name, status, ...numbers.map((one) => String(one ?? "")), seeds];
     });
     const titles = ["suite", "result", ...right("passed", "failed", "skipped", "seconds"), "seeds"];
     const skipped = suites.flatMap((suite) =>
-      this.#deciding(suite)?.skipped.map((test) => `  ${suite.name}: ${test}`) ?? []
+      this.skipped(suite).map((test) => `  ${suite.name}: ${test}`)
     );
     const missing = [...new Set(this.#latest(suites).flatMap((result) => result.missing))];
     return [

@@ -68,7 +68,7 @@ export async function runSuite(
       log,
     ],
     cwd: repositoryRoot,
-    env: { NO_COLOR: "1" },
+    env: { NO_COLOR: "1", ...suite.commitSeed && { FLOWMQ_TEST_SEED: String(suite.commitSeed) } },
     stdin: "piped",
     // Otherwise Ctrl-C would end the parents before `stopTree()` has found their children.
     detached: true,

@@ -1,17 +1,26 @@
 /**
  * Every suite of the project. `.ci/run` and the workflows select from this table, and
- * `suites_test.ts` fails if a test task is missing from it.
+ * `suites_test.ts` fails if a test program is missing from it.
  *
  * @module
  */
 
+import { commandOf, type ProgramName } from "./programs.ts";
 import type { RequirementName } from "./requirements.ts";
 
 export interface Suite {
   readonly name: string;
-  /** A Bash command line. A saved result counts only for the same line. */
+  /**
+   * A Bash command line. A saved result counts only for the same line, and while its inputs are
+   * unchanged (`inputs.ts`).
+   */
   readonly command: string;
   readonly seeds?: string;
+  /**
+   * The command's `FLOWMQ_TEST_SEED` in CI. Every commit selects another one, so a saved pass
+   * counts for all of them.
+   */
+  readonly commitSeed?: number;
   /**
    * Most suites wait for timers much of the time, so two run at once. One that measures latency or
    * memory runs `alone`. One without timeouts fills the gaps in the `background`, at the lowest
@@ -33,7 +42,7 @@ function seedRange(first: number, count: number): string {
 function simulator(name: string, first: number, count: number): Suite {
   return {
     name,
-    command: `deno task test:sim --seed ${first} --seeds ${count} --keep-going`,
+    command: commandOf("simulator", `${first} ${count}`),
     seeds: seedRange(first, count),
     runs: "background",
   };
@@ -61,8 +70,14 @@ function on(build: Build, suite: Suite): Suite {
   };
 }
 
-/** The suites that run on both builds of the program, with the build that CI selects. */
-const PROCESS_SUITES: readonly (Omit<Suite, "command"> & { readonly inCi?: Build })[] = [
+interface ProcessSuite extends Omit<Suite, "command"> {
+  readonly name: ProgramName;
+  /** The build that CI selects. */
+  readonly inCi?: Build;
+}
+
+/** The suites that run on both builds of the program. */
+const PROCESS_SUITES: readonly ProcessSuite[] = [
   {
     name: "process",
     inCi: "executable",
@@ -81,7 +96,7 @@ function processSuites(isInCi: boolean): Suite[] {
       on(build, {
         ...suite,
         name: `${suite.name}:${build}`,
-        command: `DENO_JOBS=3 deno task test:${suite.name}`,
+        command: `DENO_JOBS=3 ${commandOf(suite.name)}`,
       })
     )
   );
@@ -89,26 +104,34 @@ function processSuites(isInCi: boolean): Suite[] {
 
 /** The suites that check every commit. The commit selects the seeds, so a failure is repeatable. */
 export function ciSuites(commit: string): Suite[] {
+  const commitSeed = 1 + Number.parseInt(commit.slice(0, 7), 16);
+  const seeded = (suite: Suite): Suite => ({ ...suite, commitSeed, seeds: String(commitSeed) });
   return [
-    {
+    seeded({
       name: "test",
       command: "tests/gate/beside_broker.sh npx -y deno@2.9.6 task test",
       runs: "alone",
       uses: ["FLOWMQ_TEST_DATA", "fish", "zsh", "systemd-analyze"],
-    },
-    { name: "format", command: "deno task fmt:check", runs: "background" },
-    { name: "lint", command: "deno task lint", runs: "background" },
+    }),
+    { name: "format", command: "deno fmt --check", runs: "background" },
+    { name: "lint", command: "deno lint", runs: "background" },
     { name: "types", command: "deno task check", runs: "background" },
-    simulator("simulator:commit", Number.parseInt(commit.slice(0, 7), 16), 50),
-    ...processSuites(true),
-    { name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] },
-    { name: "install", command: "deno task test:install" },
+    {
+      name: "simulator:commit",
+      command: commandOf("simulator", "$FLOWMQ_TEST_SEED 50"),
+      commitSeed,
+      seeds: seedRange(commitSeed, 50),
+      runs: "background",
+    },
+    ...processSuites(true).map(seeded),
+    seeded({ name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] }),
+    { name: "install", command: commandOf("install") },
     // Some released tests depend on timing, and cannot be changed.
-    { name: "previous", command: "deno task test:previous", runs: "alone" },
-    { name: "outbox", command: "deno task test:outbox", needs: ["postgresql"] },
+    { name: "previous", command: commandOf("previous"), runs: "alone" },
+    { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
     on("bundle", {
       name: "tenants:short",
-      command: "deno task test:tenants --seconds 5 --allow-failovers",
+      command: commandOf("tenants", "--seconds 5 --allow-failovers"),
       runs: "alone",
     }),
   ];
@@ -139,12 +162,12 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       ...search(
         "random",
         500,
-        (n) => `deno task test:random --seed ${seed} --seeds ${n} --keep-going`,
+        (n) => commandOf("random", `--seed ${seed} --seeds ${n} --keep-going`),
       ),
       runs: "background",
     },
     {
-      ...search("raft", 500, (n) => `deno task test:raft --seed ${seed} --count ${n}`),
+      ...search("raft", 500, (n) => commandOf("raft", `--seed ${seed} --count ${n}`)),
       runs: "background",
     },
     ...processSuites(false),
@@ -157,37 +180,35 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
     search(
       "amqp-simulator",
       10,
-      (n) =>
-        `FLOWMQ_TEST_SEED=${seed} FLOWMQ_AMQP_SEEDS=${n} ` +
-        "deno task test tests/simulation/scenarios/amqp_faults_test.ts",
+      (n) => `FLOWMQ_TEST_SEED=${seed} FLOWMQ_AMQP_SEEDS=${n} ${commandOf("amqp-simulator")}`,
     ),
     {
       name: "runtimes",
-      command: "deno task test:runtimes",
+      command: commandOf("runtimes"),
       uses: ["micromamba", "chromium", "nginx", "haproxy"],
     },
     on("bundle", {
       name: "recipes",
-      command: "deno task test:recipes",
+      command: commandOf("recipes"),
       uses: ["micromamba", "prometheus", "FLOWMQ_FLOWER_SOURCE"],
     }),
     on("bundle", {
       name: "migration",
-      command: "deno task test:migration",
+      command: commandOf("migration"),
       needs: ["micromamba", "rabbitmq-server"],
     }),
     on("executable", {
       name: "kubernetes",
-      command: "deno task test:kubernetes",
+      command: commandOf("kubernetes"),
       mounts: "namespaces",
       needs: ["root", "cgroup v1", "ip", "containerd", "kubernetes"],
     }),
-    ...inParts(4, { name: "mutants", command: "deno task test:mutants" }),
+    ...inParts(4, { name: "mutants", command: commandOf("mutants") }),
     ...inParts(
       4,
       on("executable", {
         name: "faults",
-        command: `deno task test:faults --stride ${stride} --first ${firstCall}`,
+        command: commandOf("faults", `--stride ${stride} --first ${firstCall}`),
         seeds: `calls ${firstCall}+${stride}n`,
         mounts: "disks",
         needs: ["root", "gcc", "strace", "mkfs.ext4"],
@@ -195,18 +216,18 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
     ),
     on("executable", {
       name: "tenants:full",
-      command: "deno task test:tenants",
+      command: commandOf("tenants"),
       runs: "alone",
     }),
-    on("bundle", { name: "repeat:nodes", command: "deno task test:repeat", runs: "alone" }),
+    on("bundle", { name: "repeat:nodes", command: commandOf("repeat"), runs: "alone" }),
     on("bundle", {
       name: "repeat:threads",
-      command: "deno task test:repeat --nodes 1 --threads 2",
+      command: commandOf("repeat", "--nodes 1 --threads 2"),
       runs: "alone",
     }),
     on("bundle", {
       name: "soak",
-      command: `deno task test:soak --minutes ${Math.min(12 * scale, 60)}`,
+      command: commandOf("soak", `--minutes ${Math.min(12 * scale, 60)}`),
       runs: "alone",
     }),
   ];

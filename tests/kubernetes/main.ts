@@ -1,5 +1,5 @@
 /**
- * `deno task test:kubernetes [SCENARIO…]`: runs the chart and the manifest with real pods.
+ * `deno task gate run kubernetes [SCENARIO…]`: runs the chart and the manifest with real pods.
  *
  * Builds the images, and then runs itself again in `sandbox.sh`, which has no network access.
  *

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { v8Flags } from "../../cli/node/memory.ts";
+import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 
 Deno.test("the estimate of a shard's memory is close to the measured heap", async () => {
   const script = new URL("./measure_state.ts", import.meta.url).pathname;

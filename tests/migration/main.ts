@@ -14,7 +14,7 @@ import { Cutover } from "./cutover.ts";
 import { openSite } from "./site.ts";
 import { compareSpeed } from "./speed.ts";
 
-const usage = `Usage: deno task test:migration [options]
+const usage = `Usage: deno task gate run migration [options]
 
   --messages N        The size of the backlog. Default: 100000.
   --rabbitmq LIST     The brokers, separated by commas: a version on conda-forge, or a directory with

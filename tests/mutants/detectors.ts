@@ -4,7 +4,7 @@
  * @module
  */
 
-import { BATCH_FLAGS } from "../batch_flags.ts";
+import { BATCH_FLAGS } from "../../lib/runtime/platforms/v8_flags.ts";
 import type { NamedTest, SimulatorName } from "./mutant.ts";
 import type { SeedResult } from "./seed_search.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Measures the outbox relay against one FlowMQ node and each database, all on this machine:
- * `deno task bench:outbox`. Bodies have 100 bytes.
+ * `deno task bench outbox`. Bodies have 100 bytes.
  *
  * With `--rows N`, it measures only the sustained rate from PostgreSQL, tuned as in the manual.
  * 18000000 rows are ten minutes at 30,000 per second. The node's `--memory-limit` defaults to 1GiB.

@@ -1,5 +1,5 @@
 /**
- * `deno task bench:chart`: generates `docs/guide/jobs.svg` from `docs/guide/jobs.json`.
+ * `deno task bench chart`: generates `docs/guide/jobs.svg` from `docs/guide/jobs.json`.
  *
  * @module
  */

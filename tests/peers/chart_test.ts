@@ -6,7 +6,7 @@ Deno.test("the chart of the job benchmark is current", async () => {
   assertEquals(
     await Deno.readTextFile(chartPath),
     await currentChart(),
-    "docs/guide/jobs.svg is out of date. Run: deno task bench:chart",
+    "docs/guide/jobs.svg is out of date. Run: deno task bench chart",
   );
 });
 

@@ -22,7 +22,7 @@ import { medianRate, type Results, type Run } from "./results.ts";
 import { describeSystems, type System } from "./systems.ts";
 import { defaultTools, prepareTools, runLoad } from "./tools.ts";
 
-const usage = `Usage: deno task bench:jobs [FLAGS]
+const usage = `Usage: deno task bench jobs [FLAGS]
 
 Needs Linux, redis-server, PostgreSQL, and micromamba to install Node.js.
 
@@ -55,7 +55,7 @@ function readFlags(args: readonly string[]): Flags {
     string: ["program", "tools", "rounds", "seconds", "out"],
     default: { tools: defaultTools, rounds: "3", seconds: "3" },
     unknown(name: string) {
-      throw new TypeError(`Unknown flag ${name}. See: deno task bench:jobs --help`);
+      throw new TypeError(`Unknown flag ${name}. See: deno task bench jobs --help`);
     },
   });
   const rounds = Number(flags.rounds);

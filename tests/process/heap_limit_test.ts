@@ -2,8 +2,9 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { memoryBudgets } from "../../server/broker/common/memory_budgets.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
-import { heapFlag, v8Flags } from "../../cli/node/memory.ts";
+import { heapFlag, v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 import { connect } from "../../mod.ts";
+import { runProgram } from "../../packaging/run_program.ts";
 import { repositoryRoot } from "../paths.ts";
 import { program } from "./program.ts";
 
@@ -39,9 +40,11 @@ Deno.test("a node collects garbage without --expose-gc", async () => {
   assert((await new Deno.Command(Deno.execPath(), { args: ["eval", code] }).output()).success);
 });
 
-Deno.test("the documented ways to run a node lift the heap limit", () => {
+Deno.test("the documented ways to run a node lift the heap limit", async () => {
   const read = (path: string): string => Deno.readTextFileSync(repositoryRoot + path);
-  assertStringIncludes(read("deno.json"), v8Flags);
+  const [, printFlags] = /\$\((.*)\)/.exec(JSON.parse(read("deno.json")).tasks.start.command)!;
+  const printed = await runProgram(Deno.execPath(), printFlags!.split(" ").slice(1));
+  assertEquals(printed.trim(), v8Flags);
   assertStringIncludes(read("packaging/npm/launcher.js"), heapFlag);
   const manual = read("README.md") + read("docs/guide/install.md");
   for (const line of manual.match(/^(alias flowmq|deno install -g).*/gm)!) {

@@ -11,7 +11,7 @@
 import { parseArgs } from "@std/cli/parse-args";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
-import { v8Flags } from "../../cli/node/memory.ts";
+import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 import { connect, type Queue } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { repositoryRoot } from "../paths.ts";

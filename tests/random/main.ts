@@ -1,5 +1,5 @@
 /**
- * `deno task test:random`: runs a range of seeds of the random test.
+ * `deno task gate run random`: runs a range of seeds of the random test.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { toolFlags } from "../tool_flags.ts";
 import { runRandomSeed } from "./random_run.ts";
 import { muteWarnings } from "../../client/common/warnings.ts";
 
-const USAGE = `Usage: deno task test:random [--seed N] [--seeds N] [--keep-going] [--trace]
+const USAGE = `Usage: deno task gate run random [--seed N] [--seeds N] [--keep-going] [--trace]
 
   --seed N      The first seed (default: 1)
   --seeds N     The number of seeds (default: 1 with --seed, otherwise 100)
@@ -55,7 +55,7 @@ for (let seed = flags.first; seed < flags.first + flags.count; seed++) {
   console.log(
     `seed ${seed} FAILED: ${failure.name === "Violation" ? failure.message : failure.stack}`,
   );
-  console.log(`  deno task test:random --seed ${seed}`);
+  console.log(`  deno task gate run random --seed ${seed}`);
   if (!flags["keep-going"]) Deno.exit(1);
 }
 console.log(`${total.table()}\n${passed} seeds passed, ${failed} failed`);

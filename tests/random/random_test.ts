@@ -7,7 +7,7 @@ Deno.test("random settings and operations crash nothing, hang nothing and lose n
   for (let seed = 1; seed <= searchSize(80); seed++) {
     const { failure, counters } = await runRandomSeed(seed);
     if (failure !== undefined) {
-      throw new Error(`Run: deno task test:random --seed ${seed}`, { cause: failure });
+      throw new Error(`Run: deno task gate run random --seed ${seed}`, { cause: failure });
     }
     checked += counters.get("messages: owed at the end, with copies");
   }

@@ -12,7 +12,7 @@ import type { Flag } from "../../cli/flags/flags.ts";
 import { checkIgnoredVariables } from "../../cli/flags/ignored_variables.ts";
 import { variableName, variableOf } from "../../cli/flags/variables.ts";
 import { UsageError } from "../../cli/terminal/failures.ts";
-import { TYPE_CHECK_FLAGS } from "../batch_flags.ts";
+import { TYPE_CHECK_FLAGS } from "../../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 

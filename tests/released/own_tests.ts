@@ -1,5 +1,5 @@
 /**
- * `deno task test:previous`: runs the latest release's own client tests against the current node.
+ * `deno task gate run previous`: runs the latest release's own client tests against the current node.
  *
  * The current tests change along with the node, so they cannot show that it breaks a program. Here
  * the tests, their fixtures and the client are those of the release, and an import map replaces

@@ -7,7 +7,7 @@
 
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { compareVersions } from "../../cli/messages/cluster_versions.ts";
-import { v8Flags } from "../../cli/node/memory.ts";
+import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import type * as Today from "../../mod.ts";
 import { repositoryRoot } from "../paths.ts";

@@ -9,8 +9,9 @@ import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { exists } from "../../cli/terminal/paths.ts";
-import { BATCH_FLAGS } from "../batch_flags.ts";
+import { BATCH_FLAGS } from "../../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "../paths.ts";
+import type { FileTimes } from "./file_times.ts";
 
 export interface GroupOptions {
   /** More flags for `deno test`. */
@@ -27,7 +28,15 @@ export interface GroupResult {
   readonly ignored: number;
   /** The report of the failures; empty if there are none. */
   readonly errors: string;
+  /** Absent after a failure, which can make a file much faster or slower. */
+  readonly times?: FileTimes;
 }
+
+/** The flags of `deno test` that every suite needs. */
+export const PRELOADS: readonly string[] = [
+  "--preload=tests/guards.ts",
+  "--preload=tests/fixed_seed.ts",
+];
 
 const TEST_ARGUMENTS = [
   "test",
@@ -36,25 +45,42 @@ const TEST_ARGUMENTS = [
   // `deno task check` checks the types of the tests and the examples.
   "--no-check",
   BATCH_FLAGS,
-  "--preload=tests/guards.ts",
-  "--preload=tests/fixed_seed.ts",
+  ...PRELOADS,
 ];
+
+/** The module that loads a group's files. It deletes itself, and saves their times at the end. */
+function entrySource(paths: readonly string[], timesPath: string): string {
+  return [
+    `import { fileTimes } from ${JSON.stringify(import.meta.resolve("../guards.ts"))};`,
+    ...paths.map((path) => `import ${JSON.stringify(pathToFileURL(path))};`),
+    "Deno.removeSync(import.meta.filename);",
+    `addEventListener("unload", () =>`,
+    `  Deno.writeTextFileSync(${JSON.stringify(timesPath)}, JSON.stringify(fileTimes)));`,
+  ].join("\n");
+}
 
 /** Runs test files, given by their absolute paths, in one isolate. */
 export async function runFiles(
   paths: readonly string[],
   options: GroupOptions,
 ): Promise<GroupResult> {
-  const entry = Deno.makeTempFileSync({ prefix: "flowmq-test-group-", suffix: ".js" });
-  const imports = paths.map((path) => `import ${JSON.stringify(pathToFileURL(path))};\n`);
-  // Deno reports success if a file exits with 0 while it loads. The entry then still exists.
-  Deno.writeTextFileSync(entry, `${imports.join("")}Deno.removeSync(import.meta.filename);\n`);
-  const result = await runDenoTest([entry], options);
-  if (!exists(entry)) return result;
-  Deno.removeSync(entry);
-  if (result.failed > 0) return result;
-  const errors = `One of these files exited while loading, so none ran:\n${paths.join("\n")}`;
-  return { ...result, failed: 1, errors };
+  const directory = Deno.makeTempDirSync({ prefix: "flowmq-test-group-" });
+  const [entry, timesPath] = [`${directory}/entry.js`, `${directory}/times.json`];
+  try {
+    Deno.writeTextFileSync(entry, entrySource(paths, timesPath));
+    const result = await runDenoTest([entry], options);
+    if (result.failed > 0) return result;
+    // Deno reports success if a file exits with 0 while it loads. The entry then still exists.
+    if (exists(entry)) {
+      const errors = `One of these files exited while loading, so none ran:\n${paths.join("\n")}`;
+      return { ...result, failed: 1, errors };
+    }
+    return exists(timesPath)
+      ? { ...result, times: JSON.parse(Deno.readTextFileSync(timesPath)) }
+      : result;
+  } finally {
+    Deno.removeSync(directory, { recursive: true });
+  }
 }
 
 /** Runs the examples in the comments of modules, and in Markdown pages. */

@@ -6,12 +6,22 @@
  */
 
 import { relative, resolve } from "node:path";
+import { formatMany } from "../../cli/terminal/format.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
 import { SAMPLE_VARIABLE } from "../search_size.ts";
 import { stopSignal } from "../stop_signal.ts";
 import { toolFlags } from "../tool_flags.ts";
-import { runExamples, runFiles, summarize } from "./group.ts";
+import {
+  balance,
+  type FileTimes,
+  recordTimes,
+  saveDefaultTimes,
+  slowestFiles,
+  timeEstimator,
+} from "./file_times.ts";
+import { type GroupOptions, runExamples, runFiles, summarize } from "./group.ts";
+import { QuietOutput } from "./quiet_output.ts";
 import {
   hasExamples,
   hasPropertyTests,
@@ -28,11 +38,17 @@ deno task test --slow         the slow files, the examples, and those searches i
 deno task test --properties   the files with property tests, in full
 deno task test PATH...        everything in these folders and files
 
+  --verbose       Print every test and its output, not only the progress and the failures
+  --slowest[=N]   List the N files that took the most CPU time (default: 20)
+  --save-times    Update tests/runner/default_times.json, by which a new clone balances its processes
+
 Flags, as in deno test: --filter=TEXT --fail-fast --repeats=N --shuffle[=SEED] --trace-leaks
 For other flags, run: deno test -A PATH`;
 
 /** Other flags of `deno test` change its output, or do not work across several processes. */
 const PASSED_FLAG = /^--(filter=.+|fail-fast|repeats=\d+|shuffle(=\d+)?|trace-leaks)$/;
+
+const OWN_FLAG = /^--(verbose|slowest(=\d+)?|save-times)?$/;
 
 /** Many tests wait for timers, so more processes run at once than there are cores. */
 const JOBS = Number(Deno.env.get("DENO_JOBS")) || Math.min(3 * navigator.hardwareConcurrency, 12);
@@ -49,7 +65,9 @@ interface Selection {
 }
 
 function select(args: readonly string[]): Selection {
-  const flags = args.filter((arg) => arg.startsWith("-") && !(arg in SUBSETS) && arg !== "--");
+  const flags = args.filter((arg) =>
+    arg.startsWith("-") && !(arg in SUBSETS) && !OWN_FLAG.test(arg)
+  );
   const unknown = flags.find((flag) => !PASSED_FLAG.test(flag));
   if (unknown !== undefined) throw new RangeError(`Unsupported flag "${unknown}".\n\n${USAGE}`);
   const paths = args.filter((arg) => !arg.startsWith("-"));
@@ -70,7 +88,7 @@ function filesIn(path: string, all: readonly string[]): string[] {
   if (found.length > 0) return found;
   if (isWithin(parent, SEPARATE_SUITES)) {
     throw new RangeError(
-      `"${path}" belongs to a separate suite. Run its task (docs/internals/testing.md), or: ` +
+      `"${path}" belongs to a separate suite. Run it by its name (deno task gate --help), or: ` +
         `deno test -A ${parent}`,
     );
   }
@@ -85,17 +103,36 @@ async function main(): Promise<number> {
   }
   const { files, flags, isQuickRun } = toolFlags(select);
   Deno.env.set(SAMPLE_VARIABLE, isQuickRun ? "1" : "0");
-  const options = { flags, print: console.log, signal: stopSignal() };
-  const startMs = performance.now();
-  const tests = files.filter(isTestFile).map((file) => repositoryRoot + file);
-  // Round-robin assignment spreads the slow folders over all groups.
-  const groups = Map.groupBy(tests, (_, index) => index % JOBS);
-  const runs = Array.from(groups.values(), (group) => runFiles(group, options));
+  const size = isQuickRun ? "quick" : "full";
+  const signal = stopSignal();
+  const tests = files.filter(isTestFile);
+  const quiet = Deno.args.includes("--verbose") ? undefined : new QuietOutput(tests, console.log);
+  const options = (): GroupOptions => ({
+    flags,
+    signal,
+    print: quiet?.forProcess() ?? console.log,
+  });
+  const runs = balance(tests, JOBS, timeEstimator(size))
+    .map((group) => runFiles(group.map((file) => repositoryRoot + file), options()));
   const examples = files.filter((file) => !isTestFile(file));
-  if (examples.length > 0) runs.push(runExamples(examples, options));
-  const { text, isOk } = summarize(await Promise.all(runs), (performance.now() - startMs) / 1_000);
-  console.log(options.signal.aborted ? "\nInterrupted" : text);
-  return isOk && !options.signal.aborted ? 0 : 1;
+  if (examples.length > 0) runs.push(runExamples(examples, options()));
+  console.log(`Running ${formatMany(files.length, "file")}. For every test's name, add --verbose.`);
+  const results = await Promise.all(runs);
+  if (signal.aborted) {
+    console.log("\nInterrupted");
+    return 1;
+  }
+  const times: FileTimes = Object.assign({}, ...results.map((result) => result.times));
+  // These flags run only a part of each file, or repeat it.
+  if (!flags.some((flag) => /^--(filter|repeats)/.test(flag))) recordTimes(size, times);
+  if (Deno.args.includes("--save-times")) saveDefaultTimes(size);
+  const slowest = Deno.args.find((arg) => arg.startsWith("--slowest"));
+  if (slowest !== undefined) {
+    console.log(["", ...slowestFiles(times, Number(slowest.split("=")[1] ?? 20))].join("\n"));
+  }
+  const { text, isOk } = summarize(results, performance.now() / 1_000);
+  console.log(text);
+  return isOk ? 0 : 1;
 }
 
 Deno.exit(await main());

@@ -6,7 +6,7 @@
 
 import { repositoryRoot } from "../paths.ts";
 
-/** Suites that need other programs. Each has its own task in `deno.json`. */
+/** Suites that need other programs. Each is in `tests/gate/programs.ts`. */
 export const SEPARATE_SUITES: readonly string[] = [
   "tests/amqp",
   "tests/browser",
@@ -79,12 +79,12 @@ export function isWithin(path: string, parents: readonly string[]): boolean {
   return parents.some((parent) => `${path}/`.startsWith(`${parent}/`));
 }
 
-/** The paths of all files outside the separate suites, relative to the repository and sorted. */
-export function listFiles(folder = ""): string[] {
+/** The paths of the files outside the `omitted` folders, relative to the repository and sorted. */
+export function listFiles(folder = "", omitted: readonly string[] = SEPARATE_SUITES): string[] {
   return [...Deno.readDirSync(repositoryRoot + folder)].flatMap(({ name, isDirectory }) => {
     const path = folder + name;
-    if (name.startsWith(".") || isWithin(path, [...NOT_SOURCES, ...SEPARATE_SUITES])) return [];
-    return isDirectory ? listFiles(`${path}/`) : [path];
+    if (name.startsWith(".") || isWithin(path, [...NOT_SOURCES, ...omitted])) return [];
+    return isDirectory ? listFiles(`${path}/`, omitted) : [path];
   }).sort();
 }
 

@@ -1,6 +1,6 @@
 /**
  * Prints the CPU time per job (publish, handler, ack) in µs, for the row `tracing` of
- * `deno task bench:compare`.
+ * `deno task bench compare`.
  *
  * `deno run -A --no-lock tests/runtimes/tracing_cost.ts off|unsampled|sampled [SERVER [CLIENT_URL]]`
  *

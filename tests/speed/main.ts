@@ -1,5 +1,5 @@
 /**
- * `deno task bench:compare`: measures this version against older executables, and prints the
+ * `deno task bench compare`: measures this version against older executables, and prints the
  * ratios. Each file in `rows/` exports its workloads as `rows`.
  *
  * @module
@@ -16,7 +16,7 @@ import type { Row } from "./row.ts";
 
 const rows = await loadRows();
 
-const usage = `Usage: deno task bench:compare --against FILE [FLAGS]
+const usage = `Usage: deno task bench compare --against FILE [FLAGS]
 
 Measures this version and older executables in turns, on fresh nodes. Needs Linux.
 
@@ -53,7 +53,7 @@ function readFlags(args: readonly string[]): Flags {
     collect: ["against"],
     default: { rounds: "3" },
     unknown(name: string) {
-      throw new TypeError(`Unknown argument ${name}. See: deno task bench:compare --help`);
+      throw new TypeError(`Unknown argument ${name}. See: deno task bench compare --help`);
     },
   });
   const rounds = Number(flags.rounds);
@@ -78,7 +78,7 @@ function executableAt(path: string): string {
 function rowNamed(name: string): Row {
   const row = rows.find((row) => row.name === name);
   if (row !== undefined) return row;
-  throw new RangeError(`Unknown row "${name}". See: deno task bench:compare --help`);
+  throw new RangeError(`Unknown row "${name}". See: deno task bench compare --help`);
 }
 
 async function ownExecutable(): Promise<string> {

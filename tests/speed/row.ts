@@ -1,5 +1,5 @@
 /**
- * The declaration of one workload of `deno task bench:compare`.
+ * The declaration of one workload of `deno task bench compare`.
  *
  * @module
  */

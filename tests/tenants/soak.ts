@@ -2,7 +2,7 @@
  * Runs every feature through every port at a steady rate, and checks that the memory, disk use, file
  * descriptors and latency of three nodes stay flat.
  *
- * `deno task test:soak --minutes 60`
+ * `deno task gate run soak --minutes 60`
  *
  * @module
  */

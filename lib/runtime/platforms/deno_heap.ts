@@ -1,6 +1,6 @@
 /**
  * The limit and the garbage collector of V8's heap, with or without the flags of
- * `cli/node/memory.ts`. Every thread has its own heap, with the same limit.
+ * `lib/runtime/platforms/v8_flags.ts`. Every thread has its own heap, with the same limit.
  *
  * @module
  */

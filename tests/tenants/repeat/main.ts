@@ -17,7 +17,7 @@ import { NATIVE_SAMPLES } from "./native_samples.ts";
 import { SQS_SAMPLES } from "./sqs_samples.ts";
 import { despiteElections, inMiB, LIMIT_MIB, type Stage, Trial } from "./trial.ts";
 
-const USAGE = `Usage: deno task test:repeat [FLAGS]
+const USAGE = `Usage: deno task gate run repeat [FLAGS]
   --only REGEXP         the operations, such as "^amqp" or "native publish"
   --part I/N            every Nth of them
   --backlog empty|full  only this pass

@@ -1,5 +1,6 @@
 /**
- * V8 tuning that saves a node CPU time and memory.
+ * The V8 flags of nodes, tests and tools. The tasks in `deno.json` read them with
+ * `packaging/print_v8_flags.ts`.
  *
  * A node's I/O uses single-use buffers of a few hundred kilobytes. V8 tracks them, and runs a full
  * garbage collection after every 12 MiB of them.
@@ -9,7 +10,7 @@
  * @module
  */
 
-import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
+import { HEAP_MIB_MAX } from "./deno_heap.ts";
 
 /**
  * By default, V8 aborts at half of the machine's memory or at 4 GiB. The flag is read before the
@@ -39,7 +40,7 @@ const semiSpaceMiBMax = 16;
 const fastFieldsMax = 64;
 
 /**
- * V8 reads these flags only at process start, so `deno task start` repeats them. `--expose-gc` lets a
+ * The flags of a node, which V8 reads only at process start. `--expose-gc` lets a
  * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of a
  * full collection off the event loop: Deno runs V8's tasks until none is left, and each marking task
  * posts the next. Pretenuring is off, because one burst of waiting requests would make V8 allocate
@@ -49,3 +50,13 @@ export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
   `--no-incremental-marking-task,--no-allocation-site-pretenuring,` +
   `--fast-properties-soft-limit=${fastFieldsMax},${heapFlag}`;
+
+/**
+ * For tests and simulations, which share the cores and do not mind pauses. Rare collections on one
+ * thread take about a tenth less CPU time in total.
+ */
+export const BATCH_FLAGS: string = "--v8-flags=--single-threaded-gc,--min-semi-space-size=48," +
+  "--max-semi-space-size=64,--initial-old-space-size=384";
+
+/** The type checker ends before the top-tier compiler has repaid its work. */
+export const TYPE_CHECK_FLAGS: string = `${BATCH_FLAGS},--no-turbofan`;

@@ -1,0 +1,102 @@
+/**
+ * Records the time of each test file, and divides the files among processes by those times.
+ *
+ * @module
+ */
+
+import { formatTable, right } from "../../cli/terminal/format.ts";
+import { exists } from "../../cli/terminal/paths.ts";
+import { repositoryRoot } from "../paths.ts";
+
+export interface FileTime {
+  /** Includes the waits for timers, and for a core. */
+  readonly wallMs: number;
+  /** The CPU time of the test process, without that of its child processes. */
+  readonly cpuMs: number;
+}
+
+/** By the path in the checkout. */
+export type FileTimes = Readonly<Record<string, FileTime>>;
+
+/** The quick run shortens random searches, so its times are kept apart. */
+export type RunSize = "quick" | "full";
+
+/** The seconds of the longer files, for a checkout that has not recorded any times yet. */
+const DEFAULTS_PATH = `${repositoryRoot}tests/runner/default_times.json`;
+const DEFAULTS_MS_MIN = 1_000;
+
+/** The estimate for a file without a recorded or default time. */
+const TYPICAL_MS = 150;
+
+/** A file that takes this part of a process's time is too long to stay with its neighbors. */
+const LONG_FILE_SHARE = 0.1;
+
+function recordPath(size: RunSize): string {
+  return `${repositoryRoot}dist/test_times.${size}.json`;
+}
+
+function readJson<T>(path: string): Record<string, T> {
+  return exists(path) ? JSON.parse(Deno.readTextFileSync(path)) : {};
+}
+
+/** Adds to the recorded times. The rename keeps concurrent runs from reading half a file. */
+export function recordTimes(size: RunSize, times: FileTimes): void {
+  const path = recordPath(size);
+  Deno.mkdirSync(`${repositoryRoot}dist`, { recursive: true });
+  Deno.writeTextFileSync(`${path}.${Deno.pid}`, JSON.stringify({ ...readJson(path), ...times }));
+  Deno.renameSync(`${path}.${Deno.pid}`, path);
+}
+
+/** Replaces the default times with the recorded ones, where there are any. */
+export function saveDefaultTimes(size: RunSize): void {
+  const defaults = readJson<Record<string, number>>(DEFAULTS_PATH);
+  const estimateMs = timeEstimator(size);
+  const files = Object.keys({ ...defaults[size], ...readJson(recordPath(size)) }).sort()
+    .filter((file) => exists(repositoryRoot + file) && estimateMs(file) >= DEFAULTS_MS_MIN);
+  defaults[size] = Object.fromEntries(
+    files.map((file) => [file, Math.round(estimateMs(file) / 1_000)]),
+  );
+  Deno.writeTextFileSync(DEFAULTS_PATH, `${JSON.stringify(defaults, null, 2)}\n`);
+}
+
+/** Returns a function that estimates how many milliseconds a file takes. */
+export function timeEstimator(size: RunSize): (file: string) => number {
+  const recorded = readJson<FileTime>(recordPath(size));
+  const seconds = readJson<Record<string, number>>(DEFAULTS_PATH)[size] ?? {};
+  return (file) =>
+    recorded[file]?.wallMs ?? (file in seconds ? seconds[file]! * 1_000 : TYPICAL_MS);
+}
+
+/**
+ * Divides files into at most `count` groups that take equally long. Short files stay with their
+ * neighbors, which need the same modules, so that each process loads and optimizes less code.
+ */
+export function balance(
+  files: readonly string[],
+  count: number,
+  estimateMs: (file: string) => number,
+): string[][] {
+  const shareMs = files.reduce((sum, file) => sum + estimateMs(file), 0) / count;
+  const groups = Array.from({ length: count }, () => ({ files: [] as string[], ms: 0 }));
+  const add = (group: typeof groups[number], file: string): void => {
+    group.files.push(file);
+    group.ms += estimateMs(file);
+  };
+  const shortest = (): typeof groups[number] => groups.reduce((a, b) => b.ms < a.ms ? b : a);
+  const isLong = (file: string): boolean => estimateMs(file) > shareMs * LONG_FILE_SHARE;
+  for (const file of files.filter(isLong).sort((a, b) => estimateMs(b) - estimateMs(a))) {
+    add(shortest(), file);
+  }
+  for (const file of files.filter((file) => !isLong(file)).sort()) {
+    add(groups.find(({ ms }) => ms < shareMs) ?? shortest(), file);
+  }
+  return groups.map((group) => group.files).filter((group) => group.length > 0);
+}
+
+/** A table of the files that took the most CPU time. */
+export function slowestFiles(times: FileTimes, count: number): string[] {
+  const seconds = (ms: number): string => (ms / 1_000).toFixed(1);
+  const rows = Object.entries(times).sort(([, a], [, b]) => b.cpuMs - a.cpuMs).slice(0, count)
+    .map(([file, { cpuMs, wallMs }]) => [seconds(cpuMs), seconds(wallMs), file]);
+  return formatTable([...right("CPU seconds", "wall seconds"), "file"], rows);
+}

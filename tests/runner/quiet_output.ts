@@ -1,0 +1,54 @@
+/**
+ * Reduces the output of the test processes to their progress, failures and skipped tests.
+ *
+ * @module
+ */
+
+import { stripVTControlCharacters } from "node:util";
+
+/** The line that ends a test. That of a step is indented. */
+const RESULT = /^(\s*)(\S.*) \.\.\. (ok|ignored|FAILED|cancelled)\b/;
+
+/** The number of progress lines in a run. */
+const PROGRESS_LINES = 20;
+
+export class QuietOutput {
+  readonly #files: ReadonlySet<string>;
+  readonly #print: (line: string) => void;
+  readonly #reached = new Set<string>();
+  #tests = 0;
+  #progressLines = 0;
+
+  constructor(files: readonly string[], print: (line: string) => void) {
+    this.#files = new Set(files);
+    this.#print = print;
+  }
+
+  /** Returns the receiver for the lines of one process. */
+  forProcess(): (line: string) => void {
+    // The steps and the output of the running test, which matter only if it fails.
+    let held: string[] = [];
+    return (line) => {
+      const plain = stripVTControlCharacters(line);
+      const [, indent, name = "", outcome] = RESULT.exec(plain) ?? [];
+      const isNotice = outcome === "ignored" || / has been running for over /.test(plain);
+      if (isNotice) this.#print(line);
+      else held.push(line);
+      if (indent !== "") return;
+      if (outcome === "FAILED" || outcome === "cancelled") this.#print(held.join("\n"));
+      held = [];
+      this.#count(name.split(":")[0]!);
+    };
+  }
+
+  #count(file: string): void {
+    this.#tests++;
+    if (this.#files.has(file)) this.#reached.add(file);
+    const [reached, total] = [this.#reached.size, this.#files.size];
+    const due = Math.floor(PROGRESS_LINES * reached / total);
+    if (due <= this.#progressLines) return;
+    this.#progressLines = due;
+    const seconds = Math.round(performance.now() / 1_000);
+    this.#print(`file ${reached} of ${total}, ${this.#tests} tests (${seconds}s)`);
+  }
+}
