@@ -42,7 +42,6 @@ export function plantDeadlineBug(queue: string): Disposable {
 export function plantMiscount(
   partitionId: number,
   matches: (command: Command, index: number) => boolean,
-  runsHandler = true,
 ): Disposable {
   const { apply } = ShardMachine.prototype;
   const { dispatch } = ShardTables.prototype;
@@ -57,8 +56,7 @@ export function plantMiscount(
     const isDetected = command.kind === "publish" && command.partitionId === partitionId &&
       this.isActive(partitionId) && this.stats(partitionId)!.acked < 0;
     miscounts = !isDetected && matches(command, meta.index);
-    const applied = miscounts && !runsHandler ? { kind: "tick" } as const : command;
-    const reply = apply.call(this, meta, applied, hasClients);
+    const reply = apply.call(this, meta, command, hasClients);
     if (isDetected) throw new Error("planted check");
     return reply;
   };
