@@ -127,7 +127,7 @@ export class SimulatedDisk implements FileSystem {
   flipBit(path: string, offset: number, bit: number): void {
     const node = this.#file(path);
     if (offset >= node.size) throw new RangeError(`Cannot flip a bit past the end of ${path}`);
-    node.write(Uint8Array.of(node.bytes[offset]! ^ 1 << bit), offset);
+    node.write(Uint8Array.of(node.slice(offset, offset + 1)[0]! ^ 1 << bit), offset);
   }
 
   /** Makes a file's writes durable, as the kernel may at any time. Ignores a missing file. */
@@ -252,7 +252,7 @@ export class SimulatedDisk implements FileSystem {
     this.#check();
     const node = this.#file(path);
     checkSectors(node, 0, node.size);
-    return node.bytes.slice(0, node.size);
+    return node.slice(0, node.size);
   }
 
   /** The lock file is never removed in a simulation, so locking it is enough. */
@@ -302,10 +302,7 @@ export class SimulatedDisk implements FileSystem {
       sizeBefore,
       position,
       length,
-      before: copyOf(node.bytes.subarray(
-        position,
-        Math.max(position, Math.min(position + length, sizeBefore)),
-      )),
+      before: copyOf(node.stored(position, position + length)),
       lost: false,
     });
     node.write(bytes.subarray(0, length), position);
@@ -319,11 +316,13 @@ export class SimulatedDisk implements FileSystem {
   /** Reads from a file; for {@linkcode SimulatedFile}. */
   read(node: FileNode, buffer: Uint8Array, position: number): number {
     this.#check(position);
-    const bytes = node.bytes.subarray(position, Math.min(node.size, position + buffer.length));
     if (position >= node.size) return 0;
-    checkSectors(node, position, bytes.length);
-    buffer.set(bytes);
-    return bytes.length;
+    const length = Math.min(buffer.length, node.size - position);
+    checkSectors(node, position, length);
+    const stored = node.stored(position, position + length);
+    buffer.set(stored);
+    buffer.fill(0, stored.length, length);
+    return length;
   }
 
   /** Changes the length of a file; for {@linkcode SimulatedFile}. */
@@ -334,7 +333,7 @@ export class SimulatedDisk implements FileSystem {
       sizeBefore: node.size,
       position: size,
       length: 0,
-      before: node.bytes.slice(size, Math.max(size, node.size)),
+      before: node.stored(size, node.size).slice(),
       lost: false,
     });
     this.#state.usedBytes += size - node.size;

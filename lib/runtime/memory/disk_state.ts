@@ -41,27 +41,31 @@ export interface Change {
   readonly sizeBefore: number;
   readonly position: number;
   readonly length: number;
-  /** The overwritten bytes, up to the previous end of the file. */
+  /** The overwritten bytes. Any beyond these were zero, or past the end of the file. */
   readonly before: Uint8Array;
   /** Its sync has failed. It stays readable but will never be durable. */
   lost: boolean;
 }
 
+/** Checks four bytes at a time where it can, because a journal preallocates megabytes. */
 function isZero(bytes: Uint8Array): boolean {
-  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
+  if (bytes[0]) return false;
+  const { buffer, byteOffset, length } = bytes;
+  const wordCount = byteOffset % 4 === 0 ? length >>> 2 : 0;
+  const words = new Int32Array(buffer, wordCount > 0 ? byteOffset : 0, wordCount);
+  for (let i = 0; i < wordCount; i++) if (words[i] !== 0) return false;
+  for (let i = 4 * wordCount; i < length; i++) if (bytes[i] !== 0) return false;
   return true;
 }
 
+/** A file. Zeros at its end, such as preallocated space, take no memory and are never copied. */
 export class FileNode {
-  bytes = new Uint8Array(0);
+  #bytes = new Uint8Array(0);
+  /** All bytes from this offset on are zero, in the file and in `#bytes`. */
+  #storedEnd = 0;
   size = 0;
   /** A byte that cannot be read, or -1. */
   badOffset = -1;
-  /**
-   * Set while all bytes are zero, as in a journal that is being preallocated. They are then neither
-   * written nor copied, so that the system does not have to back them with memory.
-   */
-  isBlank = true;
   changes: Change[] = [];
   /** Whether it was taken from the trash, so that it may have stale bytes. */
   isRecycled = false;
@@ -75,29 +79,41 @@ export class FileNode {
     else this.sharedBy.delete(handle);
   }
 
-  reserve(size: number): void {
-    if (size <= this.bytes.length) return;
-    const length = Math.max(size, this.bytes.length * 2, fileBytesFirst);
-    const bytes = new Uint8Array(length);
-    if (!this.isBlank) bytes.set(this.bytes);
-    this.bytes = bytes;
+  /** A view of a range, without the zeros that are not stored. */
+  stored(start: number, end: number): Uint8Array {
+    return this.#bytes.subarray(start, Math.min(end, this.#storedEnd));
+  }
+
+  /** Copies a range, up to the end of the file. */
+  slice(start: number, end: number): Uint8Array {
+    const copy = new Uint8Array(Math.max(0, Math.min(end, this.size) - start));
+    copy.set(this.stored(start, end));
+    return copy;
   }
 
   resize(size: number): void {
-    this.reserve(size);
-    if (size < this.size) this.bytes.fill(0, size, this.size);
+    this.#bytes.fill(0, size, this.#storedEnd);
+    this.#storedEnd = Math.min(this.#storedEnd, size);
     this.size = size;
   }
 
   write(bytes: Uint8Array, position: number): void {
-    this.resize(Math.max(this.size, position + bytes.length));
-    this.isBlank &&= isZero(bytes);
-    if (!this.isBlank) this.bytes.set(bytes, position);
+    const end = position + bytes.length;
+    this.size = Math.max(this.size, end);
+    if (position >= this.#storedEnd && isZero(bytes)) return;
+    if (end > this.#bytes.length) {
+      const stored = this.stored(0, end);
+      this.#bytes = new Uint8Array(Math.max(end, this.#bytes.length * 2, fileBytesFirst));
+      this.#bytes.set(stored);
+    }
+    this.#bytes.set(bytes, position);
+    this.#storedEnd = Math.max(this.#storedEnd, end);
   }
 
-  undo(change: Change): void {
-    this.resize(change.sizeBefore);
-    this.bytes.set(change.before, change.position);
+  undo({ position, length, before, sizeBefore }: Change): void {
+    this.#bytes.fill(0, position, position + length);
+    this.write(before, position);
+    this.resize(sizeBefore);
   }
 
   /**
@@ -107,7 +123,7 @@ export class FileNode {
   undoAll(): { readonly change: Change; readonly bytes: Uint8Array }[] {
     const undone = [];
     for (const change of this.changes.reverse()) {
-      const bytes = this.bytes.slice(change.position, change.position + change.length);
+      const bytes = this.slice(change.position, change.position + change.length);
       undone.push({ change, bytes });
       this.undo(change);
     }
@@ -124,20 +140,19 @@ export class FileNode {
     }
     // Data lost by a failed sync must stay readable. Keep it as one change, ahead of those still
     // unsynced, so that undoing it restores the durable state.
-    const visible = this.bytes.slice(0, this.size);
+    const visible = this.slice(0, this.size);
     for (const { change, bytes } of this.undoAll()) {
       if (change.lost || !covered.has(change)) continue;
-      const end = change.position + bytes.length;
-      this.resize(change.kind === "write" ? Math.max(this.size, end) : end);
-      this.bytes.set(bytes, change.position);
+      if (change.kind === "write") this.write(bytes, change.position);
+      else this.resize(change.position);
     }
-    const before = this.bytes.slice(0, this.size);
+    const before = this.slice(0, this.size);
     const { length } = visible;
     const kind = "write";
     const lost = { kind, sizeBefore: this.size, position: 0, length, before, lost: true } as const;
     this.changes = [lost, ...open.filter((change) => !change.lost)];
     this.resize(length);
-    this.bytes.set(visible);
+    this.write(visible, 0);
   }
 }
 
@@ -232,8 +247,7 @@ function rewrite(node: FileNode, position: number, bytes: Uint8Array, chance: Ch
     const end = Math.min(bytes.length, sectorEnd);
     if (random() < keepChance) {
       const torn = random() < 0.02 ? start + Math.floor(random() * (end - start)) : end;
-      node.resize(Math.max(node.size, position + torn));
-      node.bytes.set(bytes.subarray(start, torn), position + start);
+      node.write(bytes.subarray(start, torn), position + start);
       kept += torn - start;
     }
     start = end;
