@@ -170,8 +170,10 @@ export class TestCluster implements AsyncDisposable {
       capacityBytes: DISK_BYTES,
     });
     this.#disks.set(id, files);
-    // The process's memory is shared with other nodes and tests.
-    return { ...denoNodeRuntime(), clock, files, memoryBytes: () => this.residentBytes };
+    // The process's memory is shared with other nodes and tests, so a node neither measures it nor
+    // spends time on shrinking it.
+    const { collectGarbage: _collect, giveBackMemory: _giveBack, ...runtime } = denoNodeRuntime();
+    return { ...runtime, clock, files, memoryBytes: () => this.residentBytes };
   }
 
   async stopNode(id: number): Promise<void> {
