@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { assert, nat, property, string } from "fast-check";
+import { unicodeText } from "../tests/unicode_text.ts";
 import { ManualClock, outcomeOf } from "../lib/runtime/_testing.ts";
 import { formatAddress } from "../lib/runtime/address.ts";
 import { denoClock } from "../lib/runtime/platforms/deno_client_runtime.ts";
@@ -53,7 +54,7 @@ Deno.test("fnv1a() is FNV-1a over UTF-8", () => {
     }
     return Number(hash);
   };
-  assert(property(string({ unit: "binary" }), (text: string) => {
+  assert(property(unicodeText(), (text: string) => {
     assertEquals(fnv1a(text), plainly(text));
   }));
 });
@@ -83,7 +84,7 @@ Deno.test("partitionOfKey() matches docs/internals/protocol.md", () => {
   };
   assertEquals(["", "a", "foobar"].map((key) => partitionOfKey(key, 8)), [0, 4, 7]);
   assert(
-    property(string({ unit: "binary" }), nat({ max: 1_023 }), (key: string, less: number) => {
+    property(unicodeText(), nat({ max: 1_023 }), (key: string, less: number) => {
       assertEquals(partitionOfKey(key, less + 1), plainly(key, less + 1));
     }),
   );

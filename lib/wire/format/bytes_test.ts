@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { assert, maxSafeNat, nat, property, string, uint8Array } from "fast-check";
+import { assert, maxSafeNat, nat, property, uint8Array } from "fast-check";
+import { unicodeText } from "../../../tests/unicode_text.ts";
 import {
   concatBytes,
   decodeUtf8,
@@ -101,7 +102,7 @@ Deno.test("utf8Length() counts what TextEncoder writes, lone surrogates included
     const target = new Uint8Array(text.length * 3 + 2);
     assertEquals(encodeUtf8Into(text, target, 2), utf8Length(text));
   };
-  assert(property(string({ unit: "binary" }), check));
+  assert(property(unicodeText(), check));
   for (const text of ["\ud800", "\udc00", "a\ud800b", "\udc00\ud800", "\ud83d\ude00"]) check(text);
 });
 

@@ -14,6 +14,7 @@ import {
   string,
   uint8Array,
 } from "fast-check";
+import { unicodeText } from "../../../tests/unicode_text.ts";
 import { runInNewContext } from "node:vm";
 import { testWithData } from "../../../tests/external_data.ts";
 import { checkTextMap, decodeCbor, decodeCborMap, encodeCbor } from "./cbor.ts";
@@ -91,7 +92,7 @@ Deno.test("values round-trip through encodeCbor() and decodeCbor()", () => {
       integer(),
       maxSafeNat(),
       double({ noNaN: true }),
-      string({ unit: "binary" }),
+      unicodeText(),
       array(tie("value"), { maxLength: 5 }),
       dictionary(string().filter((key: string) => key !== "__proto__"), tie("value"), {
         maxKeys: 5,

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { unicodeText } from "../../../../tests/unicode_text.ts";
 import {
   AmqpError,
   BinaryString,
@@ -29,7 +30,7 @@ import {
   writeMethod,
 } from "./mod.ts";
 
-const text = fc.string({ unit: "binary", maxLength: 20 });
+const text = unicodeText({ maxLength: 20 });
 const bytes = fc.uint8Array({ maxLength: 20 });
 
 const { table } = fc.letrec<{ table: FieldTable; value: FieldValue }>((tie) => ({
