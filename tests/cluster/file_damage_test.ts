@@ -19,6 +19,9 @@ const SHARD = "/data/shard-0";
 const SCRUB_MS = 1_000;
 const QUEUES = ["a", "b"];
 
+/** A node that has no journal after this many publishes rarely gets one later. */
+const JOURNAL_PUBLISHES_MAX = 5;
+
 function segments(disk: SimulatedDisk): string[] {
   return filesIn(disk, SHARD).filter((path) => path.endsWith(".seg"));
 }
@@ -102,8 +105,10 @@ class Rig implements AsyncDisposable {
           return disk.exists(pick(disk) ?? "/none");
         })
       );
+    const hasJournals = () =>
+      cluster.nodes.keys().every((id) => cluster.disk(id).exists(FILES.journal()));
     while (!isComplete()) {
-      if (rig.published.length > 100) {
+      if (rig.published.length > (hasJournals() ? 100 : JOURNAL_PUBLISHES_MAX)) {
         // With two leaders, the writes of the shards may never coincide.
         await client.close();
         await cluster[Symbol.asyncDispose]();
