@@ -8,7 +8,8 @@ import { Regex } from "./regex.ts";
 Deno.test("expressions match as RegExp does, and their patterns never match more", () => {
   fc.assert(
     fc.property(anyRegex, fc.array(anyName, { minLength: 10 }), (source, names) => {
-      const regex = new Regex(source);
+      // Each name that is not declared starts its own time limit, which is slow.
+      const regex = new Regex(source, new Set(names.slice(1)));
       const { globs, isExact } = globsOf(regex);
       for (const name of names) {
         const expected = new RegExp(source).test(name);
