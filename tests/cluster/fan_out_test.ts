@@ -89,11 +89,14 @@ Deno.test("a full fan-out target blocks no other target, and gets its copies whe
   assertMatch(told.stdout, /messages in transit to queue small, .* full/);
   const seen: string[] = [];
   const acks: Promise<unknown>[] = [];
-  for await (const delivery of client.queue("small").consume()) {
-    seen.push(delivery.text());
-    acks.push(delivery.ack());
-    if (seen.length === count) break;
-  }
+  const consume = async () => {
+    for await (const delivery of client.queue("small").consume()) {
+      seen.push(delivery.text());
+      acks.push(delivery.ack());
+      if (seen.length === count) break;
+    }
+  };
+  await cluster.fastForward(consume());
   await Promise.all(acks);
   assertEquals(seen, messages.map(({ body }) => body), "in order, each once");
   await hasHad(client, "small", count);

@@ -293,7 +293,8 @@ Deno.test("HTTP requests are limited by the user's permissions", async () => {
   await using node = await HttpNode.start();
   const status = async (what: string, token?: unknown, body?: HttpRequestOptions["body"]) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    const response = await node.ask(what, { headers, body });
+    // The node delays its response to an unknown token.
+    const response = await node.cluster.advanceDuring(node.ask(what, { headers, body }));
     await response.body?.cancel();
     return response.status;
   };

@@ -196,7 +196,7 @@ Deno.test("explain() reports what blocks a queue, including a shard without a qu
     await consumer.close();
 
     await Promise.all(others.map((id) => cluster.stopNode(id)));
-    const [explanation] = await client.explain("jobs/0/0");
+    const [explanation] = await cluster.advanceDuring(client.explain("jobs/0/0"));
     assertEquals([explanation!.reason, explanation!.shard], ["noQuorum", 0]);
     for (const id of others) assert(explanation!.sentence.includes(`node ${id} (`));
     assert(explanation!.sentence.endsWith(" unreachable"), explanation!.sentence);

@@ -24,7 +24,9 @@ const secured = { peerSecret, adminTokenHash: hashToken("admin") };
 async function untilSecured(cluster: TestCluster): Promise<string> {
   await using admin = await connect(cluster.server(1), { token: "admin" });
   await until("there is a list", async () => (await admin.cluster.nodes()).length > 0);
-  await until("there is an admin", async () => (await admin.users.list()).length > 0);
+  await cluster.advanceDuring(
+    until("there is an admin", async () => (await admin.users.list()).length > 0),
+  );
   return (await admin.cluster.nodes())[2]!.peerAddress;
 }
 

@@ -72,7 +72,7 @@ Deno.test("a receiver gets the messages of partitions that another client has ad
   );
   const startMs = cluster.now();
   for (let left = 16; left > 0;) {
-    const messages = await cluster.advanceDuring(jobs.receive({ max: 16, waitMs: 60_000 }));
+    const messages = await cluster.fastForward(jobs.receive({ max: 16, waitMs: 60_000 }));
     assert(messages.length > 0, `${left} messages were not received`);
     await jobs.settle(messages.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
     left -= messages.length;

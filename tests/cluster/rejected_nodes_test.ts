@@ -6,10 +6,12 @@ import {
   createAuthority,
   createCertificate,
 } from "../../cli/node/certificates.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { until } from "../waiting.ts";
+import { ClusterClock } from "./cluster_clock.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -138,7 +140,9 @@ for (const { why, settings, members = () => ({}), said, saidBySecond = said } of
     const secured = await settings(hosts);
     const enough = new AbortController();
     const reasons: string[][] = [[], []];
-    const directories = await Promise.all(hosts.map(() => Deno.makeTempDir()));
+    const testClock = new ClusterClock(Date.now());
+    testClock.ignoreStalls();
+    const clock = testClock.forNode;
     const nodes = hosts.map((hostname, i) => {
       const log = {
         ...silentLogger,
@@ -149,22 +153,29 @@ for (const { why, settings, members = () => ({}), said, saidBySecond = said } of
       const config: NodeConfig = {
         nodeId: i + 1,
         cluster,
-        dataDirectory: directories[i]!,
+        dataDirectory: "/data",
         listen: { hostname, port: 0 },
         peerListen: cluster[i]!.peerAddress,
         log,
         ...secured[i],
         ...(i === 1 && members(cluster)),
       };
-      return startNode(config, denoNodeRuntime(), enough.signal).catch(() => {});
+      const files = new SimulatedDisk({ clock, random: Math.random });
+      return startNode(config, { ...denoNodeRuntime(), clock, files }, enough.signal).catch(
+        () => {},
+      );
     });
     const isSaid = () =>
       reasons[0]!.some((reason) => said.test(reason)) &&
       reasons[1]!.some((reason) => saidBySecond.test(reason));
-    await until("both logs say why", isSaid).catch((error) => {
+    await until("both logs say why", () => {
+      // A node reports a failed dial only after a grace period.
+      testClock.jump(100);
+      return isSaid();
+    }).catch((error) => {
       throw new Error(JSON.stringify(reasons), { cause: error });
     }).finally(() => enough.abort());
     await Promise.all(nodes);
-    for (const directory of directories) await Deno.remove(directory, { recursive: true });
+    await testClock.close();
   });
 }

@@ -142,7 +142,7 @@ for (const [rows, requestOf] of Object.entries(WAITS)) {
       send(requestOf(partitionId, id)).catch((error) => errors.push(error.message));
     const waits = Array.from({ length: 2 * ROWS }, (_, id) => wait(large, id));
     await until("the excess is rejected", () => errors.length >= 2 * ROWS - SHARE);
-    await cluster.advanceDuring(Promise.all([...waits, wait(small, 2 * ROWS)]));
+    await cluster.fastForward(Promise.all([...waits, wait(small, 2 * ROWS)]));
     assertEquals(errors.length, 2 * ROWS - SHARE);
     for (const error of errors) {
       assertStringIncludes(error, `Queue "large" has reached its share of the shard's ${rows}`);

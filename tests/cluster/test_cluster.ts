@@ -46,6 +46,9 @@ const STEP_MS = 50;
 /** A single node has no elections. Its clients only have to keep their sessions. */
 const SINGLE_NODE_STEP_MS = 500;
 
+/** How far `fastForward()` moves the clock between two pauses. */
+const FAST_FORWARD_MS = 1_000;
+
 /**
  * An election timeout of 2 to 4 s, for nodes on the system clock. They share one thread, so on a
  * busy machine a heartbeat round can exceed the default, and then no leader lasts. A node that
@@ -249,6 +252,23 @@ export class TestCluster implements AsyncDisposable {
     const settle = () => isSettled = true;
     operation.then(settle, settle);
     await this.advanceUntil("the operation has ended", () => isSettled, stepMs);
+    return await operation;
+  }
+
+  /**
+   * Like `advanceDuring()`, with the same steps, but hardly pauses between them. For operations that
+   * wait for many seconds, and use neither sockets nor the system clock.
+   */
+  async fastForward<T>(operation: PromiseLike<T>): Promise<T> {
+    let isSettled = false;
+    const settle = () => isSettled = true;
+    operation.then(settle, settle);
+    await until("the operation has ended", async () => {
+      for (let ms = 0; !isSettled && ms < FAST_FORWARD_MS; ms += STEP_MS) {
+        await this.advance(STEP_MS);
+      }
+      return isSettled;
+    });
     return await operation;
   }
 

@@ -54,7 +54,7 @@ Deno.test("retries that fill memory slow deliveries down, until the consumer suc
     await settleAll(queue, "nack");
   }
   await assertBelow(client, 1.15);
-  await cluster.advanceDuring(queue.work(() => {}, { maxJobs: 5_000, concurrency: 100 }));
+  await cluster.fastForward(queue.work(() => {}, { maxJobs: 5_000, concurrency: 100 }));
   assertEquals((await queue.info()).acked, 5_000);
 });
 

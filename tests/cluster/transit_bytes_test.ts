@@ -18,7 +18,7 @@ async function inTransitTo(queue: Queue): Promise<number> {
 }
 
 async function drain(cluster: TestCluster, queue: Queue, maxJobs: number): Promise<void> {
-  const { acked } = await cluster.advanceDuring(queue.work(() => {}, { maxJobs }));
+  const { acked } = await cluster.fastForward(queue.work(() => {}, { maxJobs }));
   assertEquals(acked, maxJobs);
 }
 
@@ -39,8 +39,8 @@ Deno.test("acks wait once the bytes in transit to their target reach its share",
   // The client sends these two as one command.
   const [first, second] = [await next(), await next()];
   const waiting = assertRejects(() => first.ack(to("full")), Error, '"full" is full or slow: 10 ');
-  await second.ack(to("healthy"));
-  await cluster.advanceDuring(waiting);
+  await cluster.fastForward(second.ack(to("healthy")));
+  await cluster.fastForward(waiting);
   assertEquals(await inTransitTo(full), 10);
 
   const last = (await next()).ack(to("full"));
@@ -121,7 +121,7 @@ Deno.test("publishers that keep a cycle of acks full do not make it stop", async
       if (++steps === 150) stop.abort();
     }, { concurrency: 1, signal: stop.signal })
   );
-  const results = await cluster.advanceDuring(Promise.all(workers));
+  const results = await cluster.fastForward(Promise.all(workers));
   isDone = true;
   await cluster.advanceDuring(publishing);
   assert(steps >= 150 && published >= 8, `${steps} steps, ${published} messages`);

@@ -216,7 +216,7 @@ Deno.test("on a cluster with users, health details and metrics require the monit
 
   for (const path of ["/metrics", "/metrics/detailed?queue=*", "/metrics/targets"]) {
     assertEquals((await port.get(path)).status, 401);
-    assertEquals((await port.get(path, "wrong")).status, 401);
+    assertEquals((await cluster.advanceDuring(port.get(path, "wrong"))).status, 401);
     assertEquals((await port.get(path, worker)).status, 403);
     assertEquals((await port.get(path, watcher)).status, 200);
   }
