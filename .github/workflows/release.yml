@@ -1,6 +1,6 @@
 # Publishes a version when its tag is pushed:
 #   deno task release --keep-client && git add packaging/released && git commit
-#   git tag v0.6.0 && git push origin v0.6.0
+#   git tag v0.7.0 && git push origin v0.7.0
 name: release
 on:
   push:

@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (186383a31c48206d).
+# Generated from deploy/helm/flowmq by `deno task manifest` (cca721834538929d).
 ---
 apiVersion: v1
 kind: Service
@@ -183,7 +183,7 @@ spec:
             matchLabels: { app: flowmq }
       containers:
         - name: flowmq
-          image: ghcr.io/OWNER/NAME:0.6.0
+          image: ghcr.io/OWNER/NAME:0.7.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -4,4 +4,4 @@
  * @module
  */
 
-export const version = "0.6.0";
+export const version = "0.7.0";

@@ -52,7 +52,7 @@ async function installFromRelease(shell: Shell, home: string): Promise<void> {
   );
   const release = `http://127.0.0.1:${server.addr.port}`;
   await shell.output(
-    `npm install -g --prefix=global --allow-remote=root ${release}/flowmq-flowmq-0.6.0.tgz`,
+    `npm install -g --prefix=global --allow-remote=root ${release}/flowmq-flowmq-0.7.0.tgz`,
     longSeconds,
   );
   await shell.output("global/bin/flowmq version", longSeconds);
