@@ -27,7 +27,7 @@ Deno.test("mutants have unique names, and modify shipped code", () => {
     assertEquals(foundBy !== "cluster" && foundBy !== "amqp", why !== undefined, name);
     assert(needs === undefined || foundBy === "cluster", name);
     for (const { file } of edits) {
-      assert(/^(raft|storage|server|lib|client|cli)\/[a-z_0-9/]+\.ts$/.test(file), file);
+      assert(/^(raft|format|storage|server|lib|client|cli)\/[a-z_0-9/]+\.ts$/.test(file), file);
       assert(!/_test\.ts$|\/_/.test(file), file);
     }
   }

@@ -23,10 +23,9 @@ export type RunSize = "quick" | "full";
 
 /** The seconds of the longer files, for a checkout that has not recorded any times yet. */
 const DEFAULTS_PATH = `${repositoryRoot}tests/runner/default_times.json`;
-const DEFAULTS_MS_MIN = 1_000;
 
 /** The estimate for a file without a recorded or default time. */
-const TYPICAL_MS = 150;
+const TYPICAL_MS = 100;
 
 /** A file that takes this part of a process's time is too long to stay with its neighbors. */
 const LONG_FILE_SHARE = 0.1;
@@ -47,15 +46,16 @@ export function recordTimes(size: RunSize, times: FileTimes): void {
   Deno.renameSync(`${path}.${Deno.pid}`, path);
 }
 
-/** Replaces the default times with the recorded ones, where there are any. */
-export function saveDefaultTimes(size: RunSize): void {
+/** Replaces the default times of the files that have just run. */
+export function saveDefaultTimes(size: RunSize, times: FileTimes): void {
   const defaults = readJson<Record<string, number>>(DEFAULTS_PATH);
-  const estimateMs = timeEstimator(size);
-  const files = Object.keys({ ...defaults[size], ...readJson(recordPath(size)) }).sort()
-    .filter((file) => exists(repositoryRoot + file) && estimateMs(file) >= DEFAULTS_MS_MIN);
-  defaults[size] = Object.fromEntries(
-    files.map((file) => [file, Math.round(estimateMs(file) / 1_000)]),
-  );
+  const seconds = { ...defaults[size] };
+  for (const [file, { wallMs }] of Object.entries(times)) {
+    seconds[file] = Math.round(wallMs / 1_000);
+  }
+  const kept = Object.entries(seconds)
+    .filter(([file, seconds]) => seconds > 0 && exists(repositoryRoot + file)).sort();
+  defaults[size] = Object.fromEntries(kept);
   Deno.writeTextFileSync(DEFAULTS_PATH, `${JSON.stringify(defaults, null, 2)}\n`);
 }
 

@@ -125,7 +125,7 @@ async function main(): Promise<number> {
   const times: FileTimes = Object.assign({}, ...results.map((result) => result.times));
   // These flags run only a part of each file, or repeat it.
   if (!flags.some((flag) => /^--(filter|repeats)/.test(flag))) recordTimes(size, times);
-  if (Deno.args.includes("--save-times")) saveDefaultTimes(size);
+  if (Deno.args.includes("--save-times")) saveDefaultTimes(size, times);
   const slowest = Deno.args.find((arg) => arg.startsWith("--slowest"));
   if (slowest !== undefined) {
     console.log(["", ...slowestFiles(times, Number(slowest.split("=")[1] ?? 20))].join("\n"));

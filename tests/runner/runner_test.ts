@@ -5,7 +5,14 @@ import { withDirectory } from "../../cli/_testing.ts";
 import { balance, slowestFiles } from "./file_times.ts";
 import { type GroupResult, runFiles, summarize } from "./group.ts";
 import { QuietOutput } from "./quiet_output.ts";
-import { isInQuickRun, isInSlowRun, isTestFile, listFiles, SLOW_TESTS } from "./test_files.ts";
+import {
+  isInQuickRun,
+  isInSlowRun,
+  isTestFile,
+  isWithin,
+  listFiles,
+  SLOW_TESTS,
+} from "./test_files.ts";
 
 /** Runs a test file as the runner does. */
 async function run(source: string, print = (_line: string) => {}): Promise<GroupResult> {
@@ -97,7 +104,7 @@ Deno.test("a run without tests fails", () => {
 Deno.test("every test file is in a run, and the quick run covers every folder", () => {
   const tests = listFiles().filter(isTestFile);
   assertEquals(tests.filter((file) => !isInQuickRun(file) && !isInSlowRun(file)), []);
-  assertEquals(SLOW_TESTS.filter((file) => !tests.includes(file)), []);
+  assertEquals(SLOW_TESTS.filter((path) => !tests.some((file) => isWithin(file, [path]))), []);
   const folders = (files: string[]) => new Set(files.map((file) => file.split("/")[0]));
   assertEquals(folders(tests.filter(isInQuickRun)), folders(tests));
   assert(

@@ -20,9 +20,9 @@ export const SEPARATE_SUITES: readonly string[] = [
   "tests/sqs",
 ];
 
-/** Test files that take too long for `deno task test`. */
+/** Test files and folders that take too long for `deno task test`. `--slowest` finds candidates. */
 export const SLOW_TESTS: readonly string[] = [
-  // These start compilers, servers or the program from its sources.
+  // These start compilers, servers, scripts or the program from its sources.
   "cli/process_test.ts",
   "deploy/deploy_test.ts",
   "server/ports/http/module/mod_test.ts",
@@ -30,11 +30,15 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/examples_test.ts",
   "tests/cluster/url_import_test.ts",
   "tests/doc_samples_test.ts",
+  "tests/dedup/heap_test.ts",
+  "tests/gate/gate_test.ts",
+  "tests/gate/inputs_test.ts",
   "tests/memory/estimates_test.ts",
-  "tests/packaging/public_types_test.ts",
-  "tests/packaging/systemd_test.ts",
+  "tests/packaging",
+  "tests/runtime_contract/contract_test.ts",
+  "tests/simulation/seed_thread_test.ts",
   // These start many threads, or restart whole clusters on real disks.
-  "server/broker/recovery/every_command_test.ts",
+  "server/broker/recovery/command_repair_test.ts",
   "server/broker/recovery/recover_node_test.ts",
   "cli/commands/cluster/cluster_recover_test.ts",
   "tests/cluster/file_damage_test.ts",
@@ -57,17 +61,53 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/backup/in_transit_test.ts",
   "cli/backup/round_trip_test.ts",
   "tests/cluster/redrives_test.ts",
-  // These simulate whole clusters for a long time, as `test:sim` does.
-  "tests/simulation/scenarios/amqp_faults_test.ts",
-  "tests/simulation/scenarios/backup_test.ts",
-  "tests/simulation/scenarios/clock_test.ts",
-  "tests/simulation/scenarios/amqp_test.ts",
-  "tests/simulation/scenarios/client_test.ts",
-  "tests/simulation/scenarios/lost_majority_test.ts",
-  "tests/simulation/scenarios/members_test.ts",
-  "tests/simulation/scenarios/rollback_test.ts",
-  "tests/simulation/scenarios/trend_test.ts",
-  "tests/simulation/scenarios/unused_queue_test.ts",
+  // These try every crash point, every corrupt byte or many generated inputs.
+  "cli/definitions/plan_test.ts",
+  "cli/definitions/rabbitmq/later_queues_test.ts",
+  "cli/definitions/rabbitmq/permissions_test.ts",
+  "server/broker/backup/backup_file_test.ts",
+  "server/broker/recovery/recover_crash_test.ts",
+  "server/broker/snapshots/snapshot_test.ts",
+  // These run long scenarios on nodes, with a second of CPU time or several of waiting.
+  "cli/backup/restore_test.ts",
+  "cli/commands/cluster/cluster_members_test.ts",
+  "cli/commands/cluster/definitions_test.ts",
+  "cli/commands/log_commands_test.ts",
+  "cli/commands/permissions_test.ts",
+  "cli/commands/queue/sub_exec_test.ts",
+  "cli/commands/untrusted_text_test.ts",
+  "cli/migrate/migrate_test.ts",
+  "cli/workers/shell_job_test.ts",
+  "server/broker/recovery/quarantine_test.ts",
+  "server/broker/restore/restoration_test.ts",
+  "server/broker/snapshots/snapshot_transfer_test.ts",
+  "server/ports/http/common/line_results_test.ts",
+  "server/ports/http/health/health_test.ts",
+  "tests/cluster/add_shards_test.ts",
+  "tests/cluster/amqp_connection_test.ts",
+  "tests/cluster/amqp_consume_test.ts",
+  "tests/cluster/audit_test.ts",
+  "tests/cluster/connection_quotas_test.ts",
+  "tests/cluster/connections_test.ts",
+  "tests/cluster/database_outbox_test.ts",
+  "tests/cluster/failed_jobs_test.ts",
+  "tests/cluster/http_requests_test.ts",
+  "tests/cluster/inspection_test.ts",
+  "tests/cluster/moving_test.ts",
+  "tests/cluster/peer_login_test.ts",
+  "tests/cluster/permissions_test.ts",
+  "tests/cluster/restore_test.ts",
+  "tests/cluster/scattered_reads_test.ts",
+  "tests/cluster/sqs_access_test.ts",
+  "tests/cluster/sqs_queues_test.ts",
+  "tests/cluster/throttles_test.ts",
+  "tests/cluster/transit_bytes_test.ts",
+  "tests/cluster/transit_test.ts",
+  "tests/cluster/users_test.ts",
+  "tests/cluster/verdicts_test.ts",
+  // These simulate whole clusters, as `test:sim` does.
+  "tests/random",
+  "tests/simulation/scenarios",
   "tests/simulation/simulation_test.ts",
 ];
 
@@ -104,7 +144,7 @@ export function hasExamples(path: string): boolean {
  * isolate for each.
  */
 export function isInQuickRun(path: string): boolean {
-  return isTestFile(path) && !SLOW_TESTS.includes(path);
+  return isTestFile(path) && !isWithin(path, SLOW_TESTS);
 }
 
 /** Whether `deno task test:slow` runs a file, or the full version of a search in it. */
