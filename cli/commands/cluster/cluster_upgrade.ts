@@ -70,8 +70,9 @@ const clusterUpgradeCheck = clusterCommand({
     const [before, newest] = LEVEL_VERSIONS.slice(-2);
     if (old.some((one) => compareVersions(one, newest!) < 0)) {
       notes.push(
-        `Once all nodes run ${version}, a downgrade is impossible. With --hold-upgrade on one ` +
-          `node, all can be downgraded to ${before} until flowmq cluster upgrade finish.`,
+        `Once all nodes run ${newest} or later, a downgrade to an earlier version is impossible. ` +
+          `With --hold-upgrade on one node, all can be downgraded to ${before} until ` +
+          "flowmq cluster upgrade finish.",
       );
     }
     if (old.length > 0 && isUnavailableDuringRestart(health)) {

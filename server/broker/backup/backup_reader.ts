@@ -259,7 +259,7 @@ class BlockReader {
       );
     }
     // An older command can back up a newer cluster, so `program` may be unable to read the file.
-    // Each minor version adds a level.
+    // A minor version adds at most one level, so no earlier version can have this one.
     if (head.level > FEATURE_LEVEL) {
       throw new BackupFileError(
         `Cannot read ${this.#name}: it is from a cluster at feature level ${head.level}. ` +

@@ -126,11 +126,11 @@ export interface NodeConfig {
   /** The memory that the process may use: see `memory_budgets.ts`. @default {that of the runtime} */
   readonly memoryLimitBytes?: number;
   /**
-   * Keeps the cluster at the previous release's feature level until a client calls `finishUpgrade`.
+   * Keeps the cluster at the previous feature level until a client calls `finishUpgrade`.
    * One node is enough. It does not lower a level that the log already has.
    */
   readonly holdsUpgrade?: boolean;
-  /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {that of the previous release} */
+  /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {the previous level} */
   readonly heldLevel?: number;
   readonly raft?: Partial<RaftTimings>;
   readonly limits?: Partial<ShardLimits>;

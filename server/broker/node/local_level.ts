@@ -22,7 +22,7 @@ export class LocalLevel {
   /**
    * @param holds Whether this node defers finalization of an upgrade.
    * @param levels The applied feature levels of its shards.
-   * @param heldLevel The level to stay at, if not that of the previous release.
+   * @param heldLevel The level to stay at, if not the previous one.
    */
   constructor(holds: boolean, levels: () => Iterable<number>, heldLevel?: number) {
     this.#holds = holds;
