@@ -35,7 +35,12 @@ const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliver
   maxReadyBytes maxPriority resultTtl maxResultBytes rateBurst maxConcurrency
   singleActiveConsumer deadLetterTopic deadLetterForward deadLetterRoutingKey
   discardDeadLetters deadLetterOverflow autoDelete retroactiveTtl
-  retroactiveDelay purgeDeduplication maxResults deletionProtection`;
+  retroactiveDelay purgeDeduplication maxResults deletionProtection keyHeader
+  uniqueHeader`;
+
+const rabbitmq = "rabbitmqPassword rabbitmqPasswordFile rabbitmqCa";
+
+const userLimits = "maxConnections maxChannels maxConsumers";
 
 /** The flags that have a variable, by released command. An omitted command has those of `cluster`. */
 const released = keysByCommand({
@@ -48,7 +53,7 @@ const released = keysByCommand({
     debounceMax failWhenFull jobId`,
   "sub": `${cluster} exec concurrency count noWait failEmpty raw prefetch partitions
     noAck reject nack release delay lease postSecret postSecretFile postHeader
-    postHeaderFile postCa grace reply exclusive`,
+    postHeaderFile postCa grace reply exclusive cooldown`,
   "request": `${cluster} key header lines whole noCreate`,
   "import": `${cluster} noCreate`,
   "queue add": `${cluster} ${queueSettings}`,
@@ -56,6 +61,7 @@ const released = keysByCommand({
   "queue ls": `${cluster} tag`,
   "queue move": `${cluster} shards all cancel`,
   "queue purge": `${cluster} leased corrupt`,
+  "queue cooldown": `${cluster} for lift`,
   "queue dlq ls": `${cluster} limit`,
   "queue dlq redrive": `${cluster} limit to background reason`,
   "queue peek": `${cluster} count state key partition offset from to long`,
@@ -70,12 +76,14 @@ const released = keysByCommand({
   "topic unsubscribe": `${cluster} routingKey pattern match name`,
   "topic route": `${cluster} routingKey`,
   "msg get": `${cluster} raw`,
-  "job wait": `${cluster} maxWait`,
+  "job wait": `${cluster} maxWait newerThan`,
   "batch create": `${cluster} onFailure expiresIn`,
   "batch ls": `${cluster} unfinished`,
   "batch members": `${cluster} after`,
-  "policy set": `${cluster} local default maxQueues`,
-  "definitions apply": `${cluster} lockTimeout`,
+  "policy set": `${cluster} local default maxQueues memoryQuota maxMemory diskQuota maxDisk`,
+  "definitions diff": `${cluster} ${rabbitmq} strict`,
+  "definitions apply": `${cluster} ${rabbitmq} strict lockTimeout`,
+  "migrate": `${cluster} ${rabbitmq} definitions delayQueue follow`,
   "connection ls": `${cluster} user protocol`,
   "cluster drain": `${cluster} end`,
   "cluster edit": `${cluster} shards`,
@@ -88,8 +96,8 @@ const released = keysByCommand({
   "secure renew": "out json",
   "secure join-token": `${cluster} uses`,
   "secure admin": "data timeout json",
-  "user add": `${cluster} allow label ends sqs`,
-  "user edit": `${cluster} allow`,
+  "user add": `${cluster} ${userLimits} allow label ends sqs`,
+  "user edit": `${cluster} ${userLimits} allow`,
   "token add": `${cluster} label ends sqs`,
   "log inspect": "json",
   "log verify": "json",

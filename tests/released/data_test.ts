@@ -4,8 +4,9 @@
  * @module
  */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { Client, Delivery, PeekedMessage, QueueReport } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { FEATURE_LEVEL } from "../../format/feature_level.ts";
+import type { Client, Delivery, PeekedMessage, Queue, QueueReport } from "../../mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { longSeconds } from "../process/shell.ts";
 import { until } from "../waiting.ts";
@@ -114,6 +115,55 @@ async function fillTopicsAndJobs(
   };
 }
 
+/** A restore shifts all timers, so the ends are relative to the queue's delayed message. */
+async function cooldownsOf(queue: Queue): Promise<object[]> {
+  const [delayed] = await Array.fromAsync(queue.peek({ state: "delayed" }));
+  const { cooldowns } = await queue.cooldowns();
+  return cooldowns.map(({ key, untilMs }) => ({ key, earlierMs: delayed!.dueAtMs! - untilMs }));
+}
+
+/**
+ * Creates the state of jobs that 0.6.0 introduced: the checkpoints of a waiting job and of a dead
+ * letter, and the cooldowns of a key and of a queue. Does nothing for an earlier release.
+ *
+ * @returns A function that checks this state, and consumes the jobs.
+ */
+async function fillCheckpointsAndCooldowns(
+  release: Release,
+  client: Client,
+): Promise<(client: Client) => Promise<void>> {
+  if (!isAtLeast(release, "0.6.0")) return () => Promise.resolve();
+  const imports = client.queue("imports");
+  await imports.publishBatch([{ body: "rejected" }, { body: "released" }]);
+  await imports.work(async (job) => {
+    await job.saveCheckpoint({ of: job.text() });
+    await (job.text() === "rejected" ? job.reject("no good") : job.release());
+  }, { concurrency: 1, maxJobs: 2 });
+  await until("the dead letter is there", async () => (await imports.deadLetters()).length === 1);
+
+  await client.createQueue("hooks", { fairKeys: true });
+  const hooks = client.queue("hooks");
+  await hooks.publishBatch(["limited", "other"].map((key) => ({ key, body: key })));
+  await hooks.cooldown({ key: "limited", forMs: dayMs / 2 });
+  await hooks.cooldown({ forMs: dayMs / 4 });
+  await hooks.publish("delayed", { delayMs: dayMs });
+  const cooldowns = await cooldownsOf(hooks);
+  assertEquals(cooldowns.length, 2);
+
+  return async (client) => {
+    const [imports, hooks] = [client.queue("imports"), client.queue("hooks")];
+    assertEquals(await imports.redrive(), 1);
+    const checkpoints: unknown[] = [];
+    await imports.work((job) => void checkpoints.push(job.checkpoint), {
+      concurrency: 1,
+      maxJobs: 2,
+    });
+    assertEquals(checkpoints, [{ of: "released" }, { of: "rejected" }]);
+    assertEquals(await cooldownsOf(hooks), cooldowns);
+    assertEquals(await hooks.receive({ waitMs: 0 }), []);
+  };
+}
+
 /** All observable state that does not change by itself. */
 async function contentsOf(client: Client): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};
@@ -174,6 +224,7 @@ for (const release of releases) {
       const client = await test.connect("released", { sessionTimeoutMs: dayMs }, connect);
       const held = await fill(client);
       const topicsAndJobsOf = await fillTopicsAndJobs(release, client);
+      const assertJobsResume = await fillCheckpointsAndCooldowns(release, client);
       await untilRewritten(test, client);
       const before = await contentsOf(client);
       const topicsAndJobs = await topicsAndJobsOf(client);
@@ -200,6 +251,7 @@ for (const release of releases) {
 
       // State that no listing shows is preserved too.
       await held.ack();
+      await assertJobsResume(client);
       const plain = client.queue("plain");
       const again = await plain.publish("another body", { key: "a key", unique: "only once" });
       assert(again.duplicate, "a message that is unique was there");
@@ -209,6 +261,38 @@ for (const release of releases) {
       const { acked } = await remembered.info();
       assertEquals((await remembered.replay({ since: 0 })).count, acked);
       await test.shell.output(`flowmq log verify ${node.settings.dataDirectory}`);
+    },
+  );
+}
+
+// Quarantines were introduced in 0.6.0.
+for (const release of releases.filter((release) => isAtLeast(release, "0.6.0"))) {
+  const versions = new Versions(release);
+  processTest(
+    `a partition that ${release.version} has quarantined stays frozen, and resumes with its messages`,
+    { nodes: 1, adapt: versions.adapt },
+    async (test) => {
+      const node = test.cluster.node(1);
+      const client = await test.connect("released", {}, (await release.client()).connect);
+      const { id, shard } = (await client.createQueue("jobs")).partitions[0]!;
+      const source = client.queue("jobs");
+      await source.publish("kept");
+      const { index, term } = await source.publish("skipped");
+      await test.closeClients(100);
+      await node.kill();
+      await test.shell.output(
+        `${shellCommandOf(release)} log skip ${node.settings.dataDirectory} --shard ${shard} ` +
+          `--index ${index} --term ${term} --quarantine ${id} --force`,
+      );
+
+      versions.set(1, "today");
+      await node.start();
+      const jobs = (await test.connect("current")).queue("jobs");
+      await assertRejects(() => jobs.purge(), Error, "quarantine");
+      await test.shell.output(`flowmq quarantine lift --shard ${shard}`);
+      // The skipped publish keeps its offset.
+      assertEquals((await jobs.publish("later")).offset, 2);
+      assertEquals(await Array.fromAsync(jobs.peek(), (one) => one.text()), ["kept", "later"]);
     },
   );
 }
@@ -250,6 +334,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await fill(source);
       const topicsAndJobsOf = await fillTopicsAndJobs(release, source);
       const topicsAndJobs = await topicsAndJobsOf(source);
+      const assertJobsResume = await fillCheckpointsAndCooldowns(release, source);
       const before = await restorableContentsOf(source);
       // The copy stays in transit, because its target is at its byte limit.
       await source.createQueue("full", { maxBytes: 1 });
@@ -275,6 +360,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       const arrived = await Array.fromAsync(target.queue("full").peek(), (one) => one.text());
       assertEquals(arrived, ["first", "in transit"]);
       assertEquals(await topicsAndJobsOf(target), topicsAndJobs);
+      await assertJobsResume(target);
       assertEquals((await target.users.list()).map(({ name }) => name), ["ann"]);
       const again = await target.queue("plain")
         .publish("another body", { key: "a key", unique: "only once" });
@@ -283,6 +369,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq topic add news`);
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq backup new.backup`);
       const check = `${released} backup check new.backup 2>&1`;
+      if (release.level === FEATURE_LEVEL) return void await test.shell.output(check);
       // A release rejects a backup of a higher feature level, instead of misreading its state.
       assertMatch(await test.shell.output(`! ${check}`), /use that version(, or a| or) later/i);
     },

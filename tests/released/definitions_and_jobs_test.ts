@@ -1,6 +1,7 @@
 /**
  * The state that 0.5.0 introduced survives an upgrade and a restore: policies, custom job ids,
- * stored results, port settings, passwords and deletion protection. Its definitions files still apply.
+ * stored results, port settings, passwords and deletion protection. So do the quotas, user limits
+ * and key headers of 0.6.0. The definitions files of these releases still apply.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { isAtLeast, releases, shellCommandOf } from "./released_version.ts";
+import { isAtLeast, type Release, releases, shellCommandOf } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 const token = "the-token-of-the-administrator";
@@ -37,6 +38,33 @@ users:
   - { name: ann, allow: [admin], tokens: [{ secret: { env: FLOWMQ_TOKEN } }] }
   - { name: guest, allow: ["manage:local=*", "login=amqp:/"], password: { env: GUEST_PASSWORD } }
 `;
+
+/** The definitions that 0.6.0 introduced. */
+const QUOTAS = {
+  memoryQuotaBytes: 1 << 20,
+  maxMemoryBytes: 8 << 20,
+  diskQuotaBytes: 2 << 20,
+  maxDiskBytes: 64 << 20,
+};
+const USER_LIMITS = { maxConnections: 20, maxChannels: 30, maxConsumers: 40 };
+const KEY_HEADERS = { keyHeader: "customer", uniqueHeader: "event" };
+
+function definitionsFor(release: Release): string {
+  if (!isAtLeast(release, "0.6.0")) return DEFINITIONS;
+  const row = (fields: object): string => `$&  - ${JSON.stringify(fields)}\n`;
+  return DEFINITIONS
+    .replace("policies:\n", row({ name: "tenant", pattern: "tenant.*", ...QUOTAS }))
+    .replace("queues:\n", row({ name: "tenant.events", ...KEY_HEADERS }))
+    .replace("users:\n", row({ name: "limited", allow: ["monitor"], ...USER_LIMITS }));
+}
+
+async function assertLimitsHold(client: Client): Promise<void> {
+  const policies = await client.policies.list();
+  assertObjectMatch(policies.find(({ name }) => name === "tenant")!, QUOTAS);
+  const users = await client.users.list();
+  assertObjectMatch(users.find(({ name }) => name === "limited")!, USER_LIMITS);
+  assertObjectMatch((await client.queue("tenant.events").info()).settings, KEY_HEADERS);
+}
 
 const DEDUPLICATED = { jobId: "waiting", unique: "once", uniqueForMs: 86_400_000 };
 
@@ -104,7 +132,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.5.0")))
         test.connect("admin", { token }, (await release.client()).connect);
 
       const written = `${test.directory}/written.yaml`;
-      await Deno.writeTextFile(written, DEFINITIONS);
+      await Deno.writeTextFile(written, definitionsFor(release));
       await released(`definitions apply ${written}`);
       await declareOverAmqp(amqpUrl);
       const source = await connect();
@@ -134,6 +162,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.5.0")))
         // A difference is a nonzero exit code.
         await today("definitions diff exported.yaml");
         await assertDefinitionsHold(client, amqpUrl);
+        if (isAtLeast(release, "0.6.0")) await assertLimitsHold(client);
         return client;
       }
 

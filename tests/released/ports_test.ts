@@ -7,7 +7,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
-import { LEVEL_VERSIONS } from "../../server/queue/mod.ts";
+import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";
 import { assertAsDeclared, declareAll, replaceTags, tagNames } from "../cluster/port_settings.ts";
 import { repositoryRoot } from "../paths.ts";
@@ -15,7 +15,7 @@ import { processTest } from "../process/process_test_case.ts";
 import { program } from "../process/program.ts";
 import { until } from "../waiting.ts";
 import { commandLineOf } from "./command_line.ts";
-import { isAtLeast, latestRelease, releases } from "./released_version.ts";
+import { isAtLeast, releases } from "./released_version.ts";
 
 function httpAddressOf(clientAddress: string): string {
   return clientAddress.replace(/\d+$/, "7401");
@@ -46,7 +46,7 @@ async function publishAll(http: string, body = "one tea"): Promise<string[]> {
 
 for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
   const hasAmqp = isAtLeast(release, "0.4.0");
-  const level = LEVEL_VERSIONS.indexOf(release.version);
+  const { level } = release;
   let isReleased = true;
   const adapt = (settings: LocalNodeSettings): LocalNodeSettings => ({
     ...settings,
@@ -99,7 +99,8 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await restart("today");
       await replaceTags(client, ports);
       await assertUnchanged();
-      if (release === latestRelease) {
+      // `--hold-upgrade` defers only the newest level.
+      if (level >= FEATURE_LEVEL - 1) {
         await restart("released");
         await assertUnchanged();
         await restart("today");

@@ -9,6 +9,7 @@ import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { compareVersions } from "../../cli/messages/cluster_versions.ts";
 import { v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
 import { exists } from "../../cli/terminal/paths.ts";
+import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import type * as Today from "../../mod.ts";
 import { repositoryRoot } from "../paths.ts";
 import { lock } from "../process/file_lock.ts";
@@ -18,6 +19,8 @@ export type ReleasedClient = typeof Today;
 
 export interface Release {
   readonly version: string;
+  /** The highest feature level that it supports. */
+  readonly level: number;
   /** The source directory, with a trailing slash. */
   readonly root: string;
   /** `flowmq` as it was released. */
@@ -33,6 +36,7 @@ export const releases: readonly Release[] = await Promise.all([
   release("0.3.0", "6a51e9bc"),
   release("0.4.0", "7233b5e9"),
   release("0.5.0", "3622f141"),
+  release("0.6.0", "9edcd38f"),
 ]);
 
 /** The version that differs most from the current one. */
@@ -46,9 +50,14 @@ export function isAtLeast(release: Release, version: string): boolean {
   return compareVersions(release.version, version) >= 0;
 }
 
-/** The path that a source file has in a release. Before 0.6.0, all folders were at the top level. */
+/**
+ * The path that a source file has in a release. Before 0.7.0, `format/` was in `server/queue/`.
+ * Before 0.6.0, the folders of `server/` and `lib/` were at the top level.
+ */
 export function pathIn({ root }: Release, path: string): string {
-  return exists(root + path) ? path : path.replace(/^(lib|server(\/ports)?)\//, "");
+  const nested = path.replace(/^format\//, "server/queue/format/");
+  return [path, nested].find((one) => exists(root + one)) ??
+    nested.replace(/^(lib|server(\/ports)?)\//, "");
 }
 
 /** A release's `flowmq`, quoted for a shell. */
@@ -62,6 +71,7 @@ async function release(version: string, commit: string): Promise<Release> {
   const args = ["run", "--quiet", "--allow-all", v8Flags, config, `${root}main.ts`];
   return {
     version,
+    level: LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0),
     root,
     program: { path: Deno.execPath(), args },
     client: () => import(`file://${root}mod.ts`),

@@ -12,12 +12,13 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
 import type { Command, CommandMeta } from "../../format/commands.ts";
-import { FEATURES } from "../../format/feature_level.ts";
+import { FEATURES, hasFeature } from "../../format/feature_level.ts";
 import type { SnapshotPart } from "../../format/machine_snapshot.ts";
 import { hasQuotas } from "../../format/queue_info.ts";
 import { levelOfSettings, type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { ShardMachine } from "../../server/queue/machine/machine.ts";
 import { hashAll } from "../../server/queue/machine/state_hash.ts";
+import { checkpointBefore, cooldownStep } from "../../server/queue/_model/job_steps.ts";
 import { Model } from "../../server/queue/_model/model.ts";
 import { settings } from "../../server/queue/_model/random_settings.ts";
 import { step } from "../../server/queue/_model/random_steps.ts";
@@ -53,8 +54,8 @@ interface ReleasedRules {
 async function rulesOf(release: Release): Promise<ReleasedRules> {
   const load = (path: string) => import(release.root + pathIn(release, path));
   const { ShardMachine } = await load("server/queue/machine/machine.ts");
-  const { FEATURE_LEVEL: level } = await load("server/queue/format/feature_level.ts");
-  const { queueSettings: fill } = await load("server/queue/format/settings.ts");
+  const { FEATURE_LEVEL: level } = await load("format/feature_level.ts");
+  const { queueSettings: fill } = await load("format/settings.ts");
   const laterNames = new Set(Object.keys(queueSettings())).difference(
     new Set(Object.keys(fill({}))),
   );
@@ -150,9 +151,10 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command !== undefined && !isLater(command, this.#rules)) {
-      this.apply(withoutDebounce(command, this.#rules));
-    }
+    if (command === undefined || isLater(command, this.#rules)) return;
+    const checkpoint = checkpointBefore(command, this.#index);
+    if (checkpoint !== undefined && !isLater(checkpoint, this.#rules)) this.apply(checkpoint);
+    this.apply(withoutDebounce(command, this.#rules));
   }
 
   apply(command: Command): void {
@@ -189,10 +191,13 @@ class Versions {
 for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
   Deno.test(`the same log gives the same state as in version ${release.version}`, async () => {
     const rules = await rulesOf(release);
+    const anyStep = hasFeature(rules.level, "cooldowns")
+      ? fc.oneof({ weight: 15, arbitrary: step }, cooldownStep)
+      : step;
     fc.assert(
       fc.property(
         settings,
-        fc.array(step, { minLength: 60, maxLength: 120 }),
+        fc.array(anyStep, { minLength: 60, maxLength: 120 }),
         (settings, steps) => {
           const versions = new Versions(rules);
           for (const command of setUp(settings)) versions.apply(command);

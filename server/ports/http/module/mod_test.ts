@@ -104,6 +104,8 @@ const releasedSums: Readonly<Record<string, string>> = {
   "0.4.0.d.ts": "5da63bc405d8307099251e702ee66bc7f12d3ef0ff78c24ccc76a0f34969909a",
   "0.5.0.js": "684ce7186169fcf127ad8a3c40f387e7fa4ddc642d982719cd40ee08799ef00b",
   "0.5.0.d.ts": "19e70c95c27e4b07ee6d740109b7df4458cd19bbff4bc9ea4720735c968f3067",
+  "0.6.0.js": "5709e6208beded1db6618e1f71bde5bce08e869b22579d66ec60cc154cdd7858",
+  "0.6.0.d.ts": "a860db0e9bef7960ee9dd7c678212388fd3fe30c2a83e0b704cfc9878a2111b0",
 };
 
 Deno.test("a node serves the client modules of released versions byte for byte", async () => {
