@@ -25,12 +25,14 @@ const { root, version } = latestRelease;
 
 /**
  * The entry points of a node, its ports, its runtime and the commands. Their imports are current too.
- * The released commands cannot read a current node's backups; `programs_test.ts` covers them.
+ * The released commands cannot read the backups of a later level; `programs_test.ts` covers them.
  */
 const PROGRAM_MODULES: readonly string[] = [
   "server/ports/amqp/mod.ts",
   "server/broker/mod.ts",
   "server/broker/node/node.ts",
+  // A test of messages in transit injects a fault into this class.
+  "server/broker/cluster/internal_client.ts",
   "cli/run.ts",
   "cli/terminal/memory_terminal.ts",
   "cli/terminal/stepped_clock.ts",
@@ -39,6 +41,16 @@ const PROGRAM_MODULES: readonly string[] = [
   "server/ports/http/mod.ts",
   "lib/runtime/memory/disk.ts",
   "lib/runtime/platforms/deno_node_runtime.ts",
+];
+
+/** These run although the release counts them as slow: they check the limits that programs meet. */
+const INCLUDED_SLOW_TESTS: readonly string[] = [
+  "tests/cluster/admission_test.ts",
+  "tests/cluster/disk_shares_test.ts",
+  "tests/cluster/memory_limit_test.ts",
+  "tests/cluster/port_buffers_test.ts",
+  "tests/cluster/redrives_test.ts",
+  "tests/cluster/tenant_shares_test.ts",
 ];
 
 /** Each process loads both versions, so more of them would only cost CPU time. */
@@ -73,13 +85,13 @@ function needsReleasedNode(file: string): boolean {
   });
 }
 
-/** The client tests and end-to-end tests in the release's `deno task test` that start a node. */
+/** The release's client tests and end-to-end tests that start a node, without most slow ones. */
 async function clientTestFiles(): Promise<string[]> {
   const { listFiles, isInQuickRun }: typeof TestFiles = await import(
     `file://${root}tests/runner/test_files.ts`
   );
   return [...listFiles("client/"), ...listFiles("tests/cluster/")]
-    .filter(isInQuickRun)
+    .filter((file) => isInQuickRun(file) || INCLUDED_SLOW_TESTS.includes(file))
     .filter((file) => {
       const testCode = [...moduleGraphOf(file)].filter((path) => path.startsWith("tests/cluster/"));
       return testCode.includes("tests/cluster/test_cluster.ts") &&

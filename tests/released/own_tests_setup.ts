@@ -10,7 +10,6 @@ import { stripVTControlCharacters } from "node:util";
 import { version } from "../../format/release/version.ts";
 import { Client } from "../../client/client.ts";
 import type * as HttpPort from "../cluster/http_port.ts";
-import type * as Cluster from "../cluster/test_cluster.ts";
 import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";
 
 type TestBody = Deno.TestDefinition["fn"];
@@ -21,14 +20,6 @@ type TestBody = Deno.TestDefinition["fn"];
  */
 const RACY_TEST =
   "deleted results in the active segments of idle shards are reclaimed on every node";
-
-/**
- * This test gives a node two seconds to read 60 MB, but in four jumps of its clock. A node that
- * pauses between reads needs more turns of its event loop, so the same time passes in small steps.
- */
-const JUMPING_TEST =
-  "AMQP consumers that do not read stay within the buffers, and are not disconnected";
-const SMALL_STEP_MS = 2;
 
 /** The rejections that no test has handled yet. */
 const unhandled = new Map<Promise<unknown>, unknown>();
@@ -51,26 +42,6 @@ function catchingExpected(name: string, body: TestBody): TestBody {
   };
 }
 
-function withSmallSteps(body: TestBody): TestBody {
-  return async (context) => {
-    const { latestRelease: { root } } = await import("./released_version.ts");
-    const { TestCluster: { prototype } }: typeof Cluster = await import(
-      `file://${root}tests/cluster/test_cluster.ts`
-    );
-    const { advance } = prototype;
-    prototype.advance = async function (ms: number): Promise<void> {
-      for (let leftMs = ms; leftMs > 0; leftMs -= SMALL_STEP_MS) {
-        await advance.call(this, Math.min(leftMs, SMALL_STEP_MS));
-      }
-    };
-    try {
-      await body(context);
-    } finally {
-      prototype.advance = advance;
-    }
-  };
-}
-
 /** Wraps `Deno.test` or `step`, which take a name, options and a function, each of them optional. */
 function withExpectations<T extends (definition: Deno.TestDefinition) => unknown>(register: T): T {
   return new Proxy(register, {
@@ -80,8 +51,7 @@ function withExpectations<T extends (definition: Deno.TestDefinition) => unknown
       );
       const { fn, name = fn.name, ...options } = Object.assign({}, ...parts);
       if (name === RACY_TEST) options.retry = 3;
-      const body = name === JUMPING_TEST ? withSmallSteps(fn) : fn;
-      return target({ ...options, name, fn: catchingExpected(name, body) });
+      return target({ ...options, name, fn: catchingExpected(name, fn) });
     },
   });
 }
