@@ -6,6 +6,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
+import { dirname } from "node:path";
 import type { Command } from "../../cli/flags/command.ts";
 import { clusterFlags } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
@@ -66,6 +67,24 @@ async function exportsOf(module: string): Promise<Declaration[]> {
   });
 }
 
+/**
+ * Copies the client of a version with `@ts-nocheck` in each file, and returns the copy of `mod.ts`.
+ * The compiler then resolves its types, but skips its function bodies, which would take most of the
+ * time. `deno task check` covers those.
+ */
+async function uncheckedCopyOf(root: string, target: string): Promise<string> {
+  const { success, text } = await deno("info", "--json", "--config=deno.json", `${root}mod.ts`);
+  assert(success, text);
+  const { modules }: { modules: { local?: string }[] } = JSON.parse(text);
+  for (const { local } of modules) {
+    if (!local?.startsWith(root)) continue;
+    const path = `${target}/${local.slice(root.length)}`;
+    Deno.mkdirSync(dirname(path), { recursive: true });
+    Deno.writeTextFileSync(path, `// @ts-nocheck\n${Deno.readTextFileSync(local)}`);
+  }
+  return `${target}/mod.ts`;
+}
+
 /** Members that every release marked `@ignore` and left out of its docs. */
 const renamedInternals: Record<string, string> = {
   Delivery: '"said" | "letGo" | "leave"',
@@ -95,17 +114,18 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   return lines;
 }
 
-// One compiler run checks all releases, because most of its time goes to the current sources. Each
-// error names the file, and so the release.
+// One compiler run checks all releases, so that it resolves the current types only once. Each error
+// names the file, and so the release.
 Deno.test("every client export of every release still exists, and accepts the same arguments", async () => {
   await using cleanup = new AsyncDisposableStack();
   const directory = await Deno.makeTempDir({ prefix: "flowmq-names-" });
   cleanup.defer(() => Deno.remove(directory, { recursive: true }));
+  const today = await uncheckedCopyOf(repositoryRoot, `${directory}/today`);
   const paths: string[] = [];
   for (const { version, root } of releases) {
     const lines = [
-      `import type * as R from "file://${root}mod.ts";`,
-      `import type * as T from "file://${repositoryRoot}mod.ts";`,
+      `import type * as R from "file://${await uncheckedCopyOf(root, `${directory}/${version}`)}";`,
+      `import type * as T from "file://${today}";`,
       prelude,
       ...(await exportsOf(`${root}mod.ts`)).flatMap(checksOf),
     ];
