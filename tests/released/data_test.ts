@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { FEATURE_LEVEL } from "../../format/feature_level.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import type { Client, Delivery, PeekedMessage, Queue, QueueReport } from "../../mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { longSeconds } from "../process/shell.ts";
@@ -371,7 +371,10 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       const check = `${released} backup check new.backup 2>&1`;
       if (release.level === FEATURE_LEVEL) return void await test.shell.output(check);
       // A release rejects a backup of a higher feature level, instead of misreading its state.
-      assertMatch(await test.shell.output(`! ${check}`), /use that version(, or a| or) later/i);
+      const advice = isAtLeast(release, "0.6.0")
+        ? RegExp(`Use flowmq ${LEVEL_VERSIONS[FEATURE_LEVEL]} or later`)
+        : /use that version(, or a| or) later/i;
+      assertMatch(await test.shell.output(`! ${check}`), advice);
     },
   );
 }
