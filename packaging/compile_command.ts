@@ -21,7 +21,7 @@ export const START_FROM_SOURCES = "npx -y deno@2.9.6 task start";
  * `deno install` would need Deno on the `PATH`.
  */
 export const RUN_FROM_SOURCES =
-  'alias flowmq="npx -y deno@2.9.6 run -A --v8-flags=--max-old-space-size=1000000 $PWD/main.ts"';
+  `alias flowmq="npx -y deno@2.9.6 run -A --v8-flags=--max-old-space-size=1000000 '$PWD/main.ts'"`;
 
 export interface CompileCommand {
   readonly path: string;

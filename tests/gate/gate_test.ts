@@ -94,6 +94,12 @@ Deno.test("a result counts while the suite's inputs are unchanged, on any commit
   results.add(later, passed);
   assertEquals([results.status(later), results.next(later).commitSeed], ["FAILED", 1]);
   assertEquals(withInputs("a").status(later), "passed");
+  // A fix changes the inputs, and is tested on the seed that failed.
+  const fixed = withInputs("c");
+  assertEquals([fixed.status(later), fixed.next(later).commitSeed], ["pending", 1]);
+  assertEquals(fixed.next({ ...later, command: "renamed" }).command, "renamed");
+  fixed.add(fixed.next(later), passed);
+  assertEquals([fixed.status(later), fixed.next(later)], ["passed", later]);
 });
 
 Deno.test("a suite in CI gets the seed of its commit", async () => {

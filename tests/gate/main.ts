@@ -28,7 +28,7 @@ Runs every suite, or the named ones: "faults" selects faults:1, faults:2 and so 
 resume: a suite that has passed is repeated only after one of its input files has changed.
 
   --ci                 Only the suites of .ci/run
-  --allow-skips NAMES  Pass although these suites or test files skip tests, with commas
+  --allow-skips NAMES  Pass although these skip tests: suites or paths of test files, with commas
   --install            First install missing programs, with apt-get and micromamba
   --seed N             The first seed (default: random, and the same when resuming)
   --scale N            Multiply the length of random searches (default: 1)
@@ -67,6 +67,7 @@ interface Plan {
   readonly sources: Sources;
   readonly results: Results;
   readonly suites: readonly Suite[];
+  readonly areNamed: boolean;
   readonly isComplete: boolean;
   readonly maySkip: { readonly suites: readonly Suite[]; readonly files: readonly string[] };
   readonly jobs: number;
@@ -90,19 +91,20 @@ function readPlan(args: readonly string[], version: string, sources: Sources): P
   const ci = ciSuites(version);
   const all = [...ci, ...releaseSuites(results.seed, positiveInteger("--scale", flags.scale) ?? 1)];
   const offered = flags.ci ? ci : all;
-  const suites = flags._.length > 0 ? named(offered, flags._) : offered;
+  const areNamed = flags._.length > 0;
+  const suites = areNamed ? named(offered, flags._) : offered;
   const isComplete = suites.length === all.length;
   if (isComplete && version.includes("+") && !flags.list && !flags.status) {
     throw new Error("The checkout has uncommitted changes. Commit them, or name some suites.");
   }
-  const skips = flags["allow-skips"].flatMap((names: string) => names.split(","));
+  const skips: string[] = flags["allow-skips"].flatMap((names: string) => names.split(","));
   const isFile = (name: string): boolean => isTestFile(name) && exists(repositoryRoot + name);
   const maySkip = {
     suites: named(all, skips.filter((name) => !isFile(name))),
     files: skips.filter(isFile),
   };
   const jobs = positiveInteger("--jobs", flags.jobs) ?? 2;
-  return { version, sources, results, suites, isComplete, maySkip, jobs, flags };
+  return { version, sources, results, suites, areNamed, isComplete, maySkip, jobs, flags };
 }
 
 function prepareEnvironment(): void {
@@ -154,7 +156,12 @@ async function runRemaining(plan: Plan): Promise<boolean> {
   const signal = stopSignal();
   const hasChanged = ({ command }: Suite, now: Sources): boolean =>
     now.fingerprintOf(command) !== sources.fingerprintOf(command);
-  await schedule(remaining.map((suite) => results.next(suite)), plan.jobs, async (suite) => {
+  const next = remaining.map((suite) => ({ ...results.next(suite), runs: suite.runs }))
+    // The user waits for a named suite, so it does not run at the lowest priority.
+    .map(({ runs, ...suite }) =>
+      !runs || plan.areNamed && runs === "background" ? suite : { ...suite, runs }
+    );
+  await schedule(next, plan.jobs, async (suite) => {
     if (signal.aborted || hasChanged(suite, await Sources.read())) return;
     console.log(`started ${suite.name}: ${suite.command}`);
     const log = results.nextLog(suite);
@@ -185,7 +192,9 @@ async function runNamed([name = "", ...args]: readonly string[]): Promise<number
 }
 
 async function main(): Promise<number> {
-  if (Deno.args[0] === "run") return await runNamed(Deno.args.slice(1));
+  if (Deno.args[0] === "run" && !/^(-h|--help)$/.test(Deno.args[1] ?? "")) {
+    return await runNamed(Deno.args.slice(1));
+  }
   if (Deno.args.includes("--help") || Deno.args.includes("-h")) {
     console.log(USAGE);
     return 0;

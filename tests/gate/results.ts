@@ -55,6 +55,12 @@ function statusOf(result: Result | undefined): Status {
   return result.failed > 0 ? "FAILED" : result.skipped.length > 0 ? "skipped" : "passed";
 }
 
+/** A failure stands until its own command and seed pass. */
+function openFailure(attempts: readonly Attempt[]): Attempt | undefined {
+  const latest = new Map(attempts.map((one) => [`${one.commitSeed} ${one.command}`, one]));
+  return latest.values().find(({ failed }) => failed > 0);
+}
+
 /** The saved results. Only those count whose suites still have the same inputs. */
 export class Results {
   /** The first seed. It is saved, so that a resumed run cannot evade a failing seed. */
@@ -95,11 +101,10 @@ export class Results {
     return this.#attempts.filter(({ name }) => name === suite.name);
   }
 
-  /** The attempt that counts. A failure stands until its own command and seed pass. */
+  /** The attempt that counts. */
   #deciding(suite: Suite): Attempt | undefined {
     const attempts = this.#of(suite);
-    const latest = new Map(attempts.map((one) => [`${one.commitSeed} ${one.command}`, one]));
-    return latest.values().find(({ failed }) => failed > 0) ??
+    return openFailure(attempts) ??
       attempts.findLast(({ command }) => command === suite.command);
   }
 
@@ -112,9 +117,12 @@ export class Results {
     return statusOf(this.#deciding(suite));
   }
 
-  /** The suite as it must run next: with the seeds of its failure, if it has one. */
+  /** The suite as it must run next: with the seeds of a failure that no fix has been tested on. */
   next(suite: Suite): Suite {
-    return this.status(suite) === "FAILED" ? this.#deciding(suite)! : suite;
+    // If more than its numbers differ, the failed command may no longer exist.
+    const shapeOf = ({ command }: Suite): string => command.replaceAll(/\d+/g, "");
+    const earlier = this.#everyAttempt(suite).filter((one) => shapeOf(one) === shapeOf(suite));
+    return openFailure(this.#of(suite)) ?? openFailure(earlier) ?? suite;
   }
 
   /** The names of the tests that the suite skipped. */

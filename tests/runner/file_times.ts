@@ -34,21 +34,26 @@ function recordPath(size: RunSize): string {
   return `${repositoryRoot}dist/test_times.${size}.json`;
 }
 
-function readJson<T>(path: string): Record<string, T> {
-  return exists(path) ? JSON.parse(Deno.readTextFileSync(path)) : {};
+/** Times only improve the balance, so a missing or damaged file counts as empty. */
+export function readTimes<T>(path: string): Record<string, T> {
+  try {
+    return { ...JSON.parse(Deno.readTextFileSync(path)) };
+  } catch {
+    return {};
+  }
 }
 
 /** Adds to the recorded times. The rename keeps concurrent runs from reading half a file. */
 export function recordTimes(size: RunSize, times: FileTimes): void {
   const path = recordPath(size);
   Deno.mkdirSync(`${repositoryRoot}dist`, { recursive: true });
-  Deno.writeTextFileSync(`${path}.${Deno.pid}`, JSON.stringify({ ...readJson(path), ...times }));
+  Deno.writeTextFileSync(`${path}.${Deno.pid}`, JSON.stringify({ ...readTimes(path), ...times }));
   Deno.renameSync(`${path}.${Deno.pid}`, path);
 }
 
 /** Replaces the default times of the files that have just run. */
 export function saveDefaultTimes(size: RunSize, times: FileTimes): void {
-  const defaults = readJson<Record<string, number>>(DEFAULTS_PATH);
+  const defaults = readTimes<Record<string, number>>(DEFAULTS_PATH);
   const seconds = { ...defaults[size] };
   for (const [file, { wallMs }] of Object.entries(times)) {
     seconds[file] = Math.round(wallMs / 1_000);
@@ -61,8 +66,8 @@ export function saveDefaultTimes(size: RunSize, times: FileTimes): void {
 
 /** Returns a function that estimates how many milliseconds a file takes. */
 export function timeEstimator(size: RunSize): (file: string) => number {
-  const recorded = readJson<FileTime>(recordPath(size));
-  const seconds = readJson<Record<string, number>>(DEFAULTS_PATH)[size] ?? {};
+  const recorded = readTimes<FileTime>(recordPath(size));
+  const seconds = readTimes<Record<string, number>>(DEFAULTS_PATH)[size] ?? {};
   return (file) =>
     recorded[file]?.wallMs ?? (file in seconds ? seconds[file]! * 1_000 : TYPICAL_MS);
 }

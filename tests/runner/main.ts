@@ -41,8 +41,9 @@ deno task test PATH...        everything in these folders and files
   --verbose       Print every test and its output, not only the progress and the failures
   --slowest[=N]   List the N files that took the most CPU time (default: 20)
   --save-times    Update tests/runner/default_times.json, by which a new clone balances its processes
+  --filter=TEXT   Only the tests whose "FILE:LINE: NAME" contains TEXT, or matches /REGEX/
 
-Flags, as in deno test: --filter=TEXT --fail-fast --repeats=N --shuffle[=SEED] --trace-leaks
+Each process also takes these flags of deno test: --fail-fast --repeats=N --shuffle[=SEED] --trace-leaks
 For other flags, run: deno test -A PATH`;
 
 /** Other flags of `deno test` change its output, or do not work across several processes. */
@@ -64,7 +65,14 @@ interface Selection {
   readonly isQuickRun: boolean;
 }
 
-function select(args: readonly string[]): Selection {
+function select(given: readonly string[]): Selection {
+  const args = given.flatMap((arg, at) =>
+    arg === "--filter" && at + 1 < given.length
+      ? []
+      : given[at - 1] === "--filter"
+      ? `--filter=${arg}`
+      : arg
+  );
   const flags = args.filter((arg) =>
     arg.startsWith("-") && !(arg in SUBSETS) && !OWN_FLAG.test(arg)
   );
@@ -118,6 +126,7 @@ async function main(): Promise<number> {
   if (examples.length > 0) runs.push(runExamples(examples, options()));
   console.log(`Running ${formatMany(files.length, "file")}. For every test's name, add --verbose.`);
   const results = await Promise.all(runs);
+  if (signal.aborted || results.some(({ failed }) => failed > 0)) quiet?.printUnfinished();
   if (signal.aborted) {
     console.log("\nInterrupted");
     return 1;

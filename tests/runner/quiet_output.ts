@@ -16,6 +16,8 @@ export class QuietOutput {
   readonly #files: ReadonlySet<string>;
   readonly #print: (line: string) => void;
   readonly #reached = new Set<string>();
+  /** By process: the steps and the output of the running test, which matter only if it fails. */
+  readonly #held: string[][] = [];
   #tests = 0;
   #progressLines = 0;
 
@@ -26,8 +28,8 @@ export class QuietOutput {
 
   /** Returns the receiver for the lines of one process. */
   forProcess(): (line: string) => void {
-    // The steps and the output of the running test, which matter only if it fails.
-    let held: string[] = [];
+    const held: string[] = [];
+    this.#held.push(held);
     return (line) => {
       const plain = stripVTControlCharacters(line);
       const [, indent, name = "", outcome] = RESULT.exec(plain) ?? [];
@@ -36,9 +38,14 @@ export class QuietOutput {
       else held.push(line);
       if (indent !== "") return;
       if (outcome === "FAILED" || outcome === "cancelled") this.#print(held.join("\n"));
-      held = [];
+      held.length = 0;
       this.#count(name.split(":")[0]!);
     };
+  }
+
+  /** Prints the output of the tests that an interruption or a crash has ended. */
+  printUnfinished(): void {
+    for (const held of this.#held) if (held.length > 0) this.#print(held.join("\n"));
   }
 
   #count(file: string): void {
@@ -46,7 +53,8 @@ export class QuietOutput {
     if (this.#files.has(file)) this.#reached.add(file);
     const [reached, total] = [this.#reached.size, this.#files.size];
     const due = Math.floor(PROGRESS_LINES * reached / total);
-    if (due <= this.#progressLines) return;
+    // A run of a few files is over before progress matters.
+    if (total < PROGRESS_LINES || due <= this.#progressLines) return;
     this.#progressLines = due;
     const seconds = Math.round(performance.now() / 1_000);
     this.#print(`file ${reached} of ${total}, ${this.#tests} tests (${seconds}s)`);

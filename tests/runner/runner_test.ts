@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { stripVTControlCharacters } from "node:util";
 import fc from "fast-check";
 import { withDirectory } from "../../cli/_testing.ts";
-import { balance, slowestFiles } from "./file_times.ts";
+import { balance, readTimes, slowestFiles } from "./file_times.ts";
 import { type GroupResult, runFiles, summarize } from "./group.ts";
 import { QuietOutput } from "./quiet_output.ts";
 import {
@@ -76,10 +76,27 @@ Deno.test("a group reports the time of each file", async () => {
   const { times = {} } = await run(`
     Deno.test("waits", () => new Promise((resolve) => setTimeout(resolve, 30)));
     Deno.test("waits again", () => new Promise((resolve) => setTimeout(resolve, 30)));`);
-  const [[file, { wallMs }]] = Object.entries(times) as [[string, { wallMs: number }]];
+  const [file, { wallMs }] = Object.entries(times)[0]!;
   assert(file.endsWith("/sample_test.js") && wallMs >= 55, `${file}: ${wallMs}`);
   const table = slowestFiles({ a: { cpuMs: 100, wallMs: 900 }, b: { cpuMs: 200, wallMs: 300 } }, 1);
   assertEquals(table.slice(1).map((row) => row.trim().split(/ +/)), [["0.2", "0.3", "b"]]);
+});
+
+Deno.test("a missing or damaged file of times counts as empty", () =>
+  withDirectory(async (directory) => {
+    assertEquals(readTimes(`${directory}/times.json`), {});
+    for (const text of ["", "{bad", "null"]) {
+      await Deno.writeTextFile(`${directory}/times.json`, text);
+      assertEquals(readTimes(`${directory}/times.json`), {});
+    }
+  }));
+
+Deno.test("the output of a test that has not ended is printed on request", () => {
+  const lines: string[] = [];
+  const output = new QuietOutput(["a", "b"], (line) => lines.push(line));
+  ["ended ... ok (1ms)", "hangs ...", "a clue"].forEach(output.forProcess());
+  output.printUnfinished();
+  assertEquals(lines, ["hangs ...\na clue"]);
 });
 
 Deno.test("each file is in one group, and no group exceeds its share by more than a file", () => {

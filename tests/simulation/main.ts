@@ -9,6 +9,11 @@ import { positiveInteger, toolFlags } from "../tool_flags.ts";
 import { Counters, runSeeds } from "./mod.ts";
 
 const seeds = toolFlags((args) => {
+  if (args.length > 2 || args.some((arg) => arg.startsWith("-"))) {
+    throw new Error(
+      "Usage: deno task gate run simulator FIRST_SEED COUNT. See also: deno task test:sim --help",
+    );
+  }
   const first = positiveInteger("The first seed", args[0]) ?? 1;
   const length = positiveInteger("The number of seeds", args[1]) ?? 1;
   return Array.from({ length }, (_, index) => first + index);

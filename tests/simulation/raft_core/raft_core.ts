@@ -24,6 +24,7 @@ import {
   type Message,
   type NodeId,
 } from "../../../raft/mod.ts";
+import { positiveInteger, toolFlags } from "../../tool_flags.ts";
 import { SafetyChecks, SafetyError } from "./checks.ts";
 import { SimulatedDisk } from "./disk.ts";
 import { machineOf, SimulatedNode } from "./node.ts";
@@ -434,7 +435,19 @@ export function simulateRaftCore(seed: number, steps: number, counters: Counters
 }
 
 if (import.meta.main) {
-  const args = parseArgs(Deno.args, { default: { seed: 1, count: 1, steps: 4000 } });
+  const args = toolFlags((given) => {
+    const flags = parseArgs(given, {
+      string: ["seed", "count", "steps"],
+      unknown(): never {
+        throw new Error("Usage: deno task gate run raft [--seed N] [--count N] [--steps N]");
+      },
+    });
+    return {
+      seed: positiveInteger("--seed", flags.seed) ?? 1,
+      count: positiveInteger("--count", flags.count) ?? 1,
+      steps: positiveInteger("--steps", flags.steps) ?? 4_000,
+    };
+  });
   const counters: Counters = new Map();
   const end = args.seed + args.count;
   for (let seed = args.seed; seed < end; seed++) simulateRaftCore(seed, args.steps, counters);
