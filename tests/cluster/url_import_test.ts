@@ -61,7 +61,7 @@ Deno.test("the client can be imported by URL, without an import map", async () =
       ackedLater: true,
     });
     const outside = [...checkout.requested].filter((path) =>
-      !/^\/(mod\.ts|client\/|lib\/(?:wire\/|text\/|health\/(?:quorum|corruption|transit|memory|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file)))|server\/queue\/(?:format\/|ports\/reserved_tags\.ts|tables\/foreign_ids\.ts)|raft\/state\/types\.ts)/
+      !/^\/(mod\.ts|client\/|lib\/(?:wire\/|text\/|health\/(?:quorum|corruption|transit|memory|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file)))|format\/(?:\w+|rules\/(?:reserved_tags|foreign_ids))\.ts|raft\/state\/types\.ts)/
         .test(path)
     );
     assertEquals(
