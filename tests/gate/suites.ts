@@ -123,17 +123,19 @@ export function ciSuites(commit: string): Suite[] {
       seeds: seedRange(commitSeed, 50),
       runs: "background",
     },
-    ...processSuites(true).map(seeded),
-    seeded({ name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] }),
-    { name: "install", command: commandOf("install") },
-    // Some released tests depend on timing, and cannot be changed.
-    { name: "previous", command: commandOf("previous"), runs: "alone" },
-    { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
+    // The suites that run alone come first, while the background can still use their idle time.
     on("bundle", {
       name: "tenants:short",
       command: commandOf("tenants", "--seconds 5 --allow-failovers"),
       runs: "alone",
     }),
+    // Some released tests depend on timing, and cannot be changed.
+    { name: "previous", command: commandOf("previous"), runs: "alone" },
+    // The two longest start next, so that the run does not end with one of them alone.
+    seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
+    ...processSuites(true).map(seeded),
+    { name: "install", command: commandOf("install") },
+    { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
   ];
 }
 
