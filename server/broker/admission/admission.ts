@@ -60,8 +60,9 @@ export class Admission implements Context {
   preview(demand: Demand): Refusal | undefined {
     const rule = RULES[demand.source];
     for (let column = 0; column < CHECKS.length; column++) {
-      const shares = rule[1][column]!;
-      const shortage = typeof shares === "number" && CHECKS[column]!(this, demand, shares);
+      const mode = rule[1][column]!;
+      // The type of the table guarantees that the mode is one of its column.
+      const shortage = typeof mode !== "string" && CHECKS[column]!(this, demand, mode as never);
       if (shortage) return { code: rule[0], ...shortage };
     }
     return undefined;

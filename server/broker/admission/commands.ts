@@ -55,20 +55,20 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
       : { source: "transfer", partitionId, count, bytes, hasOptions: !!details?.hasOptions },
   inheritTexts: ({ partitionId, texts: { texts: { length: count } } }) =>
     count === 0 ? undefined : { source: "inheritance", partitionId, count, hasOptions: true },
-  shortenWindows: ({ partitionId }) => ({ source: "cleanup", partitionId }),
+  shortenWindows: ({ partitionId }) => ({ source: "consumption", partitionId }),
   // Jobs need both in order to finish, so they have more room than publishes.
   saveCheckpoint: ({ partitionId, offset }, machine) =>
     machine.checkpointsOf(partitionId)?.get(offset)
       ? undefined
-      : { source: "cleanup", partitionId, memoryBytes: CHECKPOINT_BYTES },
+      : { source: "consumption", partitionId, memoryBytes: CHECKPOINT_BYTES },
   setCooldown: ({ partitionId, key }, machine) =>
     key === undefined || machine.partition(partitionId)?.cooldowns?.get(key) ? undefined : {
-      source: "cleanup",
+      source: "consumption",
       partitionId,
       memoryBytes: cooldownBytes(key),
       table: () => machine.memory.rows.cooldowns(partitionId),
     },
-  replay: ({ partitionId }) => ({ source: "cleanup", partitionId }),
+  replay: ({ partitionId }) => ({ source: "consumption", partitionId }),
   openSession({ user = "", producer }, { memory }) {
     if (producer !== undefined && memory.sessions.named(producer)) return undefined;
     const source = producer === undefined ? "session" : "producer";
@@ -119,7 +119,7 @@ export function demandOfNode(command: Command, machine: ShardMachine): Demand | 
   if (command.kind === "openSession") return undefined;
   const demand = demandOf(command, machine);
   // A dead-letter queue is created for messages that can be consumed only there.
-  return demand && command.kind === "createQueue" ? { ...demand, source: "cleanup" } : demand;
+  return demand && command.kind === "createQueue" ? { ...demand, source: "consumption" } : demand;
 }
 
 function all<Kind extends Command["kind"]>(

@@ -5,14 +5,20 @@
  */
 
 import { DISK_SHARES } from "../common/disk_shares.ts";
-import {
-  type Check,
-  excessVerdict,
-  listOf,
-  queueOf,
-  STILL_CONSUMED,
-  subjectOf,
-} from "./context.ts";
+import { type Check, ownerOf, queueOf } from "./context.ts";
+import { describeLowDisks, excessVerdict } from "./wording.ts";
+
+export interface DiskMode {
+  /**
+   * What the source adds:
+   *
+   * - `entries`: log entries that its partition keeps;
+   * - `transfer`: the same, but an empty partition may take them beyond its owner's limit;
+   * - `state`: only memory, which takes disk space in snapshots.
+   */
+  readonly adds: "entries" | "transfer" | "state";
+  readonly shares: number;
+}
 
 /** Refuses if no majority can write without using its reserve. */
 export const lowDisk: Check = (context, demand) => {
@@ -21,38 +27,27 @@ export const lowDisk: Check = (context, demand) => {
   if (nodes.length === 0) return undefined;
   const { diskShares } = shard.reconcilers;
   if (diskShares.honorsQuota(queueOf(context, demand), demand.bytes ?? 0)) return undefined;
-  const subject = nodes.length === 1
-    ? `disk of ${listOf(nodes)} is`
-    : `disks of ${listOf(nodes)} are`;
   return {
     resource: "disk",
     owner: { kind: "node", name: `${nodes[0]}` },
     used: disk.logBytes,
     limit: disk.logBytes,
-    problem: `The ${subject} nearly full: publishes are rejected until space is freed`,
-    fix: STILL_CONSUMED,
+    ...describeLowDisks(nodes),
   };
 };
 
-export const disk: Check = (context, demand, shares) => {
-  const { source, partitionId = 0, bytes = 0 } = demand;
-  const memoryBytes = source === "record" ? demand.memoryBytes : undefined;
-  const { shard: { machine, reconcilers }, host } = context;
-  const excess = reconcilers.diskShares.excess(partitionId, bytes, shares, memoryBytes);
-  if (excess && source === "transfer" && reconcilers.diskShares.lendTo(partitionId)) {
-    return undefined;
-  }
-  return excess && excessVerdict(context, {
-    ...excess,
-    words: excess.waitsFor === undefined ? undefined : [
-      `${
-        subjectOf(excess.use.name)
-      } has reached its share of the disks: with its messages in transit, it keeps`,
-      `They wait for ${JSON.stringify(excess.waitsFor)}: consume, purge or create it`,
-    ],
-    resource: "disk",
+export const disk: Check<DiskMode> = (context, demand, { adds, shares }) => {
+  const { partitionId = 0, bytes = 0 } = demand;
+  const { shard: { machine, reconcilers: { diskShares } }, host } = context;
+  const memoryBytes = adds === "state" ? demand.memoryBytes : undefined;
+  const excess = diskShares.excess(partitionId, bytes, shares, memoryBytes);
+  if (excess === undefined) return undefined;
+  if (adds === "transfer" && diskShares.lendTo(partitionId)) return undefined;
+  const { usage, use, waitsFor: target } = excess;
+  return excessVerdict({
+    ...{ resource: "disk", owner: ownerOf(context, use.name), usage, use, node: host.nodeId },
     shares: DISK_SHARES * shares,
     partitions: machine.identity(partitionId)!.settings.partitions,
-    node: host.nodeId,
+    part: target === undefined ? undefined : { kind: "outgoing", target },
   });
 };

@@ -7,9 +7,9 @@
 import type { ErrorName } from "../../../lib/wire/mod.ts";
 import type { Source } from "../common/demand.ts";
 import type { Check } from "./context.ts";
-import { disk, lowDisk } from "./disk.ts";
-import { lowMemory, memory } from "./memory.ts";
-import { backlog, copies, queue, rows, transit } from "./tables.ts";
+import { disk, type DiskMode, lowDisk } from "./disk.ts";
+import { lowMemory, memory, type MemoryMode } from "./memory.ts";
+import { backlog, copies, queue, rows, transit, type TransitMode } from "./tables.ts";
 
 /** The columns, in the order in which they are checked. */
 export const CHECKS = [
@@ -22,7 +22,7 @@ export const CHECKS = [
   transit,
   copies,
   rows,
-] as const satisfies readonly Check[];
+] as const satisfies readonly Check<never>[];
 
 /** The reasons for an exemption. */
 const NONE = "It does not use the resource";
@@ -30,10 +30,37 @@ const DRAINS = "Consumers need it in order to free the resource";
 const SMALL = "Its use is small, and bounded by its memory";
 const LATER = "The state machine or its target decides";
 
-/** How many shares the source may fill, or why it is exempt. A source with more waits later. */
-type Cell = number | typeof NONE | typeof DRAINS | typeof SMALL | typeof LATER;
+type Exemption = typeof NONE | typeof DRAINS | typeof SMALL | typeof LATER;
 
-type CellsOf<Columns> = { readonly [Column in keyof Columns]: Cell };
+/** The mode of a check that has only one. */
+const YES = true;
+
+// The modes of `memory`. A source that may fill more shares waits later.
+const QUEUE: MemoryMode = { of: "queue", shares: 1 };
+const QUEUE_X2: MemoryMode = { of: "queue", shares: 2 };
+const QUEUE_X8: MemoryMode = { of: "queue", shares: 8 };
+const WINDOWS: MemoryMode = { of: "windows", shares: 1 };
+const TARGETS: MemoryMode = { of: "transit", shares: 1 };
+const USER: MemoryMode = { of: "sessions", shares: 1 };
+const USER_X2: MemoryMode = { of: "sessions", shares: 2 };
+const PRODUCERS: MemoryMode = { of: "producers", shares: 1 };
+const BUDGET: MemoryMode = { of: "budget", shares: 1 };
+
+// The modes of `disk`.
+const ENTRIES: DiskMode = { adds: "entries", shares: 1 };
+const ENTRIES_X2: DiskMode = { adds: "entries", shares: 2 };
+const TRANSFER_X2: DiskMode = { adds: "transfer", shares: 2 };
+const STATE: DiskMode = { adds: "state", shares: 1 };
+
+// The modes of `transit`.
+const EARLY: TransitMode = { leavesReserve: true };
+const AT_LIMIT: TransitMode = { leavesReserve: false };
+
+/** A cell has the mode in which its column checks the source, or the reason for an exemption. */
+type CellsOf<Columns> = {
+  readonly [Column in keyof Columns]: Columns[Column] extends Check<infer Mode> ? Mode | Exemption
+    : never;
+};
 
 /**
  * A source's error code, unless the resource has its own. Publishes get `diskFull` for memory too,
@@ -43,34 +70,34 @@ type Rule = readonly [code: ErrorName, cells: CellsOf<typeof CHECKS>];
 
 // deno-fmt-ignore
 export const RULES: { readonly [S in Source]: Rule } = {
-  //                               backlog lowDisk queue  lowMem. memory  disk   transit copies rows
-  publish:     ["diskFull",       [1,      1,      1,     1,      1,      1,     1,      1,     NONE]],
+  //                               backlog lowDisk queue  lowMem. memory     disk         transit   copies rows
+  publish:     ["diskFull",       [YES,    YES,    YES,   YES,    QUEUE,     ENTRIES,     EARLY,    YES,   NONE]],
   // The message of a schedule.
-  firing:      ["diskFull",       [1,      1,      LATER, 1,      1,      1,     1,      1,     NONE]],
+  firing:      ["diskFull",       [YES,    YES,    LATER, YES,    QUEUE,     ENTRIES,     EARLY,    YES,   NONE]],
   // An ack that publishes.
-  forward:     ["diskFull",       [1,      1,      LATER, DRAINS, 1,      LATER, 1,      LATER, NONE]],
+  forward:     ["diskFull",       [YES,    YES,    LATER, DRAINS, TARGETS,   LATER,       EARLY,    LATER, NONE]],
   // An ack whose results are larger than the messages that it frees.
-  result:      ["jobRecordsFull", [DRAINS, 1,      NONE,  DRAINS, DRAINS, 2,     NONE,   NONE,  NONE]],
+  result:      ["jobRecordsFull", [DRAINS, YES,    NONE,  DRAINS, DRAINS,    ENTRIES_X2,  NONE,     NONE,  NONE]],
   // With one share, publishers would take all that consumers free, and stop a cycle of acks.
-  transfer:    ["diskFull",       [DRAINS, DRAINS, LATER, 1,      2,      2,     2,      1,     NONE]],
-  batch:       ["diskFull",       [1,      1,      LATER, 1,      1,      1,     NONE,   NONE,  1]],
+  transfer:    ["diskFull",       [DRAINS, DRAINS, LATER, YES,    QUEUE_X2,  TRANSFER_X2, AT_LIMIT, YES,   NONE]],
+  batch:       ["diskFull",       [YES,    YES,    LATER, YES,    QUEUE,     ENTRIES,     NONE,     NONE,  YES]],
   // Any command without a more specific source.
-  command:     ["limitReached",   [SMALL,  SMALL,  NONE,  1,      1,      SMALL, NONE,   NONE,  1]],
-  // A command that needs memory now, and frees more later.
-  cleanup:     ["limitReached",   [SMALL,  DRAINS, NONE,  1,      2,      SMALL, NONE,   NONE,  1]],
+  command:     ["limitReached",   [SMALL,  SMALL,  NONE,  YES,    QUEUE,     SMALL,       NONE,     NONE,  YES]],
+  // A command that consumers need, such as a cooldown. It waits later than publishes.
+  consumption: ["limitReached",   [SMALL,  DRAINS, NONE,  YES,    QUEUE_X2,  SMALL,       NONE,     NONE,  YES]],
   // Deduplication windows for a new partition.
-  inheritance: ["limitReached",   [DRAINS, DRAINS, NONE,  1,      1,      SMALL, NONE,   NONE,  NONE]],
+  inheritance: ["limitReached",   [DRAINS, DRAINS, NONE,  YES,    WINDOWS,   SMALL,       NONE,     NONE,  NONE]],
   // A move or a restore. A backup of a full cluster must fit into one of the same size.
-  arrival:     ["limitReached",   [LATER,  LATER,  NONE,  LATER,  Infinity, LATER, NONE, NONE,  NONE]],
+  arrival:     ["limitReached",   [LATER,  LATER,  NONE,  LATER,  BUDGET,    LATER,       NONE,     NONE,  NONE]],
   // A session without a producer name, or a consumer.
-  session:     ["limitReached",   [DRAINS, DRAINS, NONE,  DRAINS, 2,      SMALL, NONE,   NONE,  1]],
-  producer:    ["limitReached",   [SMALL,  SMALL,  NONE,  1,      1,      SMALL, NONE,   NONE,  1]],
+  session:     ["limitReached",   [DRAINS, DRAINS, NONE,  DRAINS, USER_X2,   SMALL,       NONE,     NONE,  YES]],
+  producer:    ["limitReached",   [SMALL,  SMALL,  NONE,  YES,    PRODUCERS, SMALL,       NONE,     NONE,  YES]],
   // A long poll, or a wait for a job.
-  wait:        ["overloaded",     [NONE,   NONE,   NONE,  DRAINS, 1,      NONE,  NONE,   NONE,  1]],
+  wait:        ["overloaded",     [NONE,   NONE,   NONE,  DRAINS, USER,      NONE,        NONE,     NONE,  YES]],
   // The leases of a partition beyond its first thousand.
-  lease:       ["overloaded",     [DRAINS, DRAINS, NONE,  1,      1,      NONE,  NONE,   NONE,  NONE]],
+  lease:       ["overloaded",     [DRAINS, DRAINS, NONE,  YES,    QUEUE,     NONE,        NONE,     NONE,  NONE]],
   // Optional data, which is left out (errors) or refused (progress).
-  record:      ["jobRecordsFull", [NONE,   NONE,   NONE,  1,      1,      1,     NONE,   NONE,  NONE]],
+  record:      ["jobRecordsFull", [NONE,   NONE,   NONE,  YES,    QUEUE,     STATE,       NONE,     NONE,  NONE]],
   // Deliveries that make their partition grow, for example by retries. They slow down.
-  delivery:    ["overloaded",     [NONE,   NONE,   NONE,  1,      8,      DRAINS, NONE,   NONE,  NONE]],
+  delivery:    ["overloaded",     [NONE,   NONE,   NONE,  YES,    QUEUE_X8,  DRAINS,      NONE,     NONE,  NONE]],
 };

@@ -22,7 +22,12 @@ import {
 import type { Demand } from "../common/demand.ts";
 import { headroom, limitOf } from "../common/shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
-import { sessionFix } from "./memory.ts";
+import {
+  describeFullBacklog,
+  describeQueueRejection,
+  describeRowExcess,
+  type UserState,
+} from "./wording.ts";
 
 export const backlog: Check = ({ shard, host }) => {
   if (!shard.full) return undefined;
@@ -32,8 +37,7 @@ export const backlog: Check = ({ shard, host }) => {
     owner: { kind: "node", name: `${host.nodeId}` },
     used: shard.proposalBytesMax,
     limit: shard.proposalBytesMax,
-    problem: `Shard ${shard.id} is overloaded: its write backlog is full`,
-    fix: "Retry with backoff",
+    ...describeFullBacklog(shard.id),
   };
 };
 
@@ -54,16 +58,19 @@ export const queue: Check = (
   const hasLimit = reply.reason === "queueFull" && !isTopic;
   return {
     ...{ code: reply.reason, resource: "queue", owner: { kind: "queue", name }, used, limit: used },
-    problem: reply.message,
-    fix: hasLimit ? "Consume or purge it, or raise its limit" : "Then retry",
+    ...describeQueueRejection(reply.message, hasLimit),
   };
 };
 
-/** With one share, the source also leaves a reserve to a cycle of acks. */
-export const transit: Check = (context, demand, shares) => {
+export interface TransitMode {
+  /** Whether the source leaves a part of the queue's limit to a cycle of acks. */
+  readonly leavesReserve: boolean;
+}
+
+export const transit: Check<TransitMode> = (context, demand, { leavesReserve }) => {
   if (demand.targets !== undefined) return fullTarget(context, demand);
   const { partitionId = 0, count = 1, bytes = 0 } = demand;
-  const found = context.shard.transit.rejection(partitionId, count, bytes, shares === 1);
+  const found = context.shard.transit.rejection(partitionId, count, bytes, leavesReserve);
   return found && blockedByTargets(context, demand, { ...found, resource: "transit" });
 };
 
@@ -114,7 +121,7 @@ export const rows: Check = (context, demand) => {
   const { source, user = "" } = demand;
   const table = demand.table?.();
   if (table === undefined || table.used < table.capacity / 2) return undefined;
-  const { resource, rows, subject, own, capacity } = table;
+  const { resource, own, capacity } = table;
   const { shard: { machine }, host: { memory: { tenants } }, waitsByTenant } = context;
   const name = queueOf(context, demand);
   const tenant = tenants.of(name);
@@ -129,19 +136,14 @@ export const rows: Check = (context, demand) => {
   if (table.used >= capacity && resource !== "waits") return undefined;
   if (headroom(usage) > 0) return undefined;
   const limit = Math.floor(limitOf(usage));
-  const use = owner
-    ? `the queues of a policy have ${ofTenant} of the ${limit} that they share`
-    : `it has ${own}, and ${table.used} of ${capacity} are in use`;
+  const state: UserState = source === "producer" ? "producers" : "sessions";
   return {
     code: resource === "waits" ? "overloaded" : "limitReached",
     resource,
     owner: resource === "sessions" ? { kind: "user", name: user } : ownerOf(context, name),
     used: ofTenant ?? own,
     limit,
-    problem: `${subject} has reached its share of the shard's ${rows}: ${use}`,
-    fix: resource === "sessions"
-      ? sessionFix(user, source === "producer")
-      : `Retry with fewer ${rows}`,
+    ...describeRowExcess(table, usage, user, state),
   };
 };
 

@@ -17,7 +17,7 @@ export type Source =
   | "transfer"
   | "batch"
   | "command"
-  | "cleanup"
+  | "consumption"
   | "inheritance"
   | "arrival"
   | "session"

@@ -15,6 +15,7 @@ import { Counts } from "../../queue/structures/counts.ts";
 import { isMajorOwner, unchargedCause } from "../../../lib/text/memory_use.ts";
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
+import { diskHeadroom } from "../cluster/decisions.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {
   DISK_SHARES,
@@ -383,13 +384,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
 
   #headroom(name: string, bytes: number, addedBytes: number, shares: number): number {
     const tenant = this.host.memory.tenants.of(name);
-    const usage = this.usageOf(tenant, bytes)!;
-    const { used = bytes, max = Infinity } = usage.owner ?? {};
-    return Math.max(
-      headroom(usage, DISK_SHARES * shares),
-      Math.min(max / 2, shares * smallestShare(this.#shares!.use)) - used,
-      shares * this.#smallBytes(tenant) - addedBytes - bytes,
-    );
+    return diskHeadroom({ usage: this.usageOf(tenant, bytes)!, addedBytes, shares }, {
+      ownerBytes: smallestShare(this.#shares!.use),
+      partitionBytes: this.#smallBytes(tenant),
+    });
   }
 
   /** A tenant's small partitions divide what one owner may always keep, so that a pipeline can drain. */
