@@ -53,6 +53,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/memory_limit_test.ts",
   "tests/cluster/port_buffers_test.ts",
   "tests/cluster/quota_rule_test.ts",
+  "tests/cluster/running_jobs_test.ts",
   "tests/cluster/tenant_shares_test.ts",
   // These repair, back up or redrive busy clusters.
   "server/broker/recovery/skip_entry_test.ts",

@@ -5,10 +5,12 @@
  * @module
  */
 
+import { COMMANDS } from "../../../format/command_table.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { QuotaUse, Verdict } from "../../../format/resources.ts";
 import { type JobMemory, type QueueMemory, ROW_BYTES } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
+import { commandPartitionId, decodeCommand, hasResults } from "../../../lib/wire/mod.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
@@ -68,11 +70,11 @@ export class Admission implements Context {
     return undefined;
   }
 
-  /** Charges an admitted demand to its owner until the returned function is called. */
+  /** Charges the memory of an admitted demand to its owner until the returned function is called. */
   hold(demand: Demand): () => void {
     const { source, user, partitionId = 0, count = 0, bytes = 0 } = demand;
     const { pending, tenants } = this.host.memory;
-    const { copyLimits, diskShares } = this.shard.reconcilers;
+    const { copyLimits } = this.shard.reconcilers;
     // Long keys exceed the typical size, but not that of the request.
     const keyBytes = demand.hasOptions ? Math.min(bytes, count * COMMAND_BOUNDS.uniqueBytesMax) : 0;
     const memoryBytes = pendingBytesOf(this, demand) + keyBytes;
@@ -86,11 +88,26 @@ export class Admission implements Context {
       if (isCopied) copyLimits.reserve(partitionId, sign * bytes);
     };
     charge(1);
-    const releaseDisk = diskShares.hold(partitionId, bytes);
-    return () => {
-      charge(-1);
-      releaseDisk?.();
-    };
+    return () => charge(-1);
+  }
+
+  /**
+   * Charges a command's disk space to its owner until the returned function is called. The shard
+   * calls this for every proposal, so that no source is forgotten.
+   */
+  holdDisk(encoded: Uint8Array): (() => void) | undefined {
+    const { diskShares } = this.shard.reconcilers;
+    if (!diskShares.isMeasuring) return undefined;
+    const isSettle = encoded[0] === COMMANDS.settle.code;
+    // No partition keeps the entry of a settle without results.
+    if (isSettle && !hasResults(encoded)) return undefined;
+    if (isSettle || encoded[0] === COMMANDS.publish.code) {
+      return diskShares.hold(commandPartitionId(encoded), encoded.length);
+    }
+    const command = decodeCommand(encoded);
+    // The other commands change only the state, which is limited as memory.
+    if (!("partitionId" in command)) return undefined;
+    return diskShares.hold(command.partitionId, encoded.length);
   }
 
   /** A refusal for a user. Its fix also names the largest owners that the user may see. */

@@ -56,11 +56,11 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   inheritTexts: ({ partitionId, texts: { texts: { length: count } } }) =>
     count === 0 ? undefined : { source: "inheritance", partitionId, count, hasOptions: true },
   shortenWindows: ({ partitionId }) => ({ source: "consumption", partitionId }),
-  // Jobs need both in order to finish, so they have more room than publishes.
-  saveCheckpoint: ({ partitionId, offset }, machine) =>
-    machine.checkpointsOf(partitionId)?.get(offset)
-      ? undefined
-      : { source: "consumption", partitionId, memoryBytes: CHECKPOINT_BYTES },
+  saveCheckpoint({ partitionId, offset, value: { length: bytes } }, machine) {
+    const old = machine.checkpointsOf(partitionId)?.get(offset);
+    if (!old) return { source: "checkpoint", partitionId, bytes, memoryBytes: CHECKPOINT_BYTES };
+    return bytes > old.bytes ? { source: "recheckpoint", partitionId, bytes } : undefined;
+  },
   setCooldown: ({ partitionId, key }, machine) =>
     key === undefined || machine.partition(partitionId)?.cooldowns?.get(key) ? undefined : {
       source: "consumption",

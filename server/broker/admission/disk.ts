@@ -14,10 +14,13 @@ export interface DiskMode {
    *
    * - `entries`: log entries that its partition keeps;
    * - `transfer`: the same, but an empty partition may take them beyond its owner's limit;
+   * - `checkpoint`: the same, but it may use `allowances` times the allowance of its owner;
+   * - `deliveries`: nothing yet, but their jobs may store checkpoints and results;
    * - `state`: only memory, which takes disk space in snapshots.
    */
-  readonly adds: "entries" | "transfer" | "state";
+  readonly adds: "entries" | "transfer" | "checkpoint" | "deliveries" | "state";
   readonly shares: number;
+  readonly allowances?: number;
 }
 
 /** Refuses if no majority can write without using its reserve. */
@@ -36,9 +39,14 @@ export const lowDisk: Check = (context, demand) => {
   };
 };
 
-export const disk: Check<DiskMode> = (context, demand, { adds, shares }) => {
+export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowances = 0 }) => {
   const { partitionId = 0, bytes = 0 } = demand;
   const { shard: { machine, reconcilers: { diskShares } }, host } = context;
+  if (!diskShares.isMeasuring) return undefined;
+  if (adds === "checkpoint" && diskShares.allowsCheckpoint(partitionId, allowances)) {
+    return undefined;
+  }
+  if (adds === "deliveries" && !machine.partition(partitionId)?.storedBytes) return undefined;
   const memoryBytes = adds === "state" ? demand.memoryBytes : undefined;
   const excess = diskShares.excess(partitionId, bytes, shares, memoryBytes);
   if (excess === undefined) return undefined;

@@ -14,6 +14,8 @@ export type Source =
   | "firing"
   | "forward"
   | "result"
+  | "checkpoint"
+  | "recheckpoint"
   | "transfer"
   | "batch"
   | "command"

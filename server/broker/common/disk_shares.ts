@@ -13,6 +13,9 @@ export const DISK_SHARES = 8;
 /** The overshoot depends on the write rate, so a larger reserve needs no larger second one. */
 const SECOND_RESERVE_BYTES_MAX = 64 << 20;
 
+/** Jobs may add this fraction of the second reserve to their owner's limit, as checkpoints. */
+const ALLOWANCE_FRACTION = 1 / 8;
+
 export interface DiskUse {
   /** How much can be written before the disk is low. */
   readonly roomBytes: number;
@@ -31,6 +34,11 @@ export function diskCapacity(use: DiskUse): number {
  */
 export function smallestShare(use: DiskUse): number {
   return Math.max(SMALL_DISK_BYTES, Math.floor((use.roomBytes - sharedRoom(use)) / 2));
+}
+
+export function checkpointAllowance({ reserveBytes }: DiskUse): number {
+  const secondReserveBytes = Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
+  return Math.max(SMALL_DISK_BYTES, ALLOWANCE_FRACTION * secondReserveBytes);
 }
 
 /** Whether the logs have three quarters of their space, so that partitions must be measured. */

@@ -16,8 +16,10 @@ import { isMajorOwner, unchargedCause } from "../../../lib/text/memory_use.ts";
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { diskHeadroom } from "../cluster/decisions.ts";
+import { CheckpointDraws, Loans } from "../cluster/disk_allowance.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {
+  checkpointAllowance,
   DISK_SHARES,
   diskCapacity,
   type DiskUse,
@@ -43,8 +45,11 @@ const PAUSES: Record<Round, { readonly factor: number; readonly msMin: number }>
   all: { factor: 100, msMin: 2_000 },
 };
 
-/** How many empty partitions of a tenant may take a transfer beyond its limit. */
-const LOANS_MAX = 8;
+/** About what the log entry of a checkpoint takes beside its value. */
+const CHECKPOINT_ENTRY_BYTES = 128;
+
+/** Checkpoints draw from the allowance at this many shares, where their deliveries slow down. */
+export const JOB_SHARES = 2;
 
 /** While the disks are low, tenants within their quotas may add this fraction of the reserve. */
 const LOW_FRACTION = 1 / 4;
@@ -79,8 +84,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
   readonly #byTenant = new Map<number, { bytes: number; partitions: number }>();
   #tenants: Tenants | undefined;
   readonly #pending = new Counts<number>();
-  /** By tenant: the partitions that `lendTo` has chosen. */
-  readonly #loans = new Map<number | undefined, readonly number[]>();
+  readonly #transferLoans = new Loans<number>((id) => !this.#measurements.get(id)?.bytes);
+  readonly #checkpointDraws = new CheckpointDraws();
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
   readonly #nextAtMs: Record<Round, number> = { large: 0, all: 0 };
@@ -102,6 +107,11 @@ export class DiskShareReconciler extends Reconciler<Round> {
   /** Whether partitions may wait for their share of this node's disk, or of a majority's disks. */
   get isTight(): boolean {
     return this.#isTight || this.host.disk.isTight;
+  }
+
+  /** Whether any limit applies, so that writes must be counted. */
+  get isMeasuring(): boolean {
+    return this.#shares !== undefined && (this.#isTight || this.host.memory.tenants.statesDisk);
   }
 
   /** `undefined` while there is plenty of space, or there is nothing to report. */
@@ -194,8 +204,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
 
   /** Adds what a partition has stored since its measurement. `undefined` if no limit is near. */
   #refresh(id: number): Measurement | undefined {
-    const now = (this.#isTight || this.host.memory.tenants.statesDisk) && this.#shares &&
-      this.#countersOf(id);
+    const now = this.isMeasuring && this.#countersOf(id);
     if (!now) return undefined;
     const last = this.#measurements.get(id) ?? { ...now, bytes: 0 };
     if (!this.#measurements.has(id)) this.#due.add(id);
@@ -209,13 +218,24 @@ export class DiskShareReconciler extends Reconciler<Round> {
 
   /** Whether a partition may take a transfer of any size, so that a pipeline of large messages drains. */
   lendTo(id: number): boolean {
-    const { name, bytes } = this.#measurements.get(id)!;
-    const tenant = this.host.memory.tenants.of(name);
-    const others = this.#loans.get(tenant)?.filter((one) => this.#measurements.get(one)?.bytes) ??
-      [];
-    if (bytes > 0 || others.length >= LOANS_MAX) return false;
-    this.#loans.set(tenant, [...others, id]);
-    return true;
+    const { name } = this.#measurements.get(id)!;
+    return this.#transferLoans.take(this.host.memory.tenants.of(name), id);
+  }
+
+  /** Whether a partition's checkpoints are within its limit, plus that many allowances of its owner. */
+  allowsCheckpoint(id: number, allowances: number): boolean {
+    const drawnBytes = this.#drawnByCheckpoints(id);
+    return drawnBytes === undefined ||
+      drawnBytes < allowances * checkpointAllowance(this.#shares!.use);
+  }
+
+  /** How much of its allowance a partition's owner has used; `undefined` if the partition needs none. */
+  #drawnByCheckpoints(id: number): number | undefined {
+    const name = this.excess(id, 0, JOB_SHARES)?.use.name;
+    if (name === undefined) return void this.#checkpointDraws.delete(id);
+    const { storedBytes = 0, size = 0 } = this.shard.machine.partition(id)!.checkpoints ?? {};
+    const bytes = storedBytes + size * CHECKPOINT_ENTRY_BYTES + this.#pending.of(id);
+    return this.#checkpointDraws.update(id, this.host.memory.tenants.of(name) ?? name, bytes);
   }
 
   /** Adds the owners of the disk space to the message for a user. */
@@ -277,7 +297,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     for (const one of this.#transit.values()) this.#count(one, -1);
     for (const one of transit.values()) this.#count(one, 1);
     this.#transit = transit;
-    if (round === "all") this.#report = undefined;
+    if (round === "all") {
+      this.#report = undefined;
+      for (const id of this.#checkpointDraws.partitions()) this.#drawnByCheckpoints(id);
+    }
     const { factor, msMin } = PAUSES[round];
     this.#nextAtMs[round] = startMs + Math.max(msMin, factor * (clock.monotonic() - startMs));
   }
@@ -307,6 +330,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     this.#transit = new Map();
     this.#byTenant.clear();
     this.#due.clear();
+    for (const id of this.#checkpointDraws.partitions()) this.#checkpointDraws.delete(id);
   }
 
   /** The sums by tenant, for the current policies. */

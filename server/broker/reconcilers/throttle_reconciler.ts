@@ -1,14 +1,14 @@
 /**
- * Limits the memory that no request can be refused for, by throttling partitions
+ * Limits the memory and disk space that no request can be refused for, by throttling partitions
  * (`docs/internals/design/jobs.md#throttles`).
  *
  * A partition that admission refuses records nothing optional. Further beyond its share, its
- * deliveries are granted in portions, which double while its memory does not grow.
+ * deliveries are granted in portions, which double while its size does not grow.
  *
  * @module
  */
 
-import { type CommandOf, hasFeature } from "../../queue/mod.ts";
+import { type CommandOf, hasFeature, type PartitionView } from "../../queue/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -19,7 +19,9 @@ type Decisions = Record<"admit" | "preview", (demand: Demand) => Refusal | undef
 
 /** The state of a partition whose deliveries admission refuses. */
 interface Pace {
-  /** Memory above this counts as growth. */
+  /** Whether the disk is short, so that the size includes what the partition keeps in the log. */
+  readonly countsLog: boolean;
+  /** A size above this counts as growth. */
   peakBytes: number;
   /** The delivery counter at the first portion since the memory last grew. */
   levelFrom?: number | undefined;
@@ -188,15 +190,19 @@ export class ThrottleReconciler extends Reconciler<Change> {
   #pace(partitionId: number, allowance: number): number {
     const { machine } = this.shard;
     const activity = machine.activityOf(partitionId);
-    if (activity === undefined || !this.#admission.admit({ source: "delivery", partitionId })) {
+    const refusal = activity && this.#admission.admit({ source: "delivery", partitionId });
+    if (activity === undefined || refusal === undefined) {
       this.#paces.delete(partitionId);
       return Infinity;
     }
-    const bytes = machine.memory.bytesOf(partitionId);
+    const countsLog = refusal.resource === "disk";
+    const bytes = machine.memory.bytesOf(partitionId) +
+      (countsLog ? logBytesOf(machine.partition(partitionId)!) : 0);
     let pace = this.#paces.get(partitionId);
-    if (pace === undefined) {
+    if (pace?.countsLog !== countsLog) {
       const slackBytes = allowance === Infinity ? Math.min(SLACK_BYTES_MAX, bytes / 16) : 0;
-      pace = { peakBytes: bytes + slackBytes, pauseMs: RECHECK_MS / 2, grantedAtMs: -Infinity };
+      const peakBytes = bytes + slackBytes;
+      pace = { countsLog, peakBytes, pauseMs: RECHECK_MS / 2, grantedAtMs: -Infinity };
       this.#paces.set(partitionId, pace);
     }
     if (bytes > pace.peakBytes) {
@@ -221,6 +227,13 @@ export class ThrottleReconciler extends Reconciler<Change> {
     pace.levelFrom ??= delivered;
     return PORTION_MIN;
   }
+}
+
+/** An estimate that follows each ack at once. A result may take the space of the message that it frees. */
+function logBytesOf(partition: PartitionView): number {
+  const { ready, leased, delayed, published, bytesPublished } = partition.stats();
+  const messageBytes = bytesPublished / Math.max(1, published);
+  return partition.storedBytes + Math.floor((ready + leased + delayed) * messageBytes);
 }
 
 function changeOf(partitionId: number, isThrottled: boolean, deliveries: number): Change {

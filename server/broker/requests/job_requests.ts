@@ -201,11 +201,7 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
 }
 
 function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
-  const { partitionId, value, value: { length: bytes } } = request;
-  if (rejectCheckpoint(call, value)) return;
-  // Small ones pass on a full disk, as acks do, so that the jobs that would free it can finish.
-  const isSmall = bytes <= COMMAND_BOUNDS.progressBytesMax;
-  if (!isSmall && !call.admit({ source: "result", partitionId, bytes })) return;
+  if (rejectCheckpoint(call, request.value)) return;
   call.propose(request, (applied) => respondWithStatuses(call, applied));
 }
 

@@ -302,10 +302,12 @@ export class Shard implements RunningShard {
     const { quarantine, level } = this.#machine;
     if (!quarantine.isEmpty && this.#rejectQuarantined(command, done)) return;
     const ended = this.access.proposing(command);
+    const releaseDisk = this.admission.holdDisk(command);
     this.#proposals.add(
       command,
-      ended === undefined ? done : (outcome) => {
-        ended();
+      ended === undefined && releaseDisk === undefined ? done : (outcome) => {
+        ended?.();
+        releaseDisk?.();
         done?.(outcome);
       },
       // The command for a group may be paused.

@@ -153,7 +153,7 @@ export class PartitionView {
     return this.features.get(JOBS);
   }
 
-  get checkpoints(): Pick<Checkpoints, "get" | "values" | "storedBytes"> | undefined {
+  get checkpoints(): Pick<Checkpoints, "get" | "values" | "size" | "storedBytes"> | undefined {
     return this.features.get(CHECKPOINTS);
   }
 

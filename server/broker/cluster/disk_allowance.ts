@@ -1,0 +1,69 @@
+/**
+ * What one shard lets an owner write beyond its limit of disk space, so that work that has started
+ * can finish (`docs/internals/design/full-disks.md#allowances`).
+ *
+ * Each kind of work has its own part. With one pool, the work that waits for a transfer could take
+ * the space that the transfer needs.
+ *
+ * @module
+ */
+
+import { Counts } from "../../queue/structures/counts.ts";
+
+/** A tenant's index, or the name of a queue without a tenant. */
+export type AllowanceOwner = number | string;
+
+/** How many places of a tenant may each take one write beyond its limit. */
+const LOANS_MAX = 8;
+
+/** Lends one write of any size to an empty place, so that a pipeline of large messages drains. */
+export class Loans<Place> {
+  /** By tenant. All queues without a tenant share one list. */
+  readonly #places = new Map<number | undefined, readonly Place[]>();
+
+  /** @param isEmpty A loan is repaid when its place is empty again. */
+  constructor(readonly isEmpty: (place: Place) => boolean) {}
+
+  take(tenant: number | undefined, place: Place): boolean {
+    const others = this.#places.get(tenant)?.filter((one) => !this.isEmpty(one)) ?? [];
+    if (!this.isEmpty(place) || others.length >= LOANS_MAX) return false;
+    this.#places.set(tenant, [...others, place]);
+    return true;
+  }
+}
+
+interface Draw {
+  readonly owner: AllowanceOwner;
+  /** The lowest size of the partition's checkpoints since it reached its limit. */
+  readonly baseBytes: number;
+  readonly bytes: number;
+}
+
+/** Counts by how much the checkpoints of each owner's partitions have grown beyond their limits. */
+export class CheckpointDraws {
+  readonly #byPartition = new Map<number, Draw>();
+  readonly #byOwner = new Counts<AllowanceOwner>();
+
+  partitions(): number[] {
+    return [...this.#byPartition.keys()];
+  }
+
+  /** Records the size of the checkpoints of a partition at its limit. Returns its owner's total. */
+  update(partitionId: number, owner: AllowanceOwner, sizeBytes: number): number {
+    const baseBytes = Math.min(
+      sizeBytes,
+      this.#byPartition.get(partitionId)?.baseBytes ?? Infinity,
+    );
+    this.delete(partitionId);
+    this.#byPartition.set(partitionId, { owner, baseBytes, bytes: sizeBytes - baseBytes });
+    this.#byOwner.add(owner, sizeBytes - baseBytes);
+    return this.#byOwner.of(owner);
+  }
+
+  /** Call when a partition is within its limit again, or is deleted. */
+  delete(partitionId: number): void {
+    const draw = this.#byPartition.get(partitionId);
+    if (draw !== undefined) this.#byOwner.add(draw.owner, -draw.bytes);
+    this.#byPartition.delete(partitionId);
+  }
+}

@@ -1,0 +1,84 @@
+/** Work that has started can finish, and what it adds beyond a limit is bounded. */
+
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { type Client, FlowMQError, type Queue } from "../../mod.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+const [KIB, MIB] = [1 << 10, 1 << 20];
+
+/** An allowance of 1 MiB, and a disk that is reclaimed in small steps. */
+const SETTINGS = {
+  shards: 1,
+  diskReserveBytes: MIB,
+  storage: { segmentBytesMax: 256 * KIB, reserveBytes: 0 },
+};
+
+async function start(): Promise<TestCluster> {
+  const cluster = await TestCluster.start(1, SETTINGS);
+  cluster.ignoreStalls();
+  return cluster;
+}
+
+/** Creates the tenant `shop` with a maximum of disk space, and a backlog of small jobs. */
+async function backlog(cluster: TestCluster, client: Client, count: number): Promise<Queue> {
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: MIB });
+  await client.createQueue("shop.jobs", { leaseMs: 3_600_000 });
+  await client.queue("shop.jobs").publishBatch(Array(count).fill({ body: "a" }));
+  await cluster.advance(1_000);
+  return client.queue("shop.jobs");
+}
+
+async function diskOfShop(client: Client): Promise<number> {
+  const { quotas = [] } = await client.cluster.nodeStatus();
+  return quotas.find(({ policy, resource }) => policy === "shop" && resource === "disk")!.used;
+}
+
+Deno.test("jobs save checkpoints and complete while their tenant is above its memory", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = client.queue("shop.jobs");
+  await queue.publishBatch(
+    Array.from({ length: 1_000 }, (_, i) => ({ body: "a", unique: `${i}`.padEnd(250, "k") })),
+  );
+  await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 100 * KIB });
+  await cluster.advance(1_000);
+  const work = queue.work((job) => job.saveCheckpoint(1), { maxJobs: 20, onFailure() {} });
+  assertEquals((await cluster.advanceDuring(work)).acked, 20);
+});
+
+Deno.test("above a maximum of disk space, leased jobs save checkpoints, and deliveries slow down", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await backlog(cluster, client, 3_000);
+  const checkpoint = "c".repeat(1_000);
+  for (let round = 0; round < 30; round++) {
+    const ids = (await queue.receive({ max: 100 })).map(({ leaseId }) => leaseId);
+    await Promise.all(ids.map((id) => queue.saveCheckpoint(id, checkpoint)));
+    await queue.settle(
+      ids.map((leaseId) => ({ leaseId, operation: "release", delayMs: 3_600_000 })),
+    );
+    await cluster.advance(100);
+  }
+  const used = await diskOfShop(client);
+  assert(used > 0.9 * MIB && used < 1.6 * MIB, `${used}`);
+  await queue.purge();
+  await cluster.advanceDuring(queue.publish("a"));
+});
+
+Deno.test("a burst of checkpoints waits at the allowance, until jobs that have one finish", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await backlog(cluster, client, 100);
+  const ids = (await queue.receive({ max: 100 })).map(({ leaseId }) => leaseId);
+  const save = (id: string, bytes = 50_000) =>
+    queue.saveCheckpoint(id, "c".repeat(bytes), { timeoutMs: 500 });
+  const results = await cluster.advanceDuring(Promise.allSettled(ids.map((id) => save(id))));
+  const saved = ids.filter((_, at) => results[at]!.status === "fulfilled");
+  assert(saved.length > 35 && saved.length < 46, `${saved.length}`);
+  const waiting = ids.find((id) => !saved.includes(id))!;
+  const error = await assertRejects(() => cluster.advanceDuring(save(waiting)), FlowMQError);
+  assertStringIncludes(error.message, 'raise --max-disk of policy "shop"');
+  assertEquals(await save(saved[0]!, 60_000), "ok");
+  await queue.settle(saved.slice(0, 5).map((leaseId) => ({ leaseId, operation: "ack" })));
+  assertEquals(await save(waiting), "ok");
+});
