@@ -82,3 +82,25 @@ Deno.test("a burst of checkpoints waits at the allowance, until jobs that have o
   await queue.settle(saved.slice(0, 5).map((leaseId) => ({ leaseId, operation: "ack" })));
   assertEquals(await save(waiting), "ok");
 });
+
+Deno.test("acks that publish wait near a maximum of disk space, and their pipeline drains", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await backlog(cluster, client, 120);
+  const names = Array.from({ length: 12 }, (_, i) => `shop.out${i}`);
+  for (const name of names) await client.createQueue(name);
+  const body = new Uint8Array(100_000);
+  const acks = (await queue.receive({ max: 120 })).map(({ leaseId }, at) => (timeoutMs: number) =>
+    queue.settle([{ leaseId, operation: "ack", publish: [{ queue: names[at % 12]!, body }] }], {
+      timeoutMs,
+    })
+  );
+  const results = await cluster.advanceDuring(Promise.allSettled(acks.map((ack) => ack(1_500))));
+  const waiting = acks.filter((_, at) => results[at]!.status === "rejected");
+  // Ten fit the maximum. Eight more may be in transit, and eight in queues that were empty.
+  assert(waiting.length >= 120 - 30 && waiting.length <= 110, `${waiting.length}`);
+  const { reason } = results.findLast((one) => one.status === "rejected")!;
+  assertStringIncludes(reason.message, "no disk space for more messages in transit");
+  const workers = names.map((name) => client.queue(name).work(() => {}, { maxJobs: 10 }));
+  await cluster.advanceDuring(Promise.all([...waiting.map((ack) => ack(600_000)), ...workers]));
+});

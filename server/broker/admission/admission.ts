@@ -105,6 +105,9 @@ export class Admission implements Context {
       return diskShares.hold(commandPartitionId(encoded), encoded.length);
     }
     const command = decodeCommand(encoded);
+    if (command.kind === "settleAndPublish") {
+      return diskShares.holdForward(command.targets, encoded.length);
+    }
     // The other commands change only the state, which is limited as memory.
     if (!("partitionId" in command)) return undefined;
     return diskShares.hold(command.partitionId, encoded.length);

@@ -4,8 +4,9 @@
  * @module
  */
 
+import type { Demand } from "../common/demand.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
-import { type Check, ownerOf, queueOf } from "./context.ts";
+import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
 import { describeLowDisks, excessVerdict } from "./wording.ts";
 
 export interface DiskMode {
@@ -14,11 +15,12 @@ export interface DiskMode {
    *
    * - `entries`: log entries that its partition keeps;
    * - `transfer`: the same, but an empty partition may take them beyond its owner's limit;
-   * - `checkpoint`: the same, but it may use `allowances` times the allowance of its owner;
+   * - `transit`: entries that the outbox keeps, which count like a partition of each target;
+   * - `checkpoint`: an entry that may use `allowances` times the allowance of its owner;
    * - `deliveries`: nothing yet, but their jobs may store checkpoints and results;
    * - `state`: only memory, which takes disk space in snapshots.
    */
-  readonly adds: "entries" | "transfer" | "checkpoint" | "deliveries" | "state";
+  readonly adds: "entries" | "transfer" | "transit" | "checkpoint" | "deliveries" | "state";
   readonly shares: number;
   readonly allowances?: number;
 }
@@ -43,6 +45,7 @@ export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowance
   const { partitionId = 0, bytes = 0 } = demand;
   const { shard: { machine, reconcilers: { diskShares } }, host } = context;
   if (!diskShares.isMeasuring) return undefined;
+  if (adds === "transit") return transitShortage(context, demand, shares);
   if (adds === "checkpoint" && diskShares.allowsCheckpoint(partitionId, allowances)) {
     return undefined;
   }
@@ -59,3 +62,24 @@ export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowance
     part: target === undefined ? undefined : { kind: "outgoing", target },
   });
 };
+
+function transitShortage(
+  context: Context,
+  { targets, bytes = 0 }: Demand,
+  shares: number,
+): Shortage | undefined {
+  const { shard: { machine: { outbox }, reconcilers: { diskShares } }, host } = context;
+  for (const name of new Set(targets!().map(({ queue }) => queue))) {
+    const usage = diskShares.forwardExcess(name, bytes, shares);
+    if (usage === undefined) continue;
+    const count = outbox.lanesTo(name).reduce((sum, { transfers }) => sum + transfers.size, 0);
+    return excessVerdict({
+      ...{ resource: "disk", owner: ownerOf(context, name), usage, node: host.nodeId },
+      shares: DISK_SHARES * shares,
+      use: { name, bytes: usage.own },
+      partitions: 1,
+      part: { kind: "incoming", count },
+    });
+  }
+  return undefined;
+}

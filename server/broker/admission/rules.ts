@@ -52,6 +52,7 @@ const BUDGET: MemoryMode = { of: "budget", shares: 1 };
 const ENTRIES: DiskMode = { adds: "entries", shares: 1 };
 const ENTRIES_X2: DiskMode = { adds: "entries", shares: 2 };
 const TRANSFER_X2: DiskMode = { adds: "transfer", shares: 2 };
+const IN_TRANSIT: DiskMode = { adds: "transit", shares: 1 };
 const ALLOWANCE: DiskMode = { adds: "checkpoint", shares: JOB_SHARES, allowances: 1 };
 const ALLOWANCE_X2: DiskMode = { ...ALLOWANCE, allowances: 2 };
 const JOB_DATA: DiskMode = { adds: "deliveries", shares: JOB_SHARES };
@@ -80,7 +81,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   // The message of a schedule.
   firing:       ["diskFull",       [YES,    YES,    LATER, YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
   // An ack that publishes.
-  forward:      ["diskFull",       [YES,    YES,    LATER, DRAINS, TARGETS,   LATER,        EARLY,    LATER, NONE]],
+  forward:      ["diskFull",       [YES,    YES,    LATER, DRAINS, TARGETS,   IN_TRANSIT,   EARLY,    LATER, NONE]],
   // An ack whose results are larger than the messages that it frees.
   result:       ["jobRecordsFull", [DRAINS, YES,    NONE,  DRAINS, DRAINS,    ENTRIES_X2,   NONE,     NONE,  NONE]],
   // A job's first checkpoint. Released clients retry only this code and `overloaded`.

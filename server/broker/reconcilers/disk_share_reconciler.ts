@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { QueueMemory, Tenants } from "../../queue/mod.ts";
+import type { QueueMemory, Tenants, TransferTarget } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import { isMajorOwner, unchargedCause } from "../../../lib/text/memory_use.ts";
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
@@ -80,14 +80,24 @@ export class DiskShareReconciler extends Reconciler<Round> {
   readonly #measurements = new Map<number, Measurement>();
   /** By the queue that is charged. */
   #transit: ReadonlyMap<string, TransitBytes> = new Map();
-  /** The sums of both, by index in `#tenants`. */
+  /** By target: what acks have added to that since, or are about to add. */
+  readonly #forwarded = new Map<string, number>();
+  readonly #pendingForwards = new Counts<string>();
+  /** By target: the outbox's own count of its bytes, when `#transit` was measured. */
+  #measuredLanes = new Counts<string>();
+  /** The sums of the measurements, `#transit` and `#forwarded`, by index in `#tenants`. */
   readonly #byTenant = new Map<number, { bytes: number; partitions: number }>();
   #tenants: Tenants | undefined;
   readonly #pending = new Counts<number>();
   readonly #transferLoans = new Loans<number>((id) => !this.#measurements.get(id)?.bytes);
+  readonly #ackLoans = new Loans<string>((target) =>
+    this.#pendingForwards.of(target) === 0 && this.shard.machine.outbox.lanesTo(target).next().done!
+  );
   readonly #checkpointDraws = new CheckpointDraws();
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
+  /** Whether that round is due for the messages in transit. */
+  #isTransitDue = false;
   readonly #nextAtMs: Record<Round, number> = { large: 0, all: 0 };
   /** The applied index at the start of the last `all` round. */
   #measuredIndex = 0;
@@ -202,6 +212,45 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return () => add(-bytes);
   }
 
+  /** Like `hold()`, for an ack's messages. Each of their targets is charged an equal part. */
+  holdForward(targets: readonly TransferTarget[], bytes: number): () => void {
+    const queues = new Set(targets.map(({ queue }) => queue));
+    const add = (sign: 1 | -1): void => {
+      for (const queue of queues) {
+        this.#pendingForwards.add(queue, sign * Math.ceil(bytes / queues.size));
+        this.#refreshForwarded(queue);
+      }
+    };
+    add(1);
+    return () => add(-1);
+  }
+
+  /** Set if an ack must wait, because the messages in transit to a queue have reached that many shares. */
+  forwardExcess(target: string, addedBytes: number, shares: number): Usage | undefined {
+    const tenant = this.host.memory.tenants.of(target);
+    const bytes = (this.#transit.get(target)?.bytes ?? 0) + this.#refreshForwarded(target);
+    const left = this.#headroom(target, bytes, addedBytes, shares);
+    if (left <= bytes) this.#isTransitDue = true;
+    return left > 0 || this.#ackLoans.take(tenant, target)
+      ? undefined
+      : this.usageOf(tenant, bytes);
+  }
+
+  #refreshForwarded(name: string): number {
+    if (this.#shares === undefined) return 0;
+    const laneBytes = this.shard.machine.outbox.lanesTo(name).reduce(
+      (sum, one) => sum + one.bytes,
+      0,
+    );
+    const bytes = Math.max(0, laneBytes - this.#measuredLanes.of(name)) +
+      this.#pendingForwards.of(name);
+    this.#count({ name, bytes: this.#forwarded.get(name) ?? 0 }, -1);
+    this.#count({ name, bytes }, 1);
+    if (bytes === 0) this.#forwarded.delete(name);
+    else this.#forwarded.set(name, bytes);
+    return bytes;
+  }
+
   /** Adds what a partition has stored since its measurement. `undefined` if no limit is near. */
   #refresh(id: number): Measurement | undefined {
     const now = this.isMeasuring && this.#countersOf(id);
@@ -270,7 +319,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (this.leading && waitMs > 0 && this.#measuredIndex !== this.shard.machine.appliedIndex) {
       this.checkIn(Math.ceil(waitMs));
     }
-    const rounds: Round[] = this.#due.size > 0 ? ["large", "all"] : ["all"];
+    const rounds: Round[] = this.#due.size > 0 || this.#isTransitDue ? ["large", "all"] : ["all"];
     return rounds.filter((round) => nowMs >= this.#nextAtMs[round]);
   }
 
@@ -292,11 +341,16 @@ export class DiskShareReconciler extends Reconciler<Round> {
       await slices.step();
     }
     // In every round, or what has left a partition for the outbox would be free meanwhile.
+    this.#isTransitDue = false;
+    const lanes = new Counts<string>();
+    for (const { target, bytes } of this.shard.machine.outbox.lanes) lanes.add(target.queue, bytes);
     const transit = await measureTransit(this.shard, slices);
     if (!this.isActive || this.#shares === undefined) return;
     for (const one of this.#transit.values()) this.#count(one, -1);
     for (const one of transit.values()) this.#count(one, 1);
     this.#transit = transit;
+    this.#measuredLanes = lanes;
+    for (const target of [...this.#forwarded.keys()]) this.#refreshForwarded(target);
     if (round === "all") {
       this.#report = undefined;
       for (const id of this.#checkpointDraws.partitions()) this.#drawnByCheckpoints(id);
@@ -328,6 +382,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     this.#report = undefined;
     this.#measurements.clear();
     this.#transit = new Map();
+    this.#forwarded.clear();
     this.#byTenant.clear();
     this.#due.clear();
     for (const id of this.#checkpointDraws.partitions()) this.#checkpointDraws.delete(id);
@@ -342,6 +397,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
       for (const one of [...this.#measurements.values(), ...this.#transit.values()]) {
         this.#count(one, 1);
       }
+      for (const [name, bytes] of this.#forwarded) this.#count({ name, bytes }, 1);
     }
     return this.#byTenant;
   }

@@ -185,7 +185,8 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
   const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;
   const targets = () => decodeSettleAndPublish(frame.payload).targets;
-  const demand = { source: "forward", memoryBytes, targets, command: frame.payload } as const;
+  const { payload: command, payload: { length: bytes } } = frame;
+  const demand: Demand = { source: "forward", bytes, memoryBytes, targets, command };
   if (admit(link, frame, shard, demand)) proposeSettle(link, frame, shard, shard.transit);
   else shard.transit.noteAck(frame.payload);
 }
