@@ -104,3 +104,37 @@ Deno.test("acks that publish wait near a maximum of disk space, and their pipeli
   const workers = names.map((name) => client.queue(name).work(() => {}, { maxJobs: 10 }));
   await cluster.advanceDuring(Promise.all([...waiting.map((ack) => ack(600_000)), ...workers]));
 });
+
+Deno.test("the last disk space is kept for consuming, purging and deleting, also after a restart", async () => {
+  await using cluster = await start();
+  const disk = cluster.disk(1);
+  {
+    await using client = await cluster.connect();
+    await client.createQueue("unused");
+    const queue = client.queue("jobs");
+    await queue.publishBatch(Array(100).fill({ body: "a" }));
+    const ids = (await queue.receive({ max: 90 })).map(({ leaseId }) => leaseId);
+    disk.capacityBytes = disk.usedBytes + 0.7 * MIB;
+    await cluster.advance(500);
+    const options = { timeoutMs: 500 };
+    await cluster.advanceDuring(
+      Promise.allSettled(ids.map((id) => queue.saveCheckpoint(id, "c".repeat(20_000), options))),
+    );
+    const freeBytes = disk.capacityBytes - disk.usedBytes;
+    assert(freeBytes > 0.24 * MIB, `${freeBytes}`);
+  }
+  await cluster.advanceDuring(cluster.stopNode(1));
+  disk.capacityBytes = disk.usedBytes + 0.2 * MIB;
+  await cluster.advanceDuring(cluster.startNode(1));
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
+  const error = await assertRejects(
+    () => cluster.advanceDuring(client.createQueue("new")),
+    FlowMQError,
+  );
+  assertStringIncludes(error.message, "are kept for requests that free space");
+  await cluster.advanceDuring(client.queue("jobs").work(() => {}, { maxJobs: 1 }));
+  await cluster.advanceDuring(client.deleteQueue("unused"));
+  await cluster.advanceDuring(client.queue("jobs").purge({ leased: true }));
+  await cluster.advance(5_000);
+  await cluster.advanceDuring(client.createQueue("new"));
+});

@@ -20,10 +20,14 @@ const CONTINUES = "It continues work that was admitted";
 const ADMIN = "Only an admin or the cluster causes it, and its table is bounded";
 const PACKED = "Its proposer admits it, without decoding it";
 
+/** An exempt command is admitted even below the floor of free disk space. */
 type Exemption = typeof FREES | typeof IN_PLACE | typeof CONTINUES | typeof ADMIN | typeof PACKED;
 
 /** Returns `undefined` for a command that adds nothing, such as a repeated declaration. */
 type Demands<Of> = (command: Of, machine: ShardMachine) => Demand | undefined;
+
+/** The demand of a command that only takes space in the log. */
+const WRITE: Demand = { source: "write" };
 
 const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<CommandOf<Kind>> } = {
   ...all(FREES, "settle", "removeMessage", "cancelJob", "purgePartition", "purgeIncoming"),
@@ -32,17 +36,17 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(FREES, "removeSchedule", "abortRestoration", "cancelMove", "startRedrive"),
   ...all(FREES, "settleGroup", "moveDeadLetters", "failRedrive", "detachSession"),
   ...all(FREES, "removeProducers"),
-  ...all(IN_PLACE, "promoteMessage", "sealBatch", "attachSession", "tick"),
-  ...all(IN_PLACE, "pauseSchedule", "resumeSchedule", "planSchedule", "throttlePartition"),
+  ...all(IN_PLACE, "attachSession", "tick", "pauseSchedule", "planSchedule", "throttlePartition"),
+  ...all(() => WRITE, "promoteMessage", "sealBatch", "resumeSchedule", "reportProgress"),
   ...all(FREES, "liftCooldowns"),
   // The memory of deliveries is limited by the sources `lease`, `record` and `delivery`.
-  ...all(CONTINUES, "receive", "reportProgress"),
+  ...all(CONTINUES, "receive"),
   ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
   ...all(CONTINUES, "finishMembers", "batchAnnounced", "createPartition", "updatePartition"),
   ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
   // The source `arrival` limits moves and restores.
-  ...all(CONTINUES, "moveQueue", "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
-  ...all(CONTINUES, "arriveCheckpoint"),
+  ...all(() => WRITE, "moveQueue", "arriveMessages", "arriveResults", "arriveRecords"),
+  ...all(() => WRITE, "arriveState", "arriveCheckpoint"),
   ...all(ADMIN, "endRestoration", "commitRestoration", "recordBackup", "setPolicy", "deletePolicy"),
   ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
   ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
@@ -59,10 +63,10 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   saveCheckpoint({ partitionId, offset, value: { length: bytes } }, machine) {
     const old = machine.checkpointsOf(partitionId)?.get(offset);
     if (!old) return { source: "checkpoint", partitionId, bytes, memoryBytes: CHECKPOINT_BYTES };
-    return bytes > old.bytes ? { source: "recheckpoint", partitionId, bytes } : undefined;
+    return bytes > old.bytes ? { source: "recheckpoint", partitionId, bytes } : WRITE;
   },
   setCooldown: ({ partitionId, key }, machine) =>
-    key === undefined || machine.partition(partitionId)?.cooldowns?.get(key) ? undefined : {
+    key === undefined || machine.partition(partitionId)?.cooldowns?.get(key) ? WRITE : {
       source: "consumption",
       partitionId,
       memoryBytes: cooldownBytes(key),
@@ -103,7 +107,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
     const old = schedules.find(partitionId, id);
     const memoryBytes = scheduleBytes(message) - (old ? scheduleBytes(old.message) : 0);
     const table = old ? undefined : () => memory.rows.schedules(partitionId);
-    return memoryBytes > 0 ? { source: "command", partitionId, memoryBytes, table } : undefined;
+    return memoryBytes > 0 ? { source: "command", partitionId, memoryBytes, table } : WRITE;
   },
 };
 
@@ -122,11 +126,11 @@ export function demandOfNode(command: Command, machine: ShardMachine): Demand | 
   return demand && command.kind === "createQueue" ? { ...demand, source: "consumption" } : demand;
 }
 
-function all<Kind extends Command["kind"]>(
-  reason: Exemption,
+function all<Kind extends Command["kind"], Row extends Exemption | (() => Demand)>(
+  row: Row,
   ...kinds: Kind[]
-): Record<NoInfer<Kind>, Exemption> {
-  return Object.fromEntries(kinds.map((kind) => [kind, reason])) as Record<Kind, Exemption>;
+): Record<NoInfer<Kind>, Row> {
+  return Object.fromEntries(kinds.map((kind) => [kind, row])) as Record<Kind, Row>;
 }
 
 function newConsumer(

@@ -1,5 +1,5 @@
 /**
- * The checks of disk space: the nodes' reserves, and each owner's part of the rest.
+ * The checks of disk space: the nodes' reserves and floors, and each owner's part of the rest.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Demand } from "../common/demand.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
-import { describeLowDisks, excessVerdict } from "./wording.ts";
+import { describeFloor, describeLowDisks, excessVerdict } from "./wording.ts";
 
 export interface DiskMode {
   /**
@@ -25,8 +25,33 @@ export interface DiskMode {
   readonly allowances?: number;
 }
 
+export interface LowDiskMode {
+  /** The free space that the source must leave. */
+  readonly leaves: "reserve" | "floor";
+}
+
+export const lowDisk: Check<LowDiskMode> = (context, demand, { leaves }) =>
+  leaves === "reserve" ? reserveShortage(context, demand) : floorShortage(context, demand);
+
+/** Refuses if the leader's own disk would fall below its floor. */
+function floorShortage(
+  { shard, host: { disk, nodeId } }: Context,
+  demand: Demand,
+): Shortage | undefined {
+  if (!disk.isBelowFloor(shard.proposalBytes + (demand.bytes ?? 0))) return undefined;
+  return {
+    // Every client retries this code, so a brief shortage appears as latency.
+    code: "diskFull",
+    resource: "disk",
+    owner: { kind: "node", name: `${nodeId}` },
+    used: disk.logBytes,
+    limit: disk.logBytes,
+    ...describeFloor(nodeId, disk.freeBytes),
+  };
+}
+
 /** Refuses if no majority can write without using its reserve. */
-export const lowDisk: Check = (context, demand) => {
+function reserveShortage(context: Context, demand: Demand): Shortage | undefined {
   const { shard, host: { capacity, disk } } = context;
   const nodes = capacity.blockingNodes(shard.configuration);
   if (nodes.length === 0) return undefined;
@@ -39,7 +64,7 @@ export const lowDisk: Check = (context, demand) => {
     limit: disk.logBytes,
     ...describeLowDisks(nodes),
   };
-};
+}
 
 export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowances = 0 }) => {
   const { partitionId = 0, bytes = 0 } = demand;

@@ -8,7 +8,7 @@ import type { ErrorName } from "../../../lib/wire/mod.ts";
 import type { Source } from "../common/demand.ts";
 import { JOB_SHARES } from "../reconcilers/disk_share_reconciler.ts";
 import type { Check } from "./context.ts";
-import { disk, type DiskMode, lowDisk } from "./disk.ts";
+import { disk, type DiskMode, lowDisk, type LowDiskMode } from "./disk.ts";
 import { lowMemory, memory, type MemoryMode } from "./memory.ts";
 import { backlog, copies, queue, rows, transit, type TransitMode } from "./tables.ts";
 
@@ -36,6 +36,10 @@ type Exemption = typeof NONE | typeof DRAINS | typeof SMALL | typeof LATER | typ
 
 /** The mode of a check that has only one. */
 const YES = true;
+
+// The modes of `lowDisk`.
+const RESERVE: LowDiskMode = { leaves: "reserve" };
+const FLOOR: LowDiskMode = { leaves: "floor" };
 
 // The modes of `memory`. A source that may fill more shares waits later.
 const QUEUE: MemoryMode = { of: "queue", shares: 1 };
@@ -76,38 +80,40 @@ type Rule = readonly [code: ErrorName, cells: CellsOf<typeof CHECKS>];
 
 // deno-fmt-ignore
 export const RULES: { readonly [S in Source]: Rule } = {
-  //                                backlog lowDisk queue  lowMem. memory     disk          transit   copies rows
-  publish:      ["diskFull",       [YES,    YES,    YES,   YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
+  //                                backlog lowDisk  queue  lowMem. memory     disk          transit   copies rows
+  publish:      ["diskFull",       [YES,    RESERVE, YES,   YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
   // The message of a schedule.
-  firing:       ["diskFull",       [YES,    YES,    LATER, YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
+  firing:       ["diskFull",       [YES,    RESERVE, LATER, YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
   // An ack that publishes.
-  forward:      ["diskFull",       [YES,    YES,    LATER, DRAINS, TARGETS,   IN_TRANSIT,   EARLY,    LATER, NONE]],
+  forward:      ["diskFull",       [YES,    RESERVE, LATER, DRAINS, TARGETS,   IN_TRANSIT,   EARLY,    LATER, NONE]],
   // An ack whose results are larger than the messages that it frees.
-  result:       ["jobRecordsFull", [DRAINS, YES,    NONE,  DRAINS, DRAINS,    ENTRIES_X2,   NONE,     NONE,  NONE]],
+  result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    ENTRIES_X2,   NONE,     NONE,  NONE]],
   // A job's first checkpoint. Released clients retry only this code and `overloaded`.
-  checkpoint:   ["diskFull",       [DRAINS, DRAINS, NONE,  PACED,  PACED,     ALLOWANCE,    NONE,     NONE,  NONE]],
+  checkpoint:   ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE,    NONE,     NONE,  NONE]],
   // A larger one. It has more, or the jobs that have used the allowance could not finish.
-  recheckpoint: ["diskFull",       [DRAINS, DRAINS, NONE,  PACED,  PACED,     ALLOWANCE_X2, NONE,     NONE,  NONE]],
+  recheckpoint: ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE_X2, NONE,     NONE,  NONE]],
   // With one share, publishers would take all that consumers free, and stop a cycle of acks.
-  transfer:     ["diskFull",       [DRAINS, DRAINS, LATER, YES,    QUEUE_X2,  TRANSFER_X2,  AT_LIMIT, YES,   NONE]],
-  batch:        ["diskFull",       [YES,    YES,    LATER, YES,    QUEUE,     ENTRIES,      NONE,     NONE,  YES]],
+  transfer:     ["diskFull",       [DRAINS, FLOOR,   LATER, YES,    QUEUE_X2,  TRANSFER_X2,  AT_LIMIT, YES,   NONE]],
+  batch:        ["diskFull",       [YES,    RESERVE, LATER, YES,    QUEUE,     ENTRIES,      NONE,     NONE,  YES]],
   // Any command without a more specific source.
-  command:      ["limitReached",   [SMALL,  SMALL,  NONE,  YES,    QUEUE,     SMALL,        NONE,     NONE,  YES]],
+  command:      ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    QUEUE,     SMALL,        NONE,     NONE,  YES]],
+  // A command that no share limits, but that is not needed to free space.
+  write:        ["diskFull",       [SMALL,  FLOOR,   NONE,  NONE,   NONE,      SMALL,        NONE,     NONE,  NONE]],
   // A command that consumers need, such as a cooldown. It waits later than publishes.
-  consumption:  ["limitReached",   [SMALL,  DRAINS, NONE,  YES,    QUEUE_X2,  SMALL,        NONE,     NONE,  YES]],
+  consumption:  ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    QUEUE_X2,  SMALL,        NONE,     NONE,  YES]],
   // Deduplication windows for a new partition.
-  inheritance:  ["limitReached",   [DRAINS, DRAINS, NONE,  YES,    WINDOWS,   SMALL,        NONE,     NONE,  NONE]],
+  inheritance:  ["limitReached",   [DRAINS, FLOOR,   NONE,  YES,    WINDOWS,   SMALL,        NONE,     NONE,  NONE]],
   // A move or a restore. A backup of a full cluster must fit into one of the same size.
-  arrival:      ["limitReached",   [LATER,  LATER,  NONE,  LATER,  BUDGET,    LATER,        NONE,     NONE,  NONE]],
+  arrival:      ["limitReached",   [LATER,  LATER,   NONE,  LATER,  BUDGET,    LATER,        NONE,     NONE,  NONE]],
   // A session without a producer name, or a consumer.
-  session:      ["limitReached",   [DRAINS, DRAINS, NONE,  DRAINS, USER_X2,   SMALL,        NONE,     NONE,  YES]],
-  producer:     ["limitReached",   [SMALL,  SMALL,  NONE,  YES,    PRODUCERS, SMALL,        NONE,     NONE,  YES]],
+  session:      ["limitReached",   [DRAINS, DRAINS,  NONE,  DRAINS, USER_X2,   SMALL,        NONE,     NONE,  YES]],
+  producer:     ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    PRODUCERS, SMALL,        NONE,     NONE,  YES]],
   // A long poll, or a wait for a job.
-  wait:         ["overloaded",     [NONE,   NONE,   NONE,  DRAINS, USER,      NONE,         NONE,     NONE,  YES]],
+  wait:         ["overloaded",     [NONE,   NONE,    NONE,  DRAINS, USER,      NONE,         NONE,     NONE,  YES]],
   // The leases of a partition beyond its first thousand.
-  lease:        ["overloaded",     [DRAINS, DRAINS, NONE,  YES,    QUEUE,     NONE,         NONE,     NONE,  NONE]],
+  lease:        ["overloaded",     [DRAINS, DRAINS,  NONE,  YES,    QUEUE,     NONE,         NONE,     NONE,  NONE]],
   // Optional data, which is left out (errors) or refused (progress).
-  record:       ["jobRecordsFull", [NONE,   NONE,   NONE,  YES,    QUEUE,     STATE,        NONE,     NONE,  NONE]],
+  record:       ["jobRecordsFull", [NONE,   NONE,    NONE,  YES,    QUEUE,     STATE,        NONE,     NONE,  NONE]],
   // Deliveries that make their partition grow, by retries or checkpoints. They slow down.
-  delivery:     ["overloaded",     [NONE,   NONE,   NONE,  YES,    QUEUE_X8,  JOB_DATA,     NONE,     NONE,  NONE]],
+  delivery:     ["overloaded",     [NONE,   NONE,    NONE,  YES,    QUEUE_X8,  JOB_DATA,     NONE,     NONE,  NONE]],
 };

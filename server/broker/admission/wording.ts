@@ -136,6 +136,14 @@ export function describeLowDisks(nodes: readonly NodeId[]): Sentences {
   };
 }
 
+export function describeFloor(node: NodeId, freeBytes: number): Sentences {
+  return {
+    problem: `The disk of node ${node} is nearly full: its last ${formatBytes(freeBytes)} ` +
+      "are kept for requests that free space",
+    fix: `Purge or delete queues, or enlarge the disk. ${STILL_CONSUMED}`,
+  };
+}
+
 export function describeLowMemory(nodes: readonly NodeId[]): Sentences {
   return {
     problem: `The memory of ${listOf(nodes)} is nearly full`,

@@ -19,6 +19,7 @@ export type Source =
   | "transfer"
   | "batch"
   | "command"
+  | "write"
   | "consumption"
   | "inheritance"
   | "arrival"

@@ -16,6 +16,9 @@ const SECOND_RESERVE_BYTES_MAX = 64 << 20;
 /** Jobs may add this fraction of the second reserve to their owner's limit, as checkpoints. */
 const ALLOWANCE_FRACTION = 1 / 8;
 
+/** The floor is this fraction of the reserve, or of the second reserve if that is smaller. */
+const FLOOR_FRACTION = 1 / 4;
+
 export interface DiskUse {
   /** How much can be written before the disk is low. */
   readonly roomBytes: number;
@@ -34,6 +37,11 @@ export function diskCapacity(use: DiskUse): number {
  */
 export function smallestShare(use: DiskUse): number {
   return Math.max(SMALL_DISK_BYTES, Math.floor((use.roomBytes - sharedRoom(use)) / 2));
+}
+
+/** The free space that is kept for what frees space. */
+export function diskFloor(reserveBytes: number): number {
+  return FLOOR_FRACTION * Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
 }
 
 export function checkpointAllowance({ reserveBytes }: DiskUse): number {

@@ -10,6 +10,7 @@
  *   (`snapshot_manager.ts`).
  * - A node that is not needed for the quorum stops accepting entries before its reserve is used up,
  *   to leave space for the leader's snapshot (`abstention.ts`).
+ * - Below the floor, a leader admits only what frees space (`server/broker/admission/disk.ts`).
  * - If another process fills the disk completely, writes wait and are retried. Nothing is lost,
  *   because they have not been acknowledged yet.
  *
@@ -22,7 +23,7 @@
 import type { DiskFullError } from "../../../storage/mod.ts";
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
-import { isDiskFilling, isDiskTight } from "./disk_shares.ts";
+import { diskFloor, isDiskFilling, isDiskTight } from "./disk_shares.ts";
 import type { Logger } from "./logger.ts";
 
 /** How often free space is checked, and a failed write is retried. */
@@ -156,6 +157,19 @@ export class DiskSpace {
     this.check();
     const leftBytes = this.#bytesAfterSnapshots - this.#host.unwrittenBytes() - bytes;
     return leftBytes < SNAPSHOT_SHARE * reserveBytes;
+  }
+
+  /** Whether writing `bytes` more would take the last free space, which is kept for freeing space. */
+  isBelowFloor(bytes: number): boolean {
+    // `stored()` misses entries that are written but not yet applied, which matter on a low disk.
+    if (this.#isLow && bytes <= this.#bytesAboveFloor) this.check();
+    return bytes > this.#bytesAboveFloor;
+  }
+
+  get #bytesAboveFloor(): number {
+    const dueBytes = this.#uncheckedBytes + this.#host.unwrittenBytes() +
+      this.#snapshots.claimedBytes;
+    return this.#freeBytes - dueBytes - diskFloor(this.reserveBytes);
   }
 
   /** How much more can be written before the disk is low. */

@@ -31,6 +31,14 @@ function watch(freeBytes: number, reservedBytes = 0) {
 
 const full = new DiskFullError("write", "data/x", undefined);
 
+Deno.test("the floor is a quarter of the reserve, and counts pending and unchecked writes", () => {
+  const { disk, space } = watch(900);
+  space.check();
+  assertEquals([space.isBelowFloor(250), space.isBelowFloor(251)], [false, true]);
+  disk.capacityBytes = 700;
+  assertEquals([space.isBelowFloor(50), space.isBelowFloor(51)], [false, true]);
+});
+
 Deno.test("a disk is low below the reserve, and recovers slightly above it", () => {
   const { disk, space, lines, changes } = watch(1_000);
   space.check();

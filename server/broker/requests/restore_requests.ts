@@ -195,6 +195,7 @@ function restorePartition(
     if (rejectCheckpoint(call, command.value)) return;
   }
   if (shard.full) return rejectOverloaded(link, frame);
+  if (!call.admit({ source: "write", bytes: arrival.length })) return;
   // The dry run needs the restore commands that earlier leaders committed, and a new leader has
   // applied them only once its term has begun.
   if (!shard.hasBegunTerm) {

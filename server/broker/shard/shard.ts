@@ -296,6 +296,11 @@ export class Shard implements RunningShard {
     return this.#proposals.bytesMax;
   }
 
+  /** The size of the proposals that are not in the log yet. */
+  get proposalBytes(): number {
+    return this.#proposals.bytes;
+  }
+
   propose(command: Uint8Array, done?: OutcomeCallback): void {
     if (this.#closed) return done?.({ kind: "notLeader", leader: 0 });
     this.raftClock.idleTicks = 0;
