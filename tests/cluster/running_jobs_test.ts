@@ -138,3 +138,46 @@ Deno.test("the last disk space is kept for consuming, purging and deleting, also
   await cluster.advance(5_000);
   await cluster.advanceDuring(client.createQueue("new"));
 });
+
+/** Creates a job with a single attempt, and leaves no space for the messages or results of acks. */
+async function jobOnLowDisk(cluster: TestCluster, client: Client): Promise<Queue> {
+  await client.createQueue("next");
+  await client.createQueue("jobs", { maxDeliveries: 1, leaseMs: 8_000, resultTtlMs: 600_000 });
+  await client.queue("jobs").publish("a");
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + MIB / 2;
+  await cluster.advance(500);
+  return client.queue("jobs");
+}
+
+const publish = [{ queue: "next", body: "b" }];
+
+Deno.test("a worker whose ack times out in a shortage loses no attempt", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
+  const queue = await jobOnLowDisk(cluster, client);
+  const stop = new AbortController();
+  const work = queue.work(async (job) => {
+    if (job.deliveryCount > 1) cluster.disk(1).capacityBytes = 2 ** 40;
+    await job.ack({ publish });
+  }, { signal: stop.signal, onFailure() {} });
+  await cluster.advanceUntil("the job has run again", async () => {
+    const { state } = await client.job("jobs/0/0");
+    assert(state !== "failed");
+    return state === "completed";
+  });
+  stop.abort();
+  await cluster.advanceDuring(work);
+});
+
+Deno.test("a lease whose ack was refused is released before it expires", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await jobOnLowDisk(cluster, client);
+  const { leaseId } = (await queue.receive())[0]!;
+  const ack = queue.settle([{ leaseId, operation: "ack", answer: "x".repeat(10_000) }]);
+  await assertRejects(() => ack, FlowMQError, "cannot store the results");
+  const { shards } = await client.cluster.nodeStatus();
+  assertEquals(shards[0]!.blocked?.map(({ resource }) => resource), ["disk"]);
+  await cluster.advance(10_000);
+  assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
+});

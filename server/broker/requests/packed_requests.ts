@@ -172,7 +172,9 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
     }
     if (isReturn(frame.payload)) return rejectUnsupported(link, frame, shard, "sessionlessLeases");
   }
-  proposeSettle(link, frame, shard);
+  const { refusedAcks } = shard;
+  const command = refusedAcks.isEmpty ? frame.payload : refusedAcks.withoutFailure(frame.payload);
+  proposeSettle(link, frame, shard, command);
 }
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
@@ -187,8 +189,13 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   const targets = () => decodeSettleAndPublish(frame.payload).targets;
   const { payload: command, payload: { length: bytes } } = frame;
   const demand: Demand = { source: "forward", bytes, memoryBytes, targets, command };
-  if (admit(link, frame, shard, demand)) proposeSettle(link, frame, shard, shard.transit);
-  else shard.transit.noteAck(frame.payload);
+  const { refusedAcks, transit } = shard;
+  if (!admit(link, frame, shard, demand)) {
+    refusedAcks.add(decodeSettleAndPublish(command));
+    return transit.noteAck(command);
+  }
+  if (!refusedAcks.isEmpty) refusedAcks.delete(decodeSettleAndPublish(command));
+  proposeSettle(link, frame, shard, command, transit);
 }
 
 /** A result of this size takes about as much of the log as an ack without one. */
@@ -206,7 +213,8 @@ function rejectResults(
 ): boolean {
   const { admission, machine } = shard;
   const partitionId = commandPartitionId(frame.payload);
-  const refusal = admission.preview({ source: "result", partitionId });
+  const demand: Demand = { source: "result", partitionId };
+  const refusal = admission.preview(demand);
   const partition = refusal && machine.partition(partitionId);
   if (!refusal || !partition?.results || !hasFeature(machine.level, "storedResults")) return false;
   const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
@@ -224,6 +232,9 @@ function rejectResults(
     deliveryCounts,
   } as const;
   shard.propose(encodeSettle({ ...leases, operation: SettleOperation.extend }));
+  shard.refusedAcks.add(leases);
+  // Unlike the preview, this reports the owner as blocked.
+  admission.admit(demand);
   refuse(link, frame, shard, {
     ...refusal,
     problem:
@@ -260,14 +271,15 @@ function admit(link: ClientLink, frame: Frame, shard: Shard, demand: Demand): bo
   return false;
 }
 
-/** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */
+/** Proposes the validated settle command of a request. `transit` is given for an ack with messages. */
 function proposeSettle(
   link: ClientLink,
   frame: Frame,
   shard: Shard,
+  command: Uint8Array,
   transit?: Shard["transit"],
 ): void {
-  shard.propose(frame.payload, (outcome) => {
+  shard.propose(command, (outcome) => {
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     transit?.noteAck(frame.payload);
     const { reply, term, index } = outcome;

@@ -53,6 +53,7 @@ class Rig {
         hold: () => () => {},
         leasesAllowed: (_partitionId: number, count: number) => count,
       },
+      refusedAcks: { isEmpty: true },
       reportDamage: () => false,
       pollGuard: { polled() {} },
       machine,

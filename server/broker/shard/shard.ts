@@ -79,6 +79,7 @@ import { Authorizer } from "../clients/authorizer.ts";
 import { Proposals } from "../replication/proposals.ts";
 import { RaftClock } from "../replication/raft_clock.ts";
 import { ReadyWriter } from "./ready_writer.ts";
+import { RefusedAcks } from "../admission/refused_acks.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { OutcomeCallback, RunningShard } from "../common/running_shard.ts";
 import { ShardClients } from "./shard_clients.ts";
@@ -131,6 +132,7 @@ export class Shard implements RunningShard {
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
   readonly admission: Admission;
+  readonly refusedAcks: RefusedAcks = new RefusedAcks(this);
   readonly transit: TransitBackpressure;
   readonly writer: ReadyWriter;
   /** Hashes the state at marks (tick commands with an ID) in the log, to compare replicas. */
@@ -416,6 +418,7 @@ export class Shard implements RunningShard {
       const { leader, term } = this.#raft;
       this.raftClock.tick();
       if (leader !== 0 && this.#raft.role === "preCandidate") this.leaderSearch.leaderSilent(term);
+      if (!this.refusedAcks.isEmpty) this.refusedAcks.check(this.nowMs);
       this.deadlines.check();
       if (this.#raft.isQuiesced) this.flow.skipIdleTime();
       else if (this.#leading) this.flow.check(this.#machine);
@@ -437,7 +440,7 @@ export class Shard implements RunningShard {
   get idleMs(): number {
     if (this.#failedEntry !== undefined) return Infinity;
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
-    if (this.#proposals.rejections.length > 0) return 0;
+    if (this.#proposals.rejections.length > 0 || !this.refusedAcks.isEmpty) return 0;
     const { nowMs, raftClock: { idleMs } } = this;
     const deadlineMs = this.deadlines.nextMs(nowMs + idleMs) ?? Infinity;
     return Math.max(0, Math.min(idleMs, deadlineMs - nowMs));

@@ -1,0 +1,105 @@
+/**
+ * Keeps a shortage from using a job's attempt.
+ *
+ * A client retries a refused ack only until its timeout. It then nacks the job, or lets the lease
+ * expire. Both count as a failure, although the job has succeeded. The leader therefore remembers
+ * the leases whose acks it has refused, and ends them with a release instead.
+ *
+ * @module
+ */
+
+import { hasFeature } from "../../queue/mod.ts";
+import {
+  decodeSettle,
+  encodeSettle,
+  type SettleCommand,
+  SettleOperation,
+} from "../../../lib/wire/mod.ts";
+import type { RunningShard } from "../common/running_shard.ts";
+
+type Leases = Pick<
+  SettleCommand,
+  "sessionId" | "consumerId" | "partitionId" | "offsets" | "deliveryCounts"
+>;
+
+interface RefusedAck {
+  /** Exactly one lease. */
+  readonly lease: Leases;
+  /** In log time. */
+  checkAtMs: number;
+}
+
+/** Beyond this many leases, a further job can lose its attempt. */
+const LEASES_MAX = 20_000;
+
+/** A lease is checked this often, and released this long before it expires, or at a quarter of its time. */
+const MARGIN_MS = 1_000;
+
+export class RefusedAcks {
+  readonly #shard: Pick<RunningShard, "machine" | "leading" | "propose">;
+  readonly #byLease = new Map<string, RefusedAck>();
+
+  constructor(shard: Pick<RunningShard, "machine" | "leading" | "propose">) {
+    this.#shard = shard;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byLease.size === 0;
+  }
+
+  add(ack: Leases): void {
+    // Older nodes have no release.
+    if (!hasFeature(this.#shard.machine.level, "sessionlessLeases")) return;
+    const { sessionId, consumerId, partitionId } = ack;
+    for (const [at, key] of keysOf(ack).entries()) {
+      if (this.#byLease.has(key) || this.#byLease.size >= LEASES_MAX) continue;
+      const [offsets, deliveryCounts] = [[ack.offsets[at]!], [ack.deliveryCounts[at]!]];
+      const lease = { sessionId, consumerId, partitionId, offsets, deliveryCounts };
+      this.#byLease.set(key, { lease, checkAtMs: 0 });
+    }
+  }
+
+  /** Call when an ack is admitted. If it fails after all, the cause is no shortage. */
+  delete(ack: Leases): void {
+    for (const key of keysOf(ack)) this.#byLease.delete(key);
+  }
+
+  /** Turns a nack into a release if the acks of all its jobs were refused. Returns other settles unchanged. */
+  withoutFailure(encoded: Uint8Array): Uint8Array {
+    const settle = decodeSettle(encoded);
+    if (settle.operation === SettleOperation.ack) this.delete(settle);
+    const isSpared = settle.operation === SettleOperation.nack &&
+      keysOf(settle).every((key) => this.#byLease.has(key));
+    return isSpared ? encodeSettle({ ...settle, operation: SettleOperation.return }) : encoded;
+  }
+
+  /** Releases the leases that are about to expire, and forgets those that have ended. */
+  check(nowMs: number): void {
+    if (!this.#shard.leading) return this.#byLease.clear();
+    for (const [key, ack] of this.#byLease) {
+      if (nowMs < ack.checkAtMs) continue;
+      const { partitionId, offsets, deliveryCounts } = ack.lease;
+      const { lease, deliveryCount } =
+        this.#shard.machine.partition(partitionId)?.find(offsets[0]!) ?? {};
+      if (lease === undefined || deliveryCount !== deliveryCounts[0]) {
+        this.#byLease.delete(key);
+        continue;
+      }
+      const releaseAtMs = lease.endsAtMs -
+        Math.min(MARGIN_MS, (lease.endsAtMs - lease.sinceMs) / 4);
+      ack.checkAtMs = Math.min(releaseAtMs, nowMs + MARGIN_MS);
+      if (nowMs < releaseAtMs) continue;
+      this.#byLease.delete(key);
+      this.#shard.propose(
+        encodeSettle({ kind: "settle", ...ack.lease, operation: SettleOperation.return }),
+      );
+    }
+  }
+}
+
+/** The keys include the holder, so that another client's request cannot affect its leases. */
+function keysOf({ sessionId, consumerId, partitionId, offsets, deliveryCounts }: Leases): string[] {
+  return offsets.map((offset, at) =>
+    `${sessionId} ${consumerId} ${partitionId} ${offset} ${deliveryCounts[at]}`
+  );
+}
