@@ -97,9 +97,10 @@ export function retentionAdvice(use: Use): string | undefined {
       return `Job batches use ${size(use.batchBytes)} until they expire, and a purge keeps them. ` +
         `A lower --result-ttl frees only their member lists. To free all of it now, ${remove}`;
     case "other data":
-      return `Data that a purge keeps, such as rate limits and cancellations, uses ${
+      return `Data that a purge keeps, such as cooldowns, rate limits and cancellations, uses ${
         size(use.otherBytes)
-      }. Wait until it expires, or ${remove}`;
+      }. To free the cooldowns now, use flowmq queue cooldown ${word} --lift. ` +
+        `Wait until the rest expires, or ${remove}`;
     case "waiting copies":
       return `Copies that wait for other queues keep ${size(use.copyBytes)}. Consume or purge ` +
         `their target queues. To list those, run: flowmq explain ${word}`;

@@ -172,11 +172,12 @@ Deno.test("a user's limits refuse its connections, channels and consumers until 
   const [worker] = [await open(), await open()];
   await (await worker.createChannel()).consume("jobs", () => {});
   await using native = await amqp.cluster.connect(1, "app", { token });
-  await assertRejects(
+  const { message } = await assertRejects(
     () => native.queue("jobs").consume().next(),
     FlowMQError,
     "at most 1 consumers",
   );
+  assertMatch(message, /until its session times out/);
   assertEquals(amqp.cluster.nodes.get(1)!.status().blocked?.[0]?.resource, "consumers");
 });
 

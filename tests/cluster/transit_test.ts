@@ -156,11 +156,12 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
     await topic.publish(body);
   }
   assert(published >= 17);
-  await assertRejects(
+  const { message } = await assertRejects(
     () => cluster.advanceDuring(topic.publish(body, { timeoutMs: 500 })),
     Error,
     "--max-pending-bytes",
   );
+  assertMatch(message, /unsubscribe them/);
   // The new leader measures again, and its estimate can be lower by a message.
   await client.topics.edit("events", { maxPendingBytes: 3 << 18 });
   await cluster.stopNode(await cluster.leader());
@@ -170,6 +171,21 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
   const waiting = topic.publish("last");
   assertEquals(await cluster.advanceDuring(slow.purge()) >= published, true);
   await cluster.advanceDuring(waiting);
+});
+
+Deno.test("a topic with too many waiting copies is reported as blocked", async () => {
+  const limits = { machine: { outboxTransfers: 1_000, topicCopies: 20 } };
+  await using cluster = await TestCluster.start(1, { shards: 1, limits });
+  await using client = await cluster.connect();
+  const slow = await subscribe(client, "slow", 1);
+  const topic = client.topic("events");
+  await topic.publishBatch(batchOf(100));
+  await assertRejects(() => cluster.advanceDuring(topic.publish("x", { timeoutMs: 500 })));
+  const owners = async () =>
+    (await client.cluster.nodeStatus()).shards[0]!.blocked?.map(({ owner }) => owner.name);
+  assertEquals(await owners(), ["topic:events"]);
+  await cluster.advanceDuring(slow.purge());
+  assertEquals(await owners() ?? [], []);
 });
 
 Deno.test("messages that a blocked subscriber does not match leave the byte limit alone", async () => {

@@ -8,6 +8,7 @@
 import { COMMANDS } from "../../../format/command_table.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { QuotaUse, Verdict } from "../../../format/resources.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 import { type JobMemory, type QueueMemory, ROW_BYTES } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import { commandPartitionId, decodeCommand, hasResults } from "../../../lib/wire/mod.ts";
@@ -222,9 +223,10 @@ function quotaUse(
   return [{ policy, resource, used, quota, limit, ...quota < statedQuota && { statedQuota } }];
 }
 
-/** A queue at its own limit and a burst of writes are ordinary backpressure. */
-function isBlock({ resource }: Verdict): boolean {
-  return resource !== "queue" && resource !== "backlog";
+/** A queue at its own limit and a burst of writes are ordinary backpressure. A full topic is not. */
+function isBlock({ code, resource, owner }: Refusal): boolean {
+  if (resource === "queue") return code === "queueFull" && topicNameOf(owner.name) !== undefined;
+  return resource !== "backlog";
 }
 
 function keyOf({ resource, owner }: Verdict): string {

@@ -100,7 +100,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
       limit: bytesMax,
       problem: `${subject} is full: copies that wait for full or slow queues keep ` +
         `${formatBytes(used)} on disk, and the limit is ${formatBytes(bytesMax)}`,
-      fix: `Consume or purge the queues that flowmq explain ${queueName} names, or ` +
+      fix: `Consume or purge the queues that flowmq explain ${queueName} names` +
+        `${isTopic ? " (unsubscribe them to prevent this)" : ""}, or ` +
         fixOf(identity, bytesMax < ownMax ? policy : undefined),
     };
   }

@@ -164,7 +164,10 @@ function proposeAttach(
   }
   const user = demandOf(command, call.shard.machine)?.user;
   const overLimit = user && call.host.admitConsumer(user);
-  if (overLimit) return rejectRefused(link, frame, { ...overLimit, code: "limitReached" });
+  if (overLimit) {
+    const fix = `${overLimit.fix}. A crashed client's consumers count until its session times out`;
+    return rejectRefused(link, frame, { ...overLimit, fix, code: "limitReached" });
+  }
   const unreadable = clients.deliveries.outdated.takeError(link, command);
   if (unreadable !== undefined) return call.reject("messageTooLarge", unreadable);
   const prefetch = call.shard.admission.prefetchAllowed(partitionId, command.prefetch);
