@@ -5,6 +5,7 @@
  */
 
 import { ManualClock } from "../../../lib/runtime/_testing.ts";
+import { Tenants } from "../../queue/policies/tenants.ts";
 import { silentLogger } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ClusterClient } from "./internal_client.ts";
@@ -36,6 +37,7 @@ export function shardHost(
     clock: new ManualClock(),
     random: () => 0.999,
     log: silentLogger,
+    memory: { tenants: new Tenants([]) },
   };
   return { ...usual, client, ...parts } as unknown as ShardHost;
 }

@@ -110,6 +110,12 @@ export class CopyLimitReconciler extends Reconciler<number> {
     return this.#due;
   }
 
+  protected override queueOf(partitionId: number): string | undefined {
+    const queue = this.shard.machine.identity(partitionId)?.queueName;
+    if (queue === undefined) this.#due.delete(partitionId);
+    return this.#due.has(partitionId) ? queue : undefined;
+  }
+
   protected override async execute(partitionId: number, term: AbortSignal): Promise<void> {
     this.#due.delete(partitionId);
     const { machine, store: { segments } } = this.shard;

@@ -57,6 +57,10 @@ export class JobBatchReconciler extends Reconciler<JobBatchTask> {
     return jobBatches.tasks();
   }
 
+  protected override queueOf(task: JobBatchTask): string | undefined {
+    return this.shard.machine.jobBatches.isPending(task) ? task.identity.queueName : undefined;
+  }
+
   protected override keyOf(task: JobBatchTask): unknown {
     return "source" in task ? task.source : task.batch;
   }

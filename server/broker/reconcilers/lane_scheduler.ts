@@ -1,28 +1,22 @@
 /**
  * Chooses the outbox lanes that the reconciler works on next.
  *
- * Tenants take turns, and so do the lanes of each. No lane is visited while it is running or waiting
- * for a retry, so the cost per transfer does not depend on the number of lanes. Each group of lanes
- * has its own concurrency limit: the requests to a shard without a leader hang, and must not take
- * the slots of the others.
+ * Tenants take turns, and so do the queues of each. No lane is visited while it is running or
+ * waiting for a retry, so the cost per transfer does not depend on the number of lanes. Each group
+ * of lanes has its own concurrency limit: the requests to a shard without a leader hang, and must
+ * not take the slots of the others.
  *
  * @module
  */
 
 import { laneKey, type TransferTarget } from "../../queue/mod.ts";
+import { Turns } from "./turns.ts";
 
 /** The most concurrent transfers of one group. */
 const RUNNING_MAX = 32;
 
-/** The lanes that wait for their turn start at `next`. */
-interface Line {
-  ready: TransferTarget[];
-  next: number;
-}
-
 interface Group {
-  /** By tenant, in the order of their turns. None is empty. */
-  readonly lines: Map<number | undefined, Line>;
+  readonly turns: Turns<TransferTarget>;
   running: number;
 }
 
@@ -42,10 +36,8 @@ export class LaneScheduler {
     if (this.#lanes.has(key)) return;
     const id = this.#groupOf(target);
     let group = this.#groups.get(id);
-    if (group === undefined) this.#groups.set(id, group = { lines: new Map(), running: 0 });
-    const line = group.lines.get(tenant);
-    if (line === undefined) group.lines.set(tenant, { ready: [target], next: 0 });
-    else line.ready.push(target);
+    if (group === undefined) this.#groups.set(id, group = { turns: new Turns(), running: 0 });
+    group.turns.add(tenant, target.queue, target);
     this.#lanes.set(key, group);
   }
 
@@ -53,18 +45,7 @@ export class LaneScheduler {
   *take(): Generator<TransferTarget> {
     if (this.#lanes.size === 0) return;
     for (const group of this.#groups.values()) {
-      // A line that is added again comes up again in this loop.
-      for (const [tenant, line] of group.lines) {
-        if (group.running >= RUNNING_MAX) break;
-        const target = line.ready[line.next++]!;
-        if (2 * line.next >= line.ready.length) {
-          line.ready = line.ready.slice(line.next);
-          line.next = 0;
-        }
-        group.lines.delete(tenant);
-        if (line.ready.length > 0) group.lines.set(tenant, line);
-        yield target;
-      }
+      while (group.running < RUNNING_MAX && !group.turns.isEmpty) yield group.turns.shift();
     }
   }
 

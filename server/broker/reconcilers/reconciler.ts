@@ -8,8 +8,9 @@
  * It checks for tasks at the start of the term, after a turn of the shard, and when a task ends. A
  * failed task is retried after a delay.
  *
- * A subclass lists and executes its tasks. `server/broker/shard/shard_reconcilers.ts` instantiates the
- * reconcilers.
+ * A subclass lists and executes its tasks. If the tasks of many queues compete for its slots, it
+ * defines `queueOf()`, and they take turns (`turns.ts`). `server/broker/shard/shard_reconcilers.ts`
+ * instantiates the reconcilers.
  *
  * @module
  */
@@ -20,6 +21,7 @@ import { Backoff, type BackoffOptions, sleep } from "../../../lib/runtime/waitin
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { TableTurns } from "./turns.ts";
 
 /** Called with `true` when the condition holds, or `false` if this node loses leadership first. */
 export type Waiter = (isDone: boolean) => void;
@@ -61,6 +63,7 @@ export abstract class Reconciler<T> {
   readonly #busy = new Set<unknown>();
   readonly #failures = new Map<unknown, TaskFailure>();
   readonly #waiting = new Set<{ readonly isDone: () => boolean; readonly tell: Waiter }>();
+  readonly #turns: TableTurns<T> | undefined;
   #running = 0;
   #leading = false;
   #isStopped = false;
@@ -72,6 +75,12 @@ export abstract class Reconciler<T> {
   constructor(shard: RunningShard, host: ShardHost) {
     this.shard = shard;
     this.host = host;
+    this.#turns = this.queueOf && new TableTurns({
+      scan: () => this.tasks(),
+      keyOf: (task) => this.keyOf(task),
+      queueOf: (task) => this.isBusy(this.keyOf(task)) ? undefined : this.queueOf!(task),
+      tenantOf: (queue) => host.memory.tenants.of(queue),
+    });
   }
 
   /**
@@ -84,6 +93,12 @@ export abstract class Reconciler<T> {
    * loses leadership.
    */
   protected abstract execute(task: T, term: AbortSignal): Promise<void>;
+
+  /**
+   * If defined, tasks start in turns by tenant and queue, instead of in the order of `tasks()`.
+   * Returns the task's queue, or `undefined` if the task became obsolete while it waited.
+   */
+  protected queueOf?(task: T): string | undefined;
 
   /** Tasks with the same key never run concurrently. */
   protected keyOf(task: T): unknown {
@@ -119,6 +134,7 @@ export abstract class Reconciler<T> {
     this.#term.abort("This node is no longer the shard's leader");
     this.#term = new AbortController();
     this.#failures.clear();
+    this.#turns?.clear();
     this.#stopTimer();
     if (leading) return this.check();
     const waiting = [...this.#waiting];
@@ -139,7 +155,7 @@ export abstract class Reconciler<T> {
       if (one.isDone() && this.#waiting.delete(one)) one.tell(true);
     }
     if (this.#running >= this.tasksMax) return;
-    for (const task of this.tasks()) {
+    for (const task of this.#turns?.take() ?? this.tasks()) {
       const key = this.keyOf(task);
       if (this.#busy.has(key)) continue;
       void this.#run(task, key);

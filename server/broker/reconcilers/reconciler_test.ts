@@ -133,3 +133,17 @@ Deno.test("a stopped reconciler starts no task and no timer, even if its node th
   await runMicrotasks();
   assertEquals([reconciler.tried, reconciler.scheduleCheck()], [["a"], false]);
 });
+
+Deno.test("the tasks of a reconciler that names their queues take turns, and obsolete ones are skipped", async () => {
+  class FairReconciler extends WordReconciler {
+    protected override queueOf(word: string) {
+      return this.requests.has(word) ? word[0] : undefined;
+    }
+  }
+  const reconciler = new FairReconciler();
+  reconciler.ask("a1", "a2", "a3", "a4", "b1", "b2");
+  reconciler.setLeading(true);
+  reconciler.requests.delete("a3");
+  await runMicrotasks();
+  assertEquals(reconciler.tried, ["a1", "b1", "a2", "b2", "a4"]);
+});

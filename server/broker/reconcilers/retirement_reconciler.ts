@@ -28,6 +28,10 @@ export class RetirementReconciler extends Reconciler<RetiredPartition> {
     return this.shard.machine.retired.values();
   }
 
+  protected override queueOf({ partitionId }: RetiredPartition): string | undefined {
+    return this.shard.machine.retired.get(partitionId)?.queueName;
+  }
+
   protected override keyOf({ partitionId }: RetiredPartition): number {
     return partitionId;
   }

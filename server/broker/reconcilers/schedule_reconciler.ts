@@ -5,6 +5,8 @@
  * time. The state machine never fires a due time twice (`server/queue/machine/schedule_commands.ts`). If
  * several due times passed while there was no leader, only the latest is fired.
  *
+ * Due schedules take turns by tenant and queue, so an overload delays the schedules that cause it.
+ *
  * If the cluster clock is corrected backward, stored due times are too far ahead. The state machine
  * marks those schedules as stale, and the reconciler proposes new due times (`planSchedule`).
  *
@@ -12,9 +14,11 @@
  */
 
 import type { Schedule, ScheduleTiming } from "../../queue/mod.ts";
+import { dueMsOf } from "../../queue/tables/schedule_table.ts";
 import { encodeCommand, encodeFireSchedule } from "../../../lib/wire/mod.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import { Reconciler } from "./reconciler.ts";
+import { TableTurns } from "./turns.ts";
 
 /**
  * How many schedules are fired at a time. Computing their next due times takes a millisecond or
@@ -22,44 +26,94 @@ import { Reconciler } from "./reconciler.ts";
  */
 const ROUND_MAX = 8;
 
+const ROUND_KEY = "round";
+
 /** The retry delay while the shard cannot accept messages. */
 const BLOCKED_RETRY_MS = 1_000;
 
 /** The longest wait between two reads of the cluster clock, which may jump. */
 const CLOCK_POLL_MS = 10_000;
 
-/** Has a single task: to fire the next due schedules. */
-export class ScheduleReconciler extends Reconciler<"fire"> {
+/** A task is a round of due schedules, and one round runs at a time. */
+export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
   protected override readonly failureMessage = "Failed to fire schedules; retrying";
   /** Caches the parsed timings; `undefined` if this node cannot evaluate one. */
   readonly #times = new WeakMap<ScheduleTiming, ScheduleTimes | undefined>();
+  /** By partition: whether it can accept a message. Valid while one round is selected. */
+  readonly #admitted = new Map<number, boolean>();
+  readonly #turns = new TableTurns<Schedule>({
+    scan: () => this.shard.machine.schedules.dueBy(this.shard.calendarMs),
+    keyOf: ({ number }) => number,
+    queueOf: (schedule) => {
+      const { partitionId } = schedule;
+      const isReady = this.#current(schedule) !== undefined && this.#isAdmitted(partitionId);
+      return isReady ? this.shard.machine.identity(partitionId)!.queueName : undefined;
+    },
+    tenantOf: (queue) => this.host.memory.tenants.of(queue),
+  });
 
-  protected override tasks(): readonly "fire"[] {
-    const dueMs = this.shard.machine.schedules.firstDueMs;
-    if (dueMs === undefined) return [];
-    const waitMs = dueMs - this.shard.calendarMs;
-    if (waitMs <= 0 && !this.#firable().next().done) return ["fire"];
-    this.checkIn(waitMs > 0 ? Math.min(waitMs, CLOCK_POLL_MS) : BLOCKED_RETRY_MS);
+  override setLeading(leading: boolean): void {
+    this.#turns.clear();
+    super.setLeading(leading);
+  }
+
+  protected override tasks(): readonly (readonly Schedule[])[] {
+    const waitMs = (this.shard.machine.schedules.firstDueMs ?? Infinity) - this.shard.calendarMs;
+    if (waitMs > 0) {
+      this.#turns.clear();
+      if (waitMs < Infinity) this.checkIn(Math.min(waitMs, CLOCK_POLL_MS));
+      return [];
+    }
+    if (this.isBusy(ROUND_KEY)) return [];
+    const round = this.#nextRound();
+    if (round !== undefined) return [round];
+    this.checkIn(BLOCKED_RETRY_MS);
     return [];
   }
 
-  protected override async execute(): Promise<void> {
-    const { calendarMs: nowMs } = this.shard;
-    const round = this.#firable()
-      .filter((schedule) => this.#timesOf(schedule) !== undefined).take(ROUND_MAX).toArray();
+  protected override keyOf(): string {
+    return ROUND_KEY;
+  }
+
+  protected override async execute(round: readonly Schedule[]): Promise<void> {
     if (round.length === 0) throw new Error("This node cannot evaluate the due schedules");
+    const { calendarMs: nowMs } = this.shard;
     const failures = await Promise.all(round.map((schedule) => this.#fire(schedule, nowMs)));
     const failure = failures.find((one) => one !== undefined);
     if (failure !== undefined) throw new Error(failure);
   }
 
-  /** The due schedules, except those that must wait for capacity. */
-  #firable(): IteratorObject<Schedule, undefined> {
-    const { machine, calendarMs } = this.shard;
-    return machine.schedules.dueBy(calendarMs)
-      .filter(({ partitionId }) =>
-        !this.shard.admission.admit({ source: "firing", partitionId, count: 1, hasOptions: true })
-      );
+  /**
+   * The due schedules whose turn it is, without those that this node cannot evaluate. Returns
+   * `undefined` if all due schedules must wait for capacity.
+   */
+  #nextRound(): Schedule[] | undefined {
+    let round: Set<Schedule> | undefined;
+    for (const waiting of this.#turns.take()) {
+      const schedule = this.#current(waiting)!;
+      round ??= new Set();
+      if (this.#timesOf(schedule) !== undefined) round.add(schedule);
+      if (round.size === ROUND_MAX) break;
+    }
+    this.#admitted.clear();
+    return round && [...round];
+  }
+
+  /** A schedule may change while it waits for its turn. Returns it as it is now, if it is due. */
+  #current({ partitionId, id }: Schedule): Schedule | undefined {
+    const schedule = this.shard.machine.schedules.find(partitionId, id);
+    const isDue = schedule && (dueMsOf(schedule) ?? Infinity) <= this.shard.calendarMs;
+    return isDue ? schedule : undefined;
+  }
+
+  #isAdmitted(partitionId: number): boolean {
+    let isAdmitted = this.#admitted.get(partitionId);
+    if (isAdmitted === undefined) {
+      const demand = { source: "firing", partitionId, count: 1, hasOptions: true } as const;
+      isAdmitted = !this.shard.admission.admit(demand);
+      this.#admitted.set(partitionId, isAdmitted);
+    }
+    return isAdmitted;
   }
 
   /** Fires or replans a schedule. Returns the reason if that fails. */

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertGreaterOrEqual } from "@std/assert";
 import { setImmediate } from "node:timers";
 import { FEATURE_LEVEL, type Reply, type ScheduleTiming, ShardMachine } from "../../queue/mod.ts";
 import { queueSettings } from "../../../format/settings.ts";
@@ -39,12 +39,17 @@ class FakeShard {
       },
       clearTimeout: (id: number) => void this.#timers.delete(id),
     };
-    this.reconciler = new ScheduleReconciler(runningShard(this), shardHost({ clock }));
+    const memory = { tenants: { of: (queue: string) => queue.startsWith("shop.") ? 0 : 1 } };
+    this.reconciler = new ScheduleReconciler(runningShard(this), shardHost({ clock, memory }));
+    this.addQueue(1, "reports");
+  }
+
+  addQueue(partitionId: number, queueName: string): void {
     this.#apply({
       kind: "createPartition",
-      partitionId: 1,
-      queueId: 1,
-      queueName: "reports",
+      partitionId,
+      queueId: partitionId,
+      queueName,
       partitionNumber: 0,
       settings: queueSettings(),
     });
@@ -58,10 +63,14 @@ class FakeShard {
     return this.#timers.size;
   }
 
-  add(id: string, timing: ScheduleTiming, nextMs: number): void {
+  add(id: string, timing: ScheduleTiming, nextMs: number, partitionId = 1): void {
     const message = { headers: { kind: "x" }, body: new TextEncoder().encode(id) };
-    this.#apply({ kind: "addSchedule", partitionId: 1, id, timing, message, nextMs });
+    this.#apply({ kind: "addSchedule", partitionId, id, timing, message, nextMs });
     this.reconciler.check();
+  }
+
+  remove(id: string): void {
+    this.#apply({ kind: "removeSchedule", partitionId: 1, id });
   }
 
   raiseLevel(): void {
@@ -248,4 +257,34 @@ Deno.test("ScheduleReconciler fires valid schedules, however many others it cann
   await shard.pass(60_000);
   await shard.commit();
   assertEquals(shard.published, ["beat 2026-01-01T00:01:00.000Z"]);
+});
+
+Deno.test("an overload of schedules serves tenants in turns, then queues, then schedules", async () => {
+  const shard = new FakeShard();
+  const [everySecond, dueMs] = [{ everyMs: 1_000 }, shard.calendarMs + 1_000];
+  shard.addQueue(2, "shop.large");
+  shard.addQueue(3, "shop.small");
+  for (let i = 0; i < 100; i++) shard.add(`large-${i}`, everySecond, dueMs, 2);
+  shard.add("small", everySecond, dueMs, 3);
+  shard.add("other", everySecond, dueMs);
+  shard.reconciler.setLeading(true);
+  // Each commit takes a second, so every schedule is due in every round.
+  for (let round = 0; round < 20; round++) {
+    await shard.pass(1_000);
+    await shard.commit();
+  }
+  const runs = Map.groupBy(shard.published, (one) => one.split(" ")[0]!);
+  assertEquals(runs.size, 102);
+  assertGreaterOrEqual(runs.get("other")!.length, 9);
+  assertGreaterOrEqual(runs.get("small")!.length, 9);
+});
+
+Deno.test("a schedule that is removed while it waits for its turn does not fire", async () => {
+  const shard = new FakeShard();
+  for (let i = 0; i < 10; i++) shard.add(`beat-${i}`, minutely, shard.calendarMs + 60_000);
+  shard.reconciler.setLeading(true);
+  await shard.pass(60_000);
+  shard.remove("beat-8");
+  await shard.commit();
+  assertEquals(shard.proposals.length, 1);
 });

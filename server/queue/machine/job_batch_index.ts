@@ -115,9 +115,6 @@ export class JobBatchIndex {
   }
 
   *tasks(): Generator<JobBatchTask> {
-    // Partitions take turns, because one may never run out of changes.
-    const [first] = this.#pending;
-    if (first !== undefined && this.#pending.delete(first)) this.#pending.add(first);
     for (const partition of this.#pending) {
       const { identity } = partition;
       const { members: { changed }, unannounced } = partition.jobBatches!;
@@ -125,6 +122,15 @@ export class JobBatchIndex {
       for (const batch of unannounced) yield { identity, batch };
       for (const source of changed) yield { identity, source };
     }
+  }
+
+  /** Whether a task that `tasks()` yielded earlier is still to be done. */
+  isPending(task: JobBatchTask): boolean {
+    const state = this.#find(task.identity.id)?.jobBatches;
+    if (state === undefined) return false;
+    return "batch" in task
+      ? state.unannounced.has(task.batch)
+      : state.members.changed.has(task.source);
   }
 
   /** Sets whether a source needs a report. This changes no replicated state. */

@@ -96,7 +96,7 @@ Deno.test("from level 5, the lists of other partitions evict no list", () => {
   }
 });
 
-Deno.test("partitions take turns to report on their batches", () => {
+Deno.test("every partition lists its reports on batches, and a sent one is no longer pending", () => {
   const shard = new BatchShard();
   shard.add(1, [{}]);
   const identity = { partitionId: 2, queueId: 2, queueName: "other", partitionNumber: 0 };
@@ -107,6 +107,9 @@ Deno.test("partitions take turns to report on their batches", () => {
     details: { hasOptions: true, at: () => ({}) },
     batchMembers: { headersOf: () => ({ [JobBatchHeader.member]: `0:${ticketOf(2)}` }) },
   });
-  const first = () => shard.machine.jobBatches.tasks().next().value!.identity.id;
-  assertEquals(new Set([first(), first()]), new Set([1, 2]));
+  const { jobBatches } = shard.machine;
+  const reports = jobBatches.tasks().filter((task) => "source" in task).toArray();
+  assertEquals(reports.map(({ identity }) => identity.id), [1, 2]);
+  jobBatches.setChanged(1, reports[0]!.source, false);
+  assertEquals(reports.map((task) => jobBatches.isPending(task)), [false, true]);
 });

@@ -153,7 +153,7 @@ export function scheduleBytes({ key = "", headers, body }: Schedule["message"]):
 }
 
 /** When the reconciler must next process a schedule, if ever. */
-function dueMsOf({ paused, nextMs, isStale }: Schedule): number | undefined {
+export function dueMsOf({ paused, nextMs, isStale }: Schedule): number | undefined {
   if (paused) return undefined;
   return isStale ? 0 : nextMs || undefined;
 }
