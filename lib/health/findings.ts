@@ -5,9 +5,9 @@
  */
 
 import type { Verdict } from "../../format/resources.ts";
-import { formatNodeIds } from "../text/counts.ts";
+import { formatMany, formatNodeIds } from "../text/counts.ts";
 import { writeDuration } from "../text/times.ts";
-import type { NodeInfo } from "../wire/mod.ts";
+import type { NodeInfo, ShardStatus } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { corruptionProblems, describeSetAside } from "./corruption.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
@@ -44,6 +44,7 @@ export interface Finding {
     | "jobRecordsFull"
     | "jobRecordsNearlyFull"
     | "transitBlocked"
+    | "schedulesLate"
     | "clock"
     | "certificate";
   /** `critical`: something is failing now. `warning`: the cluster works, but is at risk. */
@@ -102,6 +103,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
       .map((message) => warning("quotasScaled", message)),
     ...jobMemoryFindings(nodes),
     ...transitFindings(nodes),
+    ...statuses.flatMap(({ shards }) => shards.flatMap(scheduleFindings)),
   ];
   return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
 }
@@ -282,6 +284,20 @@ function transitFindings(nodes: readonly NodeHealth[]): Finding[] {
   const shards = nodes.flatMap(({ status }) => status?.shards ?? []);
   return transitProblems(shards.flatMap(({ transit }) => transit ?? []))
     .map((message) => warning("transitBlocked", message));
+}
+
+function scheduleFindings({ id, lateSchedules }: ShardStatus): Finding[] {
+  if (lateSchedules === undefined) return [];
+  const { count, lateMs, queues } = lateSchedules;
+  const names = queues.map((queue) => JSON.stringify(queue)).join(", ");
+  return [warning(
+    "schedulesLate",
+    `Shard ${id} has ${formatMany(count, "late schedule")}, delayed by up to ` +
+      `${writeDuration(Math.ceil(lateMs / 1_000) * 1_000)}. Missed runs are combined into one. ` +
+      (names === "" ? "" : `Queues with the most: ${names}. `) +
+      "If publishes to their queues are blocked, fix that first. Otherwise remove schedules, " +
+      "lengthen their intervals, or move queues to other shards.",
+  )];
 }
 
 function critical(kind: Finding["kind"], message: string): Finding {

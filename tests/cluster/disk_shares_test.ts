@@ -13,7 +13,9 @@ import {
   smallestShare,
 } from "../../server/broker/common/disk_shares.ts";
 import { fairShare } from "../../server/broker/common/shares.ts";
+import { healthOf } from "../../lib/health/cluster_health.ts";
 import { diskProblems } from "../../lib/health/disk.ts";
+import { findingsOf } from "../../lib/health/findings.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -287,6 +289,27 @@ Deno.test("a finding blames no queue for logs that cannot be reclaimed yet", asy
   const [problem] = diskProblems([{ ...status, shards }]);
   assertEquals(problem?.kind, "diskFull");
   assertMatch(problem!.message, /publishes wait. No queue keeps 48.* of 50.* awaits compaction/);
+});
+
+Deno.test("schedules that wait for the disk are reported as late, without hidden names", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await client.users.add("admin", ["admin"]);
+  const { token } = await client.users.add("shop", ["monitor=shop.*"]);
+  await using shop = await cluster.connect(1, "test", { token });
+  await client.createQueue("reports");
+  await client.queue("reports").schedules.add({ everyMs: 1_000, body: "x" });
+  cluster.ignoreStalls();
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + MIB / 2;
+  await cluster.advance(13_000);
+  const status = await client.cluster.nodeStatus();
+  const view = { id: 1, address: null, status, isConnected: true, isReachable: true };
+  const findings = findingsOf(healthOf([{ ...view, refusal: undefined }]), 0);
+  assertMatch(
+    findings.find(({ kind }) => kind === "schedulesLate")?.message ?? "",
+    /^Shard 0 has 1 late schedule, delayed by up to \d+s\. .* Queues with the most: "reports"\./,
+  );
+  assertEquals((await shop.cluster.nodeStatus()).shards[0]!.lateSchedules?.queues, []);
 });
 
 Deno.test("copies for a queue wait once it has twice its share of the disk", async () => {

@@ -274,6 +274,7 @@ const HEADLINES: readonly [Finding["kind"], string][] = [
   ["jobRecordsFull", "job record memory full"],
   ["quarantined", "quarantine in effect"],
   ["blocked", "some clients blocked"],
+  ["schedulesLate", "schedules late"],
 ];
 
 function summary(clusterId: string, health: ClusterHealth, paint: Paint): string {

@@ -192,6 +192,15 @@ export interface ShardStatus {
   readonly pausedCommands?: readonly string[];
   /** The IDs of the partitions that those commands name, if any. Since 0.6.0. */
   readonly pausedPartitions?: readonly number[];
+  /** Reported by the leader once schedules have been behind for ten seconds. Since 0.7.0. */
+  readonly lateSchedules?: {
+    /** The number of schedules that are due, and have not fired yet. */
+    readonly count: number;
+    /** The longest delay, in milliseconds. */
+    readonly lateMs: number;
+    /** Up to five queues with the most late schedules, if the user can see them. */
+    readonly queues: readonly string[];
+  };
 }
 
 /** A partition that is frozen because of a bug. It can be read, but not changed. */
@@ -418,6 +427,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "quarantined?": [record({ partitionId: uint, "isDamaged?": boolean, "queue?": text })],
   "pausedCommands?": [text],
   "pausedPartitions?": [uint],
+  "lateSchedules?": record({ count: uint, lateMs: uint, queues: [text] }),
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

@@ -149,6 +149,12 @@ export class NodeRequests {
       ...shard.blocked && { blocked: shard.blocked.filter(isVisible) },
       ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
+      ...shard.lateSchedules && {
+        lateSchedules: {
+          ...shard.lateSchedules,
+          queues: shard.lateSchedules.queues.filter(canSee),
+        },
+      },
       ...shard.quarantined && {
         quarantined: shard.quarantined.map(({ queue = "", ...one }) =>
           canSee(queue) ? { ...one, queue } : one

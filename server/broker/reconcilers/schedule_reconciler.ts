@@ -15,7 +15,7 @@
 
 import type { Schedule, ScheduleTiming } from "../../queue/mod.ts";
 import { dueMsOf } from "../../queue/tables/schedule_table.ts";
-import { encodeCommand, encodeFireSchedule } from "../../../lib/wire/mod.ts";
+import { encodeCommand, encodeFireSchedule, type ShardStatus } from "../../../lib/wire/mod.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import { Reconciler } from "./reconciler.ts";
 import { TableTurns } from "./turns.ts";
@@ -34,6 +34,14 @@ const BLOCKED_RETRY_MS = 1_000;
 /** The longest wait between two reads of the cluster clock, which may jump. */
 const CLOCK_POLL_MS = 10_000;
 
+/**
+ * Schedules are reported as late only when some have been due for this long without a break, so
+ * that catching up after a failover or a clock jump is no finding.
+ */
+const BEHIND_MS = 10_000;
+const LATE_MS = 1_000;
+const LATE_QUEUES_MAX = 5;
+
 /** A task is a round of due schedules, and one round runs at a time. */
 export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
   protected override readonly failureMessage = "Failed to fire schedules; retrying";
@@ -51,8 +59,29 @@ export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
     },
     tenantOf: (queue) => this.host.memory.tenants.of(queue),
   });
+  /** Since when schedules have been due without a break, in monotonic time. */
+  #behindSinceMs: number | undefined;
+  #firedLateAtMs = -Infinity;
+
+  /** For the shard's status; `undefined` while the schedules fire on time. */
+  get late(): ShardStatus["lateSchedules"] {
+    const nowMs = this.host.clock.monotonic();
+    if (nowMs - (this.#behindSinceMs ?? Infinity) < BEHIND_MS) return undefined;
+    const { machine, calendarMs } = this.shard;
+    const late = machine.schedules.dueBy(calendarMs).filter(({ isStale }) => !isStale).toArray();
+    const lateMs = late.reduce((most, { nextMs }) => Math.max(most, calendarMs - nextMs), 0);
+    // A mild overload skips runs, although at most moments no schedule is a whole second late.
+    if (late.length === 0 || lateMs < LATE_MS && nowMs - this.#firedLateAtMs >= BEHIND_MS) {
+      return undefined;
+    }
+    const queues = [...Map.groupBy(late, ({ partitionId }) => partitionId)]
+      .sort(([, a], [, b]) => b.length - a.length).slice(0, LATE_QUEUES_MAX)
+      .map(([partitionId]) => machine.identity(partitionId)!.queueName);
+    return { count: late.length, lateMs: Math.ceil(lateMs), queues };
+  }
 
   override setLeading(leading: boolean): void {
+    this.#behindSinceMs = undefined;
     this.#turns.clear();
     super.setLeading(leading);
   }
@@ -60,10 +89,12 @@ export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
   protected override tasks(): readonly (readonly Schedule[])[] {
     const waitMs = (this.shard.machine.schedules.firstDueMs ?? Infinity) - this.shard.calendarMs;
     if (waitMs > 0) {
+      this.#behindSinceMs = undefined;
       this.#turns.clear();
       if (waitMs < Infinity) this.checkIn(Math.min(waitMs, CLOCK_POLL_MS));
       return [];
     }
+    this.#behindSinceMs ??= this.host.clock.monotonic();
     if (this.isBusy(ROUND_KEY)) return [];
     const round = this.#nextRound();
     if (round !== undefined) return [round];
@@ -131,6 +162,7 @@ export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
     const times = this.#timesOf(schedule)!;
     if (schedule.isStale) return this.#plan(schedule, times.replan(schedule, nowMs));
     const { dueMs, nextMs } = times.upTo(schedule.nextMs, nowMs);
+    if (nowMs - schedule.nextMs >= LATE_MS) this.#firedLateAtMs = this.host.clock.monotonic();
     // This due time was already fired before the cluster clock went back.
     if (dueMs === schedule.lastMs) return this.#plan(schedule, nextMs);
     return encodeFireSchedule(schedule, dueMs, nextMs);

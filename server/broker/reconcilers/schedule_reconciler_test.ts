@@ -288,3 +288,30 @@ Deno.test("a schedule that is removed while it waits for its turn does not fire"
   await shard.commit();
   assertEquals(shard.proposals.length, 1);
 });
+
+Deno.test("schedules that stay behind are reported as late, but not those that catch up", async () => {
+  const shard = new FakeShard();
+  shard.add("beat", minutely, shard.calendarMs + 60_000);
+  await shard.pass(600_000);
+  shard.reconciler.setLeading(true);
+  assertEquals(shard.reconciler.late, undefined);
+  await shard.commit();
+  await shard.pass(69_999);
+  assertEquals(shard.reconciler.late, undefined);
+  await shard.pass(1);
+  assertEquals(shard.reconciler.late, { count: 1, lateMs: 10_000, queues: ["reports"] });
+  await shard.commit();
+  assertEquals(shard.reconciler.late, undefined);
+});
+
+Deno.test("a mild overload that skips runs is reported at every moment", async () => {
+  const shard = new FakeShard();
+  for (let i = 0; i < 96; i++) shard.add(`beat-${i}`, { everyMs: 1_000 }, shard.calendarMs + 1_000);
+  shard.reconciler.setLeading(true);
+  // The shard fires 80 per second.
+  for (let round = 0; round < 150; round++) {
+    await shard.pass(100);
+    await shard.commit();
+    if (round > 120) assertEquals(shard.reconciler.late?.queues, ["reports"]);
+  }
+});

@@ -29,6 +29,7 @@ import { UnusedQueueReconciler } from "../reconcilers/unused_queue_reconciler.ts
 
 export class ShardReconcilers {
   readonly all: readonly Reconciler<unknown>[];
+  readonly schedules: ScheduleReconciler;
   readonly outbox: OutboxReconciler;
   readonly copyLimits: CopyLimitReconciler;
   readonly diskShares: DiskShareReconciler;
@@ -52,6 +53,7 @@ export class ShardReconcilers {
   #isStopped = false;
 
   constructor(shard: Shard, host: ShardHost) {
+    this.schedules = new ScheduleReconciler(shard, host);
     this.outbox = new OutboxReconciler(shard, host);
     this.copyLimits = new CopyLimitReconciler(shard, host);
     this.diskShares = new DiskShareReconciler(shard, host);
@@ -68,7 +70,7 @@ export class ShardReconcilers {
     this.addShards = this.userCopies && new ShardCountReconciler(shard, host, this.userCopies);
     this.restores = shard.id === 0 ? new RestoreReconciler(shard, host) : undefined;
     this.all = [
-      new ScheduleReconciler(shard, host),
+      this.schedules,
       new RedriveReconciler(shard, host),
       this.outbox,
       this.copyLimits,

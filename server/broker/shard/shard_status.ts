@@ -35,6 +35,9 @@ export function statusOf(
   const blocked = shard.admission.blocked();
   const diskUse = shard.leading ? shard.reconcilers.diskShares.report : undefined;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
+  const lateSchedules = shard.failedEntry === undefined
+    ? shard.reconcilers.schedules.late
+    : undefined;
   const { damagedFiles, corruptData } = damageOf(shard);
   const { unrepairedPeers } = shard.peers;
   const { missingIndex } = shard;
@@ -59,6 +62,7 @@ export function statusOf(
     ...(role === "leader" && { followers: followersOf(status) }),
     ...(jobMemory && { jobMemory }),
     ...(transit && { transit }),
+    ...(lateSchedules && { lateSchedules }),
     ...(largestQueues.length > 0 && { largestQueues }),
     ...(blocked.length > 0 && { blocked }),
     ...(diskUse && { diskUse }),
