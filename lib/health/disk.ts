@@ -5,7 +5,7 @@
  */
 
 import type { NodeStatus } from "../wire/mod.ts";
-import { unchargedCause, withLargestQueues } from "../text/memory_use.ts";
+import { unchargedCause, withDeadSpace, withLargestQueues } from "../text/memory_use.ts";
 import { blockedSnapshotCause } from "../text/snapshots.ts";
 
 export interface DiskProblem {
@@ -39,8 +39,9 @@ export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
   const fix = "Free their space, or enlarge the disks";
   const unchargedBytes = uses.reduce((sum, use) => sum + (use.unchargedBytes ?? 0), 0);
   const cause = unchargedCause(Math.min(unchargedBytes, totalBytes), totalBytes);
+  const withOwners = withLargestQueues(`${problem} ${fix}`, largest, whole);
   const message = cause === undefined
-    ? `${withLargestQueues(`${problem} ${fix}`, largest, whole)}.`
+    ? `${withDeadSpace(withOwners, unchargedBytes, totalBytes)}.`
     : `The disks are nearly full${isFull ? ", and some publishes wait" : ""}. ${cause}.`;
   return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
 }

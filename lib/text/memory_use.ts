@@ -107,12 +107,23 @@ export function retentionAdvice(use: Use): string | undefined {
   }
 }
 
+/** Even the log of an empty shard has some dead space. */
+const DEAD_BYTES_MIN = 1 << 20;
+
 /** Explains logs that are mostly charged to no queue; `undefined` for others. */
 export function unchargedCause(unchargedBytes: number, logBytes: number): string | undefined {
   if (unchargedBytes <= logBytes / 2) return undefined;
   return `No queue keeps ${formatBytes(unchargedBytes)} of ${formatBytes(logBytes)} of log: it ` +
-    "is deleted data that awaits compaction, or messages in transit between queues. If this " +
+    "is dead space that awaits compaction, or messages in transit between queues. If this " +
     "lasts, check for a running backup, a lagging node or a blocked transfer, or enlarge the disks";
+}
+
+/** Appends the dead space to a message, if it is a cause of the shortage beside the queues. */
+export function withDeadSpace(message: string, unchargedBytes: number, logBytes: number): string {
+  if (unchargedBytes < DEAD_BYTES_MIN || !isMajorOwner(unchargedBytes, logBytes)) return message;
+  return `${message}. ${formatBytes(unchargedBytes)} of ${formatBytes(logBytes)} of log is dead ` +
+    "space that awaits compaction. If it stays, check for a running backup or a lagging node, " +
+    "or free enough disk space for a copy of one log segment";
 }
 
 /** What a list of the largest queues is a part of. */

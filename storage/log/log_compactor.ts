@@ -20,7 +20,12 @@ import type { SegmentedLogOptions } from "../segments/log_options.ts";
 import { resolveLogOptions } from "../segments/log_options.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordEntry } from "../files/record.ts";
-import { estimateLiveBytes, RewriteChooser } from "../segments/rewrite_choice.ts";
+import {
+  estimateLiveBytes,
+  limitsWhenShort,
+  RewriteChooser,
+  type SegmentUse,
+} from "../segments/rewrite_choice.ts";
 import {
   type FetchEntries,
   type Pace,
@@ -33,6 +38,17 @@ import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 
 /** An early roll must free this fraction of the maximum segment size: 256 KiB by default. */
 const rollShareMin = 1 / 256;
+
+/** Mostly live segments are copied only to free this fraction of the log, or a whole segment. */
+const gainShareMin = 1 / 16;
+
+/**
+ * While space is short, a rewrite should leave the first fraction of the free space to appends. It
+ * is abandoned below the second, because the size of a copy is an estimate and other shards write
+ * too.
+ */
+const spareShareAtStart = 1 / 8;
+const spareShareMin = 1 / 16;
 
 const rollFreeBytesMin = 64 * 1024;
 const rollFreeFilesMin = 4;
@@ -53,7 +69,10 @@ export interface RewriteWork {
    * catch up with a snapshot and those entries.
    */
   readonly keptBytesMax: number;
-  /** Whether that tail is rounded down to whole segments, instead of up. */
+  /**
+   * Whether disk space is short. That tail is then rounded down to whole segments, instead of up,
+   * and mostly live segments are rewritten too.
+   */
   readonly isShortOfSpace?: boolean;
   /**
    * Whether to stop. Checked only after a group of segments is rewritten, which guarantees some
@@ -192,23 +211,37 @@ export class LogCompactor {
     this.#rewriting = true;
     try {
       const segments = this.closedSegments(lastIndex);
-      const liveBytes: number[] = [];
+      const uses: SegmentUse[] = [];
       let liveTotal = 0;
       for (const segment of segments) {
         if (this.#isStopped) return;
-        liveTotal += liveBytes[liveBytes.push(estimateLiveBytes(segment, live)) - 1]!;
+        const liveBytes = estimateLiveBytes(segment, live);
+        uses.push({ segment, liveBytes });
+        liveTotal += liveBytes;
         await work.pace(0);
       }
       const keptBytes = Math.min(liveTotal, work.keptBytesMax);
-      const last = this.#lastArchivableIndex(keptBytes, work.isShortOfSpace ?? false);
-      const chooser = new RewriteChooser(this.#options.segmentBytesMax);
-      for (const [i, segment] of segments.entries()) {
-        if (segment.lastIndex > last) break;
-        const chosen = chooser.next(segment, work.isDamaged?.(segment) ? Infinity : liveBytes[i]!);
-        if (chosen.length > 0 && !await this.#rewriteGroup(chosen, live, work)) return;
+      const { isShortOfSpace = false, isDamaged = () => false } = work;
+      const last = this.#lastArchivableIndex(keptBytes, isShortOfSpace);
+      const archivable = uses.filter(({ segment }) => segment.lastIndex <= last);
+      const freeBytes = isShortOfSpace ? this.#freeBytes() : Infinity;
+      const limits = isShortOfSpace
+        ? limitsWhenShort(
+          archivable.filter(({ segment }) => !isDamaged(segment)),
+          this.#gainBytesMin,
+          (1 - spareShareAtStart) * freeBytes,
+        )
+        : undefined;
+      const freeBytesMin = freeBytes < Infinity ? spareShareMin * freeBytes : 0;
+      const chooser = new RewriteChooser(this.#options.segmentBytesMax, limits);
+      for (const { segment, liveBytes } of archivable) {
+        const chosen = chooser.next(segment, isDamaged(segment) ? Infinity : liveBytes);
+        if (chosen.length > 0 && !await this.#rewriteGroup(chosen, live, work, freeBytesMin)) {
+          return;
+        }
       }
       const chosen = chooser.finish();
-      if (chosen.length > 0) await this.#rewriteGroup(chosen, live, work);
+      if (chosen.length > 0) await this.#rewriteGroup(chosen, live, work, freeBytesMin);
     } finally {
       this.#rewriting = false;
     }
@@ -228,15 +261,16 @@ export class LogCompactor {
     if (current === undefined) return;
     this.#rewriting = true;
     try {
-      await this.#rewriteGroup([current], live, { ...work, isOver: () => true }, work.fetch);
+      await this.#rewriteGroup([current], live, { ...work, isOver: () => true }, 0, work.fetch);
     } finally {
       this.#rewriting = false;
     }
   }
 
   /**
-   * Rolls the log if at least `bytesMin` and half of its newest segment are dead, because only
-   * closed segments are compacted. `live` has the needed entries up to `coveredIndex`.
+   * Rolls the log if at least `bytesMin` of its newest segment are dead, and that is worth a
+   * rewrite, because only closed segments are compacted. `live` has the needed entries up to
+   * `coveredIndex`.
    */
   rollIfDead(coveredIndex: number, live: IndexSet, bytesMin: number): boolean {
     const newest = this.#log.segments.at(-1);
@@ -247,12 +281,33 @@ export class LogCompactor {
     }
     const deadBytes = coveredBytes - estimateLiveBytes(newest, live);
     const worthBytes = Math.max(bytesMin, rollShareMin * this.#options.segmentBytesMax);
-    if (deadBytes < Math.max(worthBytes, newest.bytes / 2)) return false;
+    if (deadBytes < Math.max(worthBytes, Math.min(newest.bytes / 2, this.#gainBytesMin))) {
+      return false;
+    }
     // Without space for the new file, all later writes would wait for it.
     const hasSpace = this.#files.freeBytes(this.#directory) >= rollFreeBytesMin &&
       this.#files.freeFiles(this.#directory) >= rollFreeFilesMin;
     if (hasSpace) this.#log.roll();
     return hasSpace;
+  }
+
+  /** The least gain for which mostly live segments are rewritten. */
+  get #gainBytesMin(): number {
+    const { segmentBytesMax } = this.#options;
+    const logBytes = this.segments.reduce((sum, { bytes }) => sum + bytes, 0);
+    return Math.max(
+      rollShareMin * segmentBytesMax,
+      Math.min(gainShareMin * logBytes, segmentBytesMax),
+    );
+  }
+
+  #freeBytes(): number {
+    try {
+      return this.#files.freeBytes(this.#directory);
+    } catch {
+      // If the disk has failed, the next write reports that.
+      return Infinity;
+    }
   }
 
   /** The last index that may be archived while `keptBytes` remain in the log. */
@@ -265,15 +320,21 @@ export class LogCompactor {
     return this.#log.firstIndex - 1;
   }
 
-  /** Rewrites the chosen segments into one. Returns whether to continue. */
+  /**
+   * Rewrites the chosen segments into one, unless that leaves less than `freeBytesMin` on the disk.
+   * Returns whether to continue.
+   */
   async #rewriteGroup(
     chosen: readonly ArchivedSegment[],
     live: IndexSet,
     { pace, isOver, done }: Pick<RewriteWork, "pace" | "isOver" | "done">,
+    freeBytesMin: number,
     fetch?: FetchEntries,
   ): Promise<boolean> {
     if (this.#isStopped) return false;
     const { shard, segmentBytesMax } = this.#options;
+    const isStopped = (): boolean =>
+      this.#isStopped || freeBytesMin > 0 && this.#freeBytes() < freeBytesMin;
     const rewriting = await rewriteSegments(
       this.#files,
       this.#directory,
@@ -282,7 +343,7 @@ export class LogCompactor {
       live,
       segmentBytesMax,
       pace,
-      { isStopped: () => this.#isStopped, isRetired: () => this.#isRetired },
+      { isStopped, isRetired: () => this.#isRetired },
       fetch,
     );
     if (rewriting === undefined || this.#isRetired) return false;

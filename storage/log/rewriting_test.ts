@@ -87,6 +87,17 @@ class Rig {
     });
   }
 
+  /** Rewrites once more, as on a disk that is short of space. */
+  rewriteWhenShort(pace: () => Promise<void> = pause): Promise<void> {
+    return this.clock.run(this.store.rewriteSegments(Infinity, {
+      pace,
+      keptBytesMax: 0,
+      isShortOfSpace: true,
+      isOver: () => false,
+      done: (rewritten) => void this.done.push(rewritten),
+    }));
+  }
+
   /** The log's files and their sizes. */
   files(): [string, number][] {
     return this.disk.list(directory)
@@ -448,4 +459,71 @@ Deno.test("unacked entries survive any ack pattern and take about their own size
     }),
     { numRuns: 60 },
   );
+});
+
+/** About 20 segments of 100 entries each, with a snapshot. Returns the live entries too. */
+async function partlyDead(isDead: (index: number) => boolean): Promise<[Rig, number[]]> {
+  const rig = await (await new Rig(5_600).open()).fill(2_000);
+  const live = Array.from({ length: 1_999 }, (_, at) => at + 1).filter((index) => !isDead(index));
+  await rig.snapshot(live);
+  assertEquals(rig.done, []);
+  return [rig, live];
+}
+
+Deno.test("mostly live segments are rewritten once while disk space is short", async () => {
+  const [rig, live] = await partlyDead((index) => index % 10 === 0);
+  const before = rig.bytes;
+  rig.disk.capacityBytes = rig.disk.usedBytes + 7_000;
+  await rig.rewriteWhenShort();
+  assert(rig.bytes < 0.92 * before, `${rig.bytes} of ${before} bytes are left`);
+  rig.done.length = 0;
+  await rig.rewriteWhenShort();
+  assertEquals(rig.done, []);
+  rig.disk = rig.disk.crash();
+  await rig.open(live);
+  rig.check(live);
+});
+
+Deno.test("a mostly live segment is not rewritten for a small gain, even while space is short", async () => {
+  const [rig] = await partlyDead((index) => index > 1 && index < 30);
+  await rig.rewriteWhenShort();
+  assertEquals(rig.done, []);
+});
+
+Deno.test("rewriting starts with the copies that fit, and never fills the disk", async () => {
+  const [rig, live] = await partlyDead((index) => index % 10 < (index < 1_000 ? 3 : 4));
+  const before = rig.bytes;
+  // Only the later segments fit at first.
+  rig.disk.capacityBytes = rig.disk.usedBytes + 4_100;
+  let leastFree = Infinity;
+  const watch = () => {
+    leastFree = Math.min(leastFree, rig.disk.freeBytes(directory));
+    return pause();
+  };
+  await rig.rewriteWhenShort(watch);
+  assert(rig.bytes < 0.85 * before && rig.bytes > 0.75 * before, `${rig.bytes} of ${before}`);
+  await rig.rewriteWhenShort(watch);
+  assert(rig.bytes < 0.7 * before, `${rig.bytes} of ${before} bytes are left`);
+  assert(leastFree > 4_100 / 16, `${leastFree} bytes were free`);
+  rig.check(live);
+});
+
+Deno.test("a rewrite is abandoned when other writes take the free space", async () => {
+  const [rig] = await partlyDead((index) => index % 10 === 0);
+  const [before, { usedBytes }] = [rig.files(), rig.disk];
+  rig.disk.capacityBytes = usedBytes + 16_000;
+  await rig.rewriteWhenShort(() => {
+    if (rig.disk.usedBytes > usedBytes) rig.disk.capacityBytes = rig.disk.usedBytes + 500;
+    return pause();
+  });
+  assertEquals([rig.done, rig.files()], [[], before]);
+});
+
+Deno.test("a mostly live active segment is closed if it has much of the log's dead space", async () => {
+  const rig = await (await new Rig(1 << 20).open()).fill(1_000);
+  await rig.snapshot(Array.from({ length: 700 }, (_, at) => at + 1), 1_000);
+  const before = rig.bytes;
+  await rig.clock.run(rig.store.rollIfDead(0) ?? pause());
+  await rig.rewriteWhenShort();
+  assert(rig.bytes < 0.75 * before, `${rig.bytes} of ${before} bytes are left`);
 });

@@ -6,6 +6,9 @@
  * but not with a much larger one. So a segment that is copied only to be merged grows by at least
  * half each time, and a lone message at the head of a long log costs one small file.
  *
+ * While disk space is short, a smaller share of dead bytes suffices, if such segments together free
+ * enough, and copies that fit on the disk go first.
+ *
  * Live bytes are estimated by assuming equal record sizes within each 64 KiB. A wrong estimate
  * costs one copy, after which the segment holds exactly the live records.
  *
@@ -29,9 +32,48 @@ const groupMax = 16;
  */
 const heavyShare = 2 / 3;
 
+/** The dead share at which a segment is rewritten, and the lower ones for a disk that is short. */
+const deadShares = [1 / 2, 1 / 4, 1 / 16, 1 / 64, 1 / 256] as const;
+
+export interface RewriteLimits {
+  /** The fraction of a segment that must be dead. */
+  readonly deadShareMin: number;
+  /** The most that one rewrite may copy. */
+  readonly copyBytesMax: number;
+}
+
+const usualLimits: RewriteLimits = { deadShareMin: deadShares[0], copyBytesMax: Infinity };
+
+export interface SegmentUse {
+  readonly segment: ArchivedSegment;
+  readonly liveBytes: number;
+}
+
+/**
+ * The limits while disk space is short. They have the highest dead share that frees `gainBytesMin`,
+ * so that the cheapest space is reclaimed first, and a small gain causes no large copy.
+ */
+export function limitsWhenShort(
+  uses: readonly SegmentUse[],
+  gainBytesMin: number,
+  copyBytesMax: number,
+): RewriteLimits {
+  const gainAt = (deadShareMin: number): number =>
+    uses.filter((use) => use.liveBytes <= copyBytesMax && isDeadEnough(use, deadShareMin))
+      .reduce((sum, { segment, liveBytes }) => sum + segment.bytes - liveBytes, 0);
+  const deadShareMin = deadShares.find((share) => gainAt(share) >= gainBytesMin) ?? deadShares[0];
+  // If no copy seems to fit, half-dead segments are tried anyway, because an estimate may be too
+  // high.
+  return gainAt(deadShareMin) > 0 ? { deadShareMin, copyBytesMax } : usualLimits;
+}
+
+function isDeadEnough({ segment, liveBytes }: SegmentUse, deadShareMin: number): boolean {
+  return liveBytes <= segment.bytes * (1 - deadShareMin);
+}
+
 interface Candidate {
   readonly segment: ArchivedSegment;
-  /** Whether at least half of the segment's bytes are no longer needed. */
+  /** Whether enough of the segment's bytes are no longer needed to justify a rewrite. */
   readonly isDead: boolean;
   /** The bytes that a rewrite would copy, or the minimum weight if that is greater. */
   readonly weight: number;
@@ -40,12 +82,14 @@ interface Candidate {
 /** Scans segments in order and selects groups to merge. */
 export class RewriteChooser {
   readonly #bytesMax: number;
+  readonly #limits: RewriteLimits;
   #run: Candidate[] = [];
   #bytes = 0;
 
   /** `bytesMax` is the target maximum segment size. */
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, limits: RewriteLimits = usualLimits) {
     this.#bytesMax = bytesMax;
+    this.#limits = limits;
   }
 
   /**
@@ -53,10 +97,12 @@ export class RewriteChooser {
    * none.
    */
   next(segment: ArchivedSegment, liveBytes: number): readonly ArchivedSegment[] {
-    const isDead = liveBytes <= segment.bytes / 2;
+    const { deadShareMin, copyBytesMax } = this.#limits;
+    const isDead = isDeadEnough({ segment, liveBytes }, deadShareMin);
     const isSmall = segment.sparse && liveBytes <= this.#bytesMax / 2;
-    const isCandidate = isDead || isSmall;
-    const isFull = this.#run.length === groupMax || this.#bytes + liveBytes > this.#bytesMax;
+    const isCandidate = (isDead || isSmall) && liveBytes <= copyBytesMax;
+    const isFull = this.#run.length === groupMax ||
+      this.#bytes + liveBytes > Math.min(this.#bytesMax, copyBytesMax);
     const chosen = isFull || !isCandidate ? this.finish() : [];
     if (isCandidate) {
       // Rewriting a sparse segment without records would free nothing.

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { IndexSet } from "./index_set.ts";
 import { RecordIndex } from "./record_index.ts";
-import { estimateLiveBytes, RewriteChooser } from "./rewrite_choice.ts";
+import { estimateLiveBytes, limitsWhenShort, RewriteChooser } from "./rewrite_choice.ts";
 import type { ArchivedSegment } from "./sparse_segment.ts";
 
 const BYTES_MAX = 1 << 20;
@@ -82,4 +82,17 @@ Deno.test("estimateLiveBytes() accounts for which ranges of a segment have live 
   assertEquals(estimate(7, 8), 10_000);
   assertEquals(estimate(20, 70), 500_000);
   assertEquals(estimate(500, 900), 0);
+});
+
+Deno.test("limitsWhenShort() selects the highest dead share that frees enough, among copies that fit", () => {
+  const limits = (copyBytesMax: number, ...live: number[]) => {
+    const segment = { bytes: 1_000 } as ArchivedSegment;
+    const uses = live.map((liveBytes) => ({ segment, liveBytes }));
+    return Object.values(limitsWhenShort(uses, 1_000, copyBytesMax));
+  };
+  assertEquals(limits(2_000, 400, 400, 700), [1 / 2, 2_000]);
+  assertEquals(limits(2_000, 400, 700, 700, 900), [1 / 4, 2_000]);
+  assertEquals(limits(2_000, ...Array(100).fill(990)), [1 / 256, 2_000]);
+  assertEquals(limits(500, 400, 700, 700), [1 / 2, 500]);
+  assertEquals(limits(100, 400), [1 / 2, Infinity], "the estimate may be too high");
 });

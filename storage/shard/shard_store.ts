@@ -465,8 +465,8 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Closes the newest segment if at least `bytesMin` and half of it are dead. Resolves when it can
-   * be compacted; `undefined` if it stays open.
+   * Closes the newest segment if at least `bytesMin` of it are dead, and that is worth a rewrite.
+   * Resolves when it can be compacted; `undefined` if it stays open.
    *
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */

@@ -291,6 +291,33 @@ Deno.test("a finding blames no queue for logs that cannot be reclaimed yet", asy
   assertMatch(problem!.message, /publishes wait. No queue keeps 48.* of 50.* awaits compaction/);
 });
 
+Deno.test("an error and a finding name dead space beside the queues, until it is reclaimed", async () => {
+  const storage = { segmentBytesMax: 2 * MIB, reserveBytes: 0 };
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, storage });
+  await using client = await cluster.connect();
+  for (const name of ["kept", "purged"]) await client.createQueue(name);
+  cluster.ignoreStalls();
+  for (let i = 0; i < 60; i++) await publisher(client, i % 4 === 0 ? "purged" : "kept", 60_000)();
+  await client.queue("purged").purge();
+  // No copy of a segment fits.
+  const { usedBytes } = cluster.disk(1);
+  cluster.disk(1).capacityBytes = usedBytes + MIB / 4;
+  await cluster.advance(3_000);
+  const { error } = await fill(cluster, publisher(client, "kept"));
+  for (
+    const text of [error.message, diskProblems([await client.cluster.nodeStatus()])[0]!.message]
+  ) {
+    assertMatch(text, /Largest queues: "kept".* MiB of log is dead space that awaits compaction/);
+  }
+  cluster.disk(1).capacityBytes = usedBytes + 2 * MIB;
+  await cluster.advance(10_000);
+  assert(
+    cluster.disk(1).usedBytes < usedBytes - MIB,
+    `${cluster.disk(1).usedBytes} bytes are used`,
+  );
+  await cluster.advanceDuring(publisher(client, "kept", 30_000)());
+});
+
 Deno.test("schedules that wait for the disk are reported as late, without hidden names", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
   await using client = await cluster.connect();

@@ -12,7 +12,7 @@
 
 import type { QueueMemory, Tenants, TransferTarget } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import { isMajorOwner, unchargedCause } from "../../../lib/text/memory_use.ts";
+import { isMajorOwner, unchargedCause, withDeadSpace } from "../../../lib/text/memory_use.ts";
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { diskHeadroom } from "../cluster/decisions.ts";
@@ -298,12 +298,13 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (!this.#isFilling) return message;
     const uncharged = this.#unchargedCause();
     if (uncharged) return `${message}. ${uncharged}`;
-    return withVisibleOwners(message, {
+    const withOwners = withVisibleOwners(message, {
       largest: this.report?.largestQueues ?? [],
       totalBytes: disk.logBytes,
       tenants,
       tenantBytes: (tenant) => disk.measureTenant(tenant),
     }, canSee);
+    return withDeadSpace(withOwners, this.report?.unchargedBytes ?? 0, disk.logBytes);
   }
 
   protected override tasks(): Iterable<Round> {

@@ -18,8 +18,9 @@
  * snapshot. Segments at the start of the log are deleted whole. Others with few live (still
  * referenced) entries are rewritten at a limited rate. The live entries are computed while the
  * snapshot is written. Corrupt segments are repaired, and the snapshot's copy and the index files
- * written, in the same loop, so only one task changes the files at a time. While the disk is low or tight, the loop also closes a
- * mostly dead active segment, which might otherwise never fill.
+ * written, in the same loop, so only one task changes the files at a time. While the disk is low or
+ * tight, the loop also rewrites mostly live segments, and closes an active segment with many dead
+ * bytes, which might otherwise never fill.
  *
  * @module
  */
@@ -148,6 +149,8 @@ export class SnapshotManager {
   /** Whether `reclaim()` may free more than it last did, and the earliest time to try. */
   #mayFreeMore = true;
   #retryAtMs = 0;
+  /** The free space when `reclaim()` last began. With more, a larger copy may fit. */
+  #freeBytesBefore = Infinity;
   #busy = false;
   /** Whether space is being reclaimed, and whether to run again afterwards. */
   #reclaiming = false;
@@ -210,6 +213,7 @@ export class SnapshotManager {
     const hasBecomeLow = isLowOnSpace && !this.#isLowOnSpace;
     // A rewrite may have failed while the disk was low.
     if (!this.#isShort || isLowOnSpace !== this.#isLowOnSpace) this.#mayFreeMore = true;
+    if (this.#space.freeBytes > this.#freeBytesBefore) this.#mayFreeMore = true;
     this.#isLowOnSpace = isLowOnSpace;
     this.#isShort = isDiskLow || isDiskTight;
     this.#level = machine.level;
@@ -397,6 +401,7 @@ export class SnapshotManager {
       const lastUnneeded = this.#lastUnneeded();
       if (this.#isShort) {
         this.#mayFreeMore = lastUnneeded < (this.#store.storedSnapshot?.index ?? 0);
+        this.#freeBytesBefore = this.#space.freeBytes;
         this.#retryAtMs = this.#clock.monotonic() + PAUSE_WHEN_LOW_MS;
       }
       await this.#store.compact(lastUnneeded);

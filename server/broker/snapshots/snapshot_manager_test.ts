@@ -26,7 +26,7 @@ class Rig {
   readonly given: number[] = [];
   readonly manager: SnapshotManager;
 
-  constructor(follower: Partial<ProgressStatus>) {
+  constructor(follower: Partial<ProgressStatus>, clock = denoClock, space = ampleSpace()) {
     const store = {
       storedSnapshot: { index: lastIndex, bytes: 10 },
       logBytes: lastIndex * 100,
@@ -48,7 +48,7 @@ class Rig {
       rewritten: ignore,
       failed: ignore,
     };
-    this.manager = new SnapshotManager(store, raft, denoClock, 1_000, events, ampleSpace());
+    this.manager = new SnapshotManager(store, raft, clock, 1_000, events, space);
   }
 }
 
@@ -226,4 +226,25 @@ Deno.test("a tight disk gets a large snapshot as soon as much of the log is dead
   assertEquals([begun, space.needs.claimedBytes], [1, 200e6]);
   snapshots.claimedBytes = 200e6;
   assertEquals(space.fits(), false);
+});
+
+Deno.test("a low disk is compacted again only after its free space has grown", async () => {
+  let nowMs = 0;
+  const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
+  const disk = { check() {}, freeBytes: 1_000, writableBytes: 0, snapshots };
+  const space = new SnapshotSpace(
+    { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => 0 },
+    0,
+  );
+  const clock = { ...denoClock, monotonic: () => nowMs };
+  const { manager, given } = new Rig({ matchIndex: lastIndex }, clock, space);
+  const machine = new ShardMachine({ shard: 0 });
+  const passes: number[] = [];
+  for (const freeBytes of [1_000, 1_000, 2_000, 2_000]) {
+    [disk.freeBytes, nowMs] = [freeBytes, nowMs + 3_000];
+    manager.check(machine, true);
+    await new Promise((resolve) => setTimeout(resolve));
+    passes.push(given.length);
+  }
+  assertEquals(passes, [1, 1, 2, 2]);
 });

@@ -63,6 +63,11 @@ export class SnapshotSpace {
     return this.#bytes;
   }
 
+  /** The free space of the disk at its last check. */
+  get freeBytes(): number {
+    return this.#host.disk.freeBytes;
+  }
+
   get needs(): SnapshotNeeds {
     const unwrittenBytes = Math.max(0, this.#bytes - this.#writtenBytes);
     const isBlocked = this.#state === "measured" && this.#bytes > this.#host.disk.freeBytes;
