@@ -44,9 +44,9 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "compaction-drops-the-entry-of-a-result",
     breaks: "a segment that is rewritten keeps every entry with the result of a recorded job",
     edits: [{
-      file: "server/queue/partition/live_entries.ts",
-      find: "return this.#takeResults(part.records);",
-      replace: "return;",
+      file: "server/queue/features/jobs.ts",
+      find: "if (entryIndex !== last) yield last = entryIndex;",
+      replace: "if (entryIndex !== last) last = entryIndex;",
     }],
     foundBy: { file: "server/queue/machine/stored_results_test.ts" },
     why: "the simulator's check of rewritten logs uses the same live set",

@@ -25,6 +25,8 @@ import {
   type PartitionView,
   type TransferLane,
 } from "../../queue/mod.ts";
+import type { LogData } from "../../queue/features/feature.ts";
+import { LOG_DATA } from "../../queue/partition/features.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import { encodeArriveState, encodeCommand, type MoveProgress } from "../../../lib/wire/mod.ts";
@@ -158,6 +160,13 @@ class Move {
   #revision = 0;
   /** The size limit of the current round, in messages. */
   #roundCount = 0;
+  /**
+   * Copies the features' data from the log of a closed partition; `null` if `#copy()` has done so.
+   */
+  readonly #copyRestOf: Record<LogData, (() => Promise<void>) | null> = {
+    results: null,
+    checkpoints: () => this.#copyCheckpoints(),
+  };
 
   constructor(
     partitionId: number,
@@ -238,7 +247,7 @@ class Move {
     }
     const { revision, shard } = this.#move;
     while (!await this.#copy());
-    await this.#copyCheckpoints();
+    for (const data of LOG_DATA) await this.#copyRestOf[data]?.();
     await this.#awaitOutbox();
     await this.#copyState();
     const moved = { partitionId, revision, shard };

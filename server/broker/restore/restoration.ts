@@ -18,6 +18,8 @@ import type {
   StoredUser,
 } from "../../queue/mod.ts";
 import type { Checkpoint } from "../../queue/features/checkpoints.ts";
+import type { LogData } from "../../queue/features/feature.ts";
+import { LOG_DATA } from "../../queue/partition/features.ts";
 import { BACKUP_HOME } from "../../../format/rules/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { forEachConcurrently } from "../../../lib/runtime/waiting.ts";
@@ -177,8 +179,11 @@ export class Restorer {
       // Memory use stays bounded: together, these partitions send at most one block of messages.
       await forEachConcurrently(CONCURRENT_MAX, restores, async (progress) => {
         await this.#sendMessages(cluster, progress, lastIndex);
-        await this.#sendResults(cluster, progress, lastIndex);
-        await this.#sendCheckpoints(cluster, progress, lastIndex);
+        const send: Record<LogData, () => Promise<void>> = {
+          results: () => this.#sendResults(cluster, progress, lastIndex),
+          checkpoints: () => this.#sendCheckpoints(cluster, progress, lastIndex),
+        };
+        for (const data of LOG_DATA) await send[data]();
       });
     }
     this.#completeTransfers(scope);

@@ -28,14 +28,13 @@ export async function findCorruptData(
     if (view === undefined || (view.firstEntryIndex ?? Infinity) > lost.at(-1)!) continue;
     const { queueName: queue, number: partition } = view.identity;
     const needed = lost.flatMap((index) => offsetsIn(view, index) ?? []);
-    // A job is not delivered without its checkpoint.
-    for (const { offset, entryIndex } of view.checkpoints?.values() ?? []) {
+    for (const { offset, entryIndex } of view.dependentMessages()) {
       if (lost.includes(entryIndex)) needed.push({ first: offset, last: offset });
     }
     needed.sort((a, b) => a.first - b.first);
     const messages = merged(needed.filter((range) => hasLiveMessage(view, range)));
     if (needed.length === 0) {
-      if (!view.results?.storedBytes) continue;
+      if (view.storedBytes === 0) continue;
       const live = await gatherLiveSet(view.capture(), slices);
       if (!lost.some((index) => live.has(index))) continue;
     }

@@ -40,6 +40,7 @@ export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
     advance: (batches, _, nowMs, countMax) => batches.advanceTime(nowMs, countMax),
   },
   outbox: null,
+  logEntries: null,
   retention: null,
   checkInvariants: (batches) => batches.checkInvariants(),
   capture: (batches) => batches.capture(),

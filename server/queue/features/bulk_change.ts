@@ -58,6 +58,7 @@ export const BULK_CHANGE: PartitionFeature<BulkChange> = {
     advance: (bulk, host, _nowMs, countMax) => bulk.end(host, countMax),
   },
   outbox: null,
+  logEntries: null,
   retention: null,
   checkInvariants: null,
   capture: null,

@@ -179,6 +179,7 @@ export const CANCELLATIONS: PartitionFeature<Cancellations> = {
     },
   },
   outbox: null,
+  logEntries: null,
   retention: null,
   checkInvariants: null,
   capture: null,

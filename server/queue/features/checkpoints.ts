@@ -93,6 +93,13 @@ export const CHECKPOINTS: PartitionFeature<Checkpoints, CheckpointsPart> = {
   arrived: (checkpoints) => checkpoints.keepOnly(checkpoints.values().map(({ offset }) => offset)),
   deadlines: null,
   outbox: null,
+  logEntries: {
+    data: "checkpoints",
+    firstIndex: (checkpoints) => checkpoints.firstEntryIndex,
+    indexesIn: (part) => part.entryIndex,
+    bytes: (checkpoints) => checkpoints.storedBytes,
+    dependents: (checkpoints) => checkpoints.values(),
+  },
   retention: null,
   checkInvariants(checkpoints, { messages }) {
     invariant(

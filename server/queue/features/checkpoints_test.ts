@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import type { MachineLimits } from "../../../format/limits.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
 
 function withLeases(limits: Partial<MachineLimits> = {}) {
   const shard = new JobsShard(limits);
@@ -40,4 +41,19 @@ Deno.test("an expired lease saves no checkpoint, and an ack deletes it", () => {
 Deno.test("at checkpointsPerPartition, only the first checkpoint of a job is rejected", () => {
   const { save } = withLeases({ checkpointsPerPartition: 1 });
   assertEquals([save(0, 1), save(1, 1), save(0, 2)], [0, "limitReached", 0]);
+});
+
+Deno.test("compaction and repair find the entry of a job's newest checkpoint", () => {
+  const { shard, save } = withLeases();
+  const publishIndex = shard.machine.partition(1)!.firstEntryIndex;
+  save(1, 10);
+  save(1, 20, 1);
+  const entryIndex = shard.index;
+  const found = new Set<number>();
+  const live = new LiveEntries((index) => found.add(index));
+  for (const part of shard.machine.capture().parts()) live.take(part);
+  while (live.step());
+  assertEquals(found, new Set([publishIndex, entryIndex]));
+  const dependents = [...shard.machine.partition(1)!.dependentMessages()];
+  assertEquals(dependents.map((one) => [one.offset, one.entryIndex]), [[1, entryIndex]]);
 });

@@ -133,6 +133,7 @@ export const COOLDOWNS: PartitionFeature<Cooldowns, PartOf<"cooldowns">> = {
     advance: (cooldowns, _, nowMs, countMax) => cooldowns.endDue(nowMs, countMax),
   },
   outbox: null,
+  logEntries: null,
   retention: null,
   checkInvariants: (cooldowns) => cooldowns.checkInvariants(),
   capture: (cooldowns) => partsOfCooldowns(cooldowns.list()),

@@ -49,6 +49,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
     advance: (dedup, _, nowMs, countMax) => dedup.dropExpired(nowMs, countMax),
   },
   outbox: null,
+  logEntries: null,
   retention: null,
   checkInvariants: (dedup) => dedup.checkInvariants(),
   capture: (dedup) => partsOfKeys(dedup.capture()),

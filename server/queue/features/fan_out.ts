@@ -53,6 +53,7 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
     isWaiting: (copies) => copies.hasPending,
     send: (copies, { ranges }, freed) => copies.flush((offset) => ranges.locate(offset), freed),
   },
+  logEntries: null,
   retention: {
     count: (copies) => copies.size,
     lowest: (copies) => copies.lowest,

@@ -85,6 +85,7 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
 
   readonly deadlines: DeadlineRules<State> | null;
   readonly outbox: OutboxRules<State> | null;
+  readonly logEntries: LogEntryRules<State, Part> | null;
   readonly retention: RetentionRules<State> | null;
   readonly checkInvariants: Hook<State>;
 
@@ -116,6 +117,34 @@ export interface OutboxRules<State> {
   isWaiting(state: State): boolean;
   /** @param freed The queues whose transfers have left the outbox, if known. */
   send(state: State, host: FeatureHost, freed: readonly string[] | undefined): void;
+}
+
+/**
+ * The kinds of data that features keep in the log, one for each feature. A move and a restore copy
+ * each kind with its own command, so they do not compile until they handle a new one.
+ */
+export type LogData = "results" | "checkpoints";
+
+/**
+ * Data of a feature that exists only in log entries. Compaction deletes the entries of all other
+ * data.
+ */
+export interface LogEntryRules<State, Part> {
+  readonly data: LogData;
+  /** The oldest entry that the state needs, if any. */
+  firstIndex(state: State): number | undefined;
+  /** The entries that a snapshot part needs, in any order. */
+  indexesIn(part: Part): Iterable<number>;
+  /** The size of the data, for the disk shares. Must take constant time. */
+  bytes(state: State): number;
+  /** The live messages that cannot be delivered if one of the entries is lost. */
+  readonly dependents: ((state: State) => Iterable<DependentMessage>) | null;
+}
+
+/** A message that needs a log entry other than its own. */
+export interface DependentMessage {
+  readonly offset: number;
+  readonly entryIndex: number;
 }
 
 /** Messages whose bodies are needed even after they end. Their parts need `PartRules.retains` too. */

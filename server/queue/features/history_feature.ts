@@ -64,6 +64,7 @@ export const HISTORY: PartitionFeature<History, Part> = {
     },
   },
   outbox: null,
+  logEntries: null,
   retention: {
     count: (history) => history.kept,
     lowest: (history, lowOffset) => history.lowestKept(lowOffset),

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { moveRecords, resultLocator } from "../../../format/job_record.ts";
+import { moveRecords, resultLocator, storedResultsIn } from "../../../format/job_record.ts";
 import type { DeathReason } from "../../../format/transfer.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { PartitionFeature } from "./feature.ts";
@@ -48,6 +48,19 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
     },
   },
   outbox: null,
+  logEntries: {
+    data: "results",
+    firstIndex: (jobs) => jobs.firstEntryIndex,
+    *indexesIn(part) {
+      if (part.kind !== "jobRecords") return;
+      let last = 0;
+      for (const { entryIndex } of storedResultsIn(part.records)) {
+        if (entryIndex !== last) yield last = entryIndex;
+      }
+    },
+    bytes: (jobs) => jobs.storedBytes,
+    dependents: null,
+  },
   retention: null,
   checkInvariants: (jobs, { messages }) => jobs.checkInvariants(messages),
   capture: (jobs, omitsCopied) => jobs.isEmpty ? [] : partsOfJobs(jobs.capture(omitsCopied)),

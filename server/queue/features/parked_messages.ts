@@ -130,6 +130,7 @@ export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
     isWaiting: (parked) => !parked.isEmpty,
     send: (_, host) => void host.sendParked(host.shard.nowMs),
   },
+  logEntries: null,
   retention: null,
   checkInvariants: (parked, host) => parked.checkInvariants((offset) => host.isParked(offset)),
   capture: (parked) => partsOfParked(parked.capture()),

@@ -12,8 +12,10 @@ import { COOLDOWNS } from "../features/cooldowns.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type {
+  DependentMessage,
   FeatureHost,
   FeatureStates,
+  LogData,
   Move,
   PartitionFeature,
   PartRules,
@@ -80,6 +82,16 @@ export function isFeaturePart(part: SnapshotPart): part is FeaturePart {
 
 export function rulesOf({ kind }: FeaturePart): AnyRules {
   return OWNERS.get(kind)!.parts[kind] as AnyRules;
+}
+
+/** The kinds of data that a move or a restore must copy from the log, beside the messages. */
+export const LOG_DATA: readonly LogData[] = ROWS.flatMap(({ feature }) =>
+  feature.logEntries?.data ?? []
+);
+
+/** The log entries that hold the data of a part's feature. */
+export function logEntriesIn(part: FeaturePart): Iterable<number> {
+  return OWNERS.get(part.kind)!.logEntries?.indexesIn(part) ?? [];
 }
 
 /** Whether a snapshot header has the state of a feature. */
@@ -179,6 +191,28 @@ export class Features implements FeatureStates {
     let bytes = this.active.length * FEATURE_BYTES;
     for (const { feature, state } of this.active) bytes += feature.memoryBytes(state, this.#host);
     return bytes;
+  }
+
+  /** The oldest log entry that holds data of a feature; `Infinity` for none. */
+  get firstEntryIndex(): number {
+    let first = Infinity;
+    for (const { feature, state } of this.active) {
+      first = Math.min(first, feature.logEntries?.firstIndex(state) ?? Infinity);
+    }
+    return first;
+  }
+
+  /** The size of the features' data in the log. */
+  get storedBytes(): number {
+    let bytes = 0;
+    for (const { feature, state } of this.active) bytes += feature.logEntries?.bytes(state) ?? 0;
+    return bytes;
+  }
+
+  *dependentMessages(): Generator<DependentMessage> {
+    for (const { feature, state } of this.active) {
+      yield* feature.logEntries?.dependents?.(state) ?? [];
+    }
   }
 
   get firstDeadlineMs(): number {

@@ -4,6 +4,7 @@ import { HISTORY } from "../features/history_feature.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
 import { queueSettings } from "../../../format/settings.ts";
+import { LOG_DATA } from "./features.ts";
 import { Partition } from "./partition.ts";
 
 const IDENTITY = { id: 1, queueId: 1, queueName: "jobs", number: 0, paused: false, revision: 0 };
@@ -35,11 +36,18 @@ Deno.test("a feature that was created on demand is discarded with its last messa
   assert(partition.idlePart !== undefined);
 });
 
+Deno.test("each kind of log data belongs to one feature, because its copier reads only that one", () => {
+  assertEquals(LOG_DATA, [...new Set(LOG_DATA)]);
+});
+
 // The type check fails if these become valid.
 type Parking = typeof PARKING;
 const { purging: _, ...withoutHook } = PARKING;
 // @ts-expect-error A hook is missing.
 withoutHook satisfies Parking;
+const { logEntries: __, ...withoutLogEntries } = PARKING;
+// @ts-expect-error It does not declare its log entries.
+withoutLogEntries satisfies Parking;
 // @ts-expect-error A kind of part has no rules.
 ({ ...PARKING, parts: {} }) satisfies Parking;
 // @ts-expect-error It has parts, but captures none.

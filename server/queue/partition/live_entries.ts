@@ -1,6 +1,7 @@
 /**
  * Finds the log entries that are still needed: those with a message that is waiting, leased, in
- * transit to another queue, or retained by a feature, and those with the result or checkpoint of a job.
+ * transit to another queue, or retained by a feature, and those that a feature declares in
+ * `logEntries`, such as the result or checkpoint of a job.
  *
  * Message bodies and results exist only in the log, so these entries must be kept; no other entry is ever read
  * again. They are computed from the stream of snapshot parts.
@@ -17,9 +18,8 @@ import type {
 } from "../../../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
-import { storedResultsIn } from "../../../format/job_record.ts";
 import { entriesOf } from "../../../format/transfer.ts";
-import { isFeaturePart, rulesOf } from "./features.ts";
+import { isFeaturePart, logEntriesIn, rulesOf } from "./features.ts";
 
 /** The state collected so far from one partition's snapshot parts. */
 interface PartialPartition {
@@ -61,9 +61,8 @@ export class LiveEntries {
   }
 
   take(part: SnapshotPart): void {
-    if (part.kind === "jobRecords") return this.#takeResults(part.records);
-    if (part.kind === "checkpoints") return this.#takeAll(part.entryIndex);
     if (isFeaturePart(part)) {
+      this.#takeAll(logEntriesIn(part));
       const runs = rulesOf(part).retains?.(part);
       if (runs !== undefined && this.#current !== undefined) addRuns(this.#current.known, runs);
       return;
@@ -122,13 +121,6 @@ export class LiveEntries {
 
   #takeAll(entryIndexes: Iterable<number>): void {
     for (const entryIndex of entryIndexes) this.#found(entryIndex);
-  }
-
-  #takeResults(records: Uint8Array): void {
-    let last = 0;
-    for (const { entryIndex } of storedResultsIn(records)) {
-      if (entryIndex !== last) this.#found(last = entryIndex);
-    }
   }
 
   #endPartition(): void {

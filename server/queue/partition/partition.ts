@@ -13,7 +13,6 @@ import { extrasOf } from "../catalog/extras.ts";
 import type { Copies } from "../fanout/copies.ts";
 import { BATCHES } from "../features/batches.ts";
 import { BULK_CHANGE } from "../features/bulk_change.ts";
-import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { Failure, NewMessages, PublishedBatch } from "../features/feature.ts";
@@ -327,11 +326,7 @@ export class Partition {
 
   /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
-    const first = Math.min(
-      this.#ranges.batches.first ?? Infinity,
-      this.jobs?.firstEntryIndex ?? Infinity,
-      this.features.get(CHECKPOINTS)?.firstEntryIndex ?? Infinity,
-    );
+    const first = Math.min(this.#ranges.batches.first ?? Infinity, this.features.firstEntryIndex);
     return first === Infinity ? undefined : first;
   }
 

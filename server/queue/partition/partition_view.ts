@@ -46,7 +46,7 @@ import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { COOLDOWNS, type Cooldowns } from "../features/cooldowns.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
-import type { FeatureStates } from "../features/feature.ts";
+import type { DependentMessage, FeatureStates } from "../features/feature.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
@@ -157,9 +157,14 @@ export class PartitionView {
     return this.features.get(CHECKPOINTS);
   }
 
-  /** The size of the results and checkpoints that it keeps in the log. */
+  /** The size of the data that its features keep in the log, such as results and checkpoints. */
   get storedBytes(): number {
-    return (this.results?.storedBytes ?? 0) + (this.checkpoints?.storedBytes ?? 0);
+    return this.#lifecycle.features.storedBytes;
+  }
+
+  /** The live messages that cannot be delivered without another log entry. */
+  dependentMessages(): Iterable<DependentMessage> {
+    return this.#lifecycle.features.dependentMessages();
   }
 
   get cooldowns(): Pick<Cooldowns, "get" | "list" | "size" | "firstDeadlineMs"> | undefined {
