@@ -9,7 +9,7 @@
  */
 
 /** The version that introduced each level. Only the last can be unreleased: see CHANGELOG.md. */
-export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
+export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
 
 /** The highest level that this version understands. */
 export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;

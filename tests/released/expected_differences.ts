@@ -14,7 +14,12 @@ export interface ExpectedDifference {
   readonly reason: string;
 }
 
-export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [];
+export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [{
+  file: "tests/cluster/stored_results_test.ts",
+  test: "results survive a recovery, and a cluster at level 3 rejects their backup",
+  error: /the log has feature level 6, and this version supports up to 5/,
+  reason: "The test recovers the node's data with the code of 0.6.0, which cannot read level 6",
+}];
 
 /** The line that a test process prints when a difference occurs. */
 export function noticeOf({ test, reason }: ExpectedDifference): string {
