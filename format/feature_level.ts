@@ -259,6 +259,9 @@ export const FEATURES = {
   slicedReplays: 5,
   /** A snapshot states how many deduplication windows follow (`hashed_windows.ts`). */
   windowCounts: 5,
+
+  /** Producer windows drop the old responses beyond their last few (`publisher_table.ts`). */
+  trimmedWindows: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -40,6 +40,15 @@ export interface MachineLimits {
   readonly producersPerSession: number;
   /** Batches in a producer window, up to 40 bytes each. @default {1_024} */
   readonly windowBatches: number;
+  /**
+   * From feature level 6, a window keeps only this many batches unless they are recent. FlowMQ's
+   * clients have at most half as many in flight. @default {64}
+   */
+  readonly windowBatchesKept: number;
+  /** A batch is recent while it is among this many last log entries of the shard. @default {65_536} */
+  readonly windowRecentEntries: number;
+  /** It must also be younger than this. @default {60_000} */
+  readonly windowRecentMs: number;
   /** How long a session's producer windows are kept after it times out. @default {600_000} */
   readonly producerRetentionMs: number;
   /**
@@ -116,6 +125,9 @@ export const DEFAULT_LIMITS: MachineLimits = {
   subscriptionCharacters: 32 * 1024 * 1024,
   producersPerSession: 16_384,
   windowBatches: 1_024,
+  windowBatchesKept: 64,
+  windowRecentEntries: 65_536,
+  windowRecentMs: 60_000,
   producerRetentionMs: 600_000,
   namedProducerRetentionMs: 7 * DAY_MS,
   dueAtOnce: 10_000,

@@ -129,7 +129,8 @@ Deno.test("a frame holds all users, as they are listed and copied", () => {
 Deno.test("the client's limits are within those of the queue machine", () => {
   const { producerNameLengthMax, messageTimeMsMax, commandTimeMsMax } = COMMAND_BOUNDS;
   assert(`${u32Max}/`.length + clientLimits.producerNameLengthMax <= producerNameLengthMax);
-  assert(clientLimits.batchesInFlightMax < MACHINE_LIMITS.windowBatches);
+  assert(2 * clientLimits.batchesInFlightMax <= MACHINE_LIMITS.windowBatchesKept);
+  assert(MACHINE_LIMITS.windowBatchesKept < MACHINE_LIMITS.windowBatches);
   assert(messageTimeMsMax <= commandTimeMsMax);
   assertEquals(QUEUE_SETTINGS.ttlMs.max, commandTimeMsMax);
 });

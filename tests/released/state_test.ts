@@ -29,6 +29,9 @@ import { isAtLeast, pathIn, type Release, releases } from "./released_version.ts
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 100);
 const LIMITS = {
   windowBatches: 3,
+  windowBatchesKept: 1,
+  windowRecentEntries: 16,
+  windowRecentMs: 400,
   producerRetentionMs: 1_500,
   namedProducerRetentionMs: 2_500,
   dueAtOnce: 4,

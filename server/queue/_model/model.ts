@@ -74,6 +74,7 @@ export class Model implements ModelShard {
   }
 
   apply(meta: CommandMeta, command: Command): ModelReply {
+    const previous = { index: this.index, nowMs: this.nowMs, level: this.level };
     this.effects = noEffects();
     this.nowMs = Math.max(this.nowMs, meta.timestampMs);
     this.index = meta.index;
@@ -100,7 +101,15 @@ export class Model implements ModelShard {
     for (const { consumers } of byId(this.partitions)) consumers.reportDrained();
     const isBehind = this.level >= 4 && this.nextDeadlineMs()! <= this.nowMs;
     if (!isBehind) this.#sinceSlice = Infinity;
+    this.sessions.trimWindows(previous);
     return reply;
+  }
+
+  /** Passes an entry that the model does not implement, at the time of the last one. */
+  skip(index: number): void {
+    const previous = { index: this.index, nowMs: this.nowMs, level: this.level };
+    this.index = index;
+    this.sessions.trimWindows(previous);
   }
 
   nextDeadlineMs(): number | undefined {
@@ -169,6 +178,7 @@ export class Model implements ModelShard {
       const own = published.get(partition.id);
       if (!published.delete(partition.id)) continue;
       published.set(partition.id, own!);
+      if (this.level >= 6) own!.forgetAllBut(this.limits.windowBatchesKept);
     }
     partition.arrive(arrived);
     partition.dispatch();

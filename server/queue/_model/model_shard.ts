@@ -20,6 +20,9 @@ import type { HeldMessage } from "../../../format/views/message_view.ts";
 export type ModelLimits = Pick<
   MachineLimits,
   | "windowBatches"
+  | "windowBatchesKept"
+  | "windowRecentEntries"
+  | "windowRecentMs"
   | "producerRetentionMs"
   | "namedProducerRetentionMs"
   | "dueAtOnce"

@@ -20,6 +20,8 @@ interface Batch {
 /** The batches that a session published to a partition. */
 export class PublishedModel {
   readonly batches: Batch[] = [];
+  /** The number of batches that a trim has dropped from the window. */
+  #trimmed = 0;
 
   /** @param next The sequence of the next message. */
   constructor(public next: number) {}
@@ -28,11 +30,26 @@ export class PublishedModel {
   answer(base: number, count: number, windowBatches: number): ModelReply | undefined {
     if (base > this.next) return refused("sequenceGap");
     if (base === this.next) return undefined;
-    const known = this.batches.slice(-windowBatches);
+    const known = this.batches.slice(this.#trimmed).slice(-windowBatches);
     if (!known.some((batch) => batch.base <= base)) return refused("sequenceTooOld");
     const same = known.find((batch) => batch.base === base && batch.count === count);
     if (same === undefined) return refused("invalidArgument");
     return same.reply.kind === "published" ? { ...same.reply, duplicate: true } : same.reply;
+  }
+
+  /** Drops the newest old batch before the kept ones, and all earlier batches. */
+  trim({ index, nowMs, limits }: ModelShard): void {
+    const lastOld = this.batches.slice(0, -limits.windowBatchesKept).findLastIndex(({ reply }) =>
+      reply.kind !== "published" || reply.index <= index - limits.windowRecentEntries ||
+      reply.publishedAtMs <= nowMs - limits.windowRecentMs
+    );
+    this.#trimmed = Math.max(this.#trimmed, lastOld + 1);
+  }
+
+  /** The other shard of a move may have trimmed the earlier batches, so no step may resend them. */
+  forgetAllBut(count: number): void {
+    this.batches.splice(0, this.batches.length - count);
+    this.#trimmed = 0;
   }
 
   add(batch: Batch): void {
@@ -149,6 +166,21 @@ export class SessionListModel {
 
   detachAll(): void {
     for (const session of this.all) this.#detach(session);
+  }
+
+  /** Trims the windows, if the command after this index and time is due to. */
+  trimWindows(previous: Pick<ModelShard, "index" | "nowMs" | "level">): void {
+    const { index, nowMs, level, limits: { windowRecentEntries, windowRecentMs } } = this.#shard;
+    if (level < 6) return;
+    const periodsOf = (at: { index: number; nowMs: number }): number =>
+      Math.floor(8 * at.index / windowRecentEntries) + Math.floor(8 * at.nowMs / windowRecentMs);
+    const isDue = periodsOf({ index, nowMs }) > periodsOf(previous);
+    for (const { state, attachIndex, published } of this.all) {
+      const mayResend = state === "detached" ||
+        state === "attached" && index - attachIndex < windowRecentEntries / 8;
+      if (previous.level >= 6 && (!isDue || mayResend)) continue;
+      for (const window of published.values()) window.trim(this.#shard);
+    }
   }
 
   forgetPartition(partitionId: number): void {

@@ -54,6 +54,11 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
     tables.catalog?.migrateReservedTags();
   }
   const getsShares = !tables.outbox.hasShares && hasFeature(level, "transitShares");
+  // No session is spared: all have just reattached, and a shard that windows have filled gets no
+  // further commands.
+  if (!hasFeature(tables.level, "trimmedWindows") && hasFeature(level, "trimmedWindows")) {
+    tables.publishers.trim(tables);
+  }
   tables.level = level;
   // What a job table is charged depends on the level.
   for (const partition of tables.partitions.busy) tables.resized(partition);

@@ -275,6 +275,7 @@ export class ShardMachine {
     const stepsBefore = stepCount();
     tables.effects.clear();
     tables.effects.hasClients = hasClients;
+    const { appliedIndex: previousIndex, nowMs: previousMs, publishers } = tables;
     tables.appliedIndex = meta.index;
     if (meta.timestampMs > tables.nowMs) tables.nowMs = meta.timestampMs;
     // Restarts session timeouts and leases before any can expire, because no client could meet its
@@ -286,6 +287,10 @@ export class ShardMachine {
     if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
     if (isSliceFull) tables.checkBehind();
+    if (
+      publishers.isTrimDue(previousIndex, previousMs, tables) &&
+      hasFeature(tables.level, "trimmedWindows")
+    ) publishers.trim(tables, tables.sessions);
     if (hasFeature(tables.level, "termHistory")) {
       tables.terms.applied(meta, hasFeature(tables.level, "replicaChecks"));
     }

@@ -60,6 +60,9 @@ const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
 const TIME_LIMIT = { interruptAfterTimeLimit: 290_000, markInterruptAsFailure: true };
 const LIMITS = {
   windowBatches: 3,
+  windowBatchesKept: 1,
+  windowRecentEntries: 16,
+  windowRecentMs: 400,
   producerRetentionMs: 1_500,
   namedProducerRetentionMs: 2_500,
   dueAtOnce: 4,
@@ -352,6 +355,7 @@ class Pair {
     const meta = { index, term, timestampMs: this.#clockMs };
     this.log.push({ meta, command });
     const reply = this.machine.apply(meta, command);
+    this.model.skip(index);
     this.machine.checkInvariants();
     if (index % 3 === 0) this.#restart();
     return { reply, index, term };

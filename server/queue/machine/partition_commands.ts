@@ -104,6 +104,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   }
   if (partition === undefined) {
     window.recordRejected(count, "partitionNotFound");
+    tables.publishers.recharge(sessionId, partitionId, window);
     return partitionNotFound(partitionId);
   }
   // Rejections from here on consume no sequence numbers: the batch may be retried, here or
@@ -138,7 +139,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   }
   if (admitted < count) repeats = withOverflow(repeats, admitted, count);
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
-  tables.publishers.recharge(partitionId, window);
+  tables.publishers.recharge(sessionId, partitionId, window);
   tables.touch(partition);
   const duplicate = false;
   return repeats === undefined
@@ -167,7 +168,7 @@ export function skipPublish(tables: ShardTables, given: PublishCommand): void {
   const isPartial = command.failsWhenFull && !deadLettersRejected(partition);
   partition.skipTo(partition.nextOffset + (isPartial ? admittedCount(partition, command) : count));
   window.recordRejected(count, "invalidArgument");
-  tables.publishers.recharge(partitionId, window);
+  tables.publishers.recharge(sessionId, partitionId, window);
 }
 
 /** Leases ready messages without a session. */

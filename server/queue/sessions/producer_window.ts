@@ -18,6 +18,7 @@ import type { Duplicate, RejectionReason } from "../../../format/replies.ts";
 const CAPACITY_MIN = 3;
 /** The fields stored per batch: base sequence, outcome, entry index, term, publish time. */
 const FIELDS = 5;
+const INDEX_FIELD = 2;
 const TIME_FIELD = 4;
 /**
  * The maximum number of runs of deduplicated messages (`duplicate_runs.ts`) per window. Above it,
@@ -62,6 +63,14 @@ export type BatchVerdict =
   | { readonly kind: "tooOld" }
   /** Its sequence numbers overlap earlier batches without matching one. */
   | { readonly kind: "mismatch" };
+
+/** The batches that were stored after a point of the shard's log, up to its last entry. */
+export interface RecentRange {
+  readonly afterIndex: number;
+  readonly afterMs: number;
+  /** A higher index is from the log of another shard, which the partition has left. */
+  readonly lastIndex: number;
+}
 
 const NEXT: BatchVerdict = { kind: "next" };
 const NO_BATCHES = new Int32Array(0);
@@ -152,6 +161,15 @@ export class ProducerWindow {
     this.#nextSequence += count;
   }
 
+  /** Keeps the last `keptCount` batches and the recent ones before them, and frees the others. */
+  trim(keptCount: number, recent: RecentRange): void {
+    let size = Math.min(keptCount, this.#size);
+    while (size < this.#size && this.#isRecent(this.#size - 1 - size, recent)) size++;
+    while (this.#size > size) this.#evictOldest();
+    // The slack spares a window that is in use a new ring after each trim.
+    if (this.#ring.length > 2 * size * FIELDS) this.#resize(Math.ceil(1.5 * size));
+  }
+
   /** Captures the window. The ring is shared until this window overwrites a batch. */
   capture(): ProducerWindow {
     const capture = new ProducerWindow(this.#capacityMax, this.#nextSequence);
@@ -215,6 +233,13 @@ export class ProducerWindow {
     return this.#ring[this.#placeOf(at)]!;
   }
 
+  #isRecent(at: number, { afterIndex, afterMs, lastIndex }: RecentRange): boolean {
+    const place = this.#placeOf(at);
+    const index = this.#ring[place + INDEX_FIELD]!;
+    return index > afterIndex && index <= lastIndex &&
+      this.#ring[place + TIME_FIELD]! + this.#originMs > afterMs;
+  }
+
   #responseAt(at: number): RecordedResponse {
     const place = this.#placeOf(at);
     const outcome = this.#ring[place + 1]!;
@@ -227,7 +252,7 @@ export class ProducerWindow {
     return {
       kind: "published",
       firstOffset: outcome,
-      index: this.#ring[place + 2]!,
+      index: this.#ring[place + INDEX_FIELD]!,
       term: this.#ring[place + 3]!,
       publishedAtMs: this.#ring[place + TIME_FIELD]! + this.#originMs,
       ...(repeats === undefined ? {} : { repeats: unpackDuplicates(repeats) }),
@@ -241,7 +266,7 @@ export class ProducerWindow {
     if (!fits && this.#ring instanceof Int32Array) this.#widen();
     if (this.#size * FIELDS === this.#ring.length) {
       if (this.#size < this.#capacityMax) {
-        this.#grow();
+        this.#resize(Math.max(CAPACITY_MIN, this.#size * 2));
       } else {
         this.#evictOldest();
       }
@@ -250,7 +275,7 @@ export class ProducerWindow {
     const ring = this.#ring;
     ring[place] = base;
     ring[place + 1] = outcome;
-    ring[place + 2] = index;
+    ring[place + INDEX_FIELD] = index;
     ring[place + 3] = term;
     ring[place + TIME_FIELD] = publishedAtMs - this.#originMs;
     this.#size++;
@@ -280,10 +305,9 @@ export class ProducerWindow {
     this.#runCount += count;
   }
 
-  #grow(): void {
-    const capacity = Math.min(this.#capacityMax, Math.max(CAPACITY_MIN, this.#size * 2));
+  #resize(capacity: number): void {
     const Ring = this.#ring instanceof Int32Array ? Int32Array : Float64Array;
-    this.#replaceRing(new Ring(capacity * FIELDS), 0);
+    this.#replaceRing(new Ring(Math.min(this.#capacityMax, capacity) * FIELDS), 0);
   }
 
   #widen(): void {

@@ -145,3 +145,14 @@ Deno.test("ProducerWindow keeps numbers that do not fit in 32 bits, and those be
     }
   }
 });
+
+Deno.test("ProducerWindow.trim() does not count the indexes of another shard's log as recent", () => {
+  const window = new ProducerWindow(8);
+  for (const index of [500, 501, 7, 8, 9]) window.recordPublished(1, index, index, 1, 10);
+  const capture = window.capture();
+  const before = capture.snapshot();
+  window.trim(1, { afterIndex: 0, afterMs: 0, lastIndex: 9 });
+  assertEquals([window.classify(1, 1).kind, window.classify(2, 1).kind], ["tooOld", "repeat"]);
+  for (const index of [10, 11, 12]) window.recordPublished(1, index, index, 1, 10);
+  assertEquals(capture.snapshot(), before);
+});

@@ -4,6 +4,11 @@
  * A window may exist for a partition that is not, or not yet, in this shard: it then records
  * rejections. Windows are deleted with their session or partition.
  *
+ * A client may have up to 1,024 batches in flight, but does not report which responses it has
+ * received. A window therefore keeps that many only while they are recent, or while its client may
+ * be about to resend them. A log entry has at most one batch, so the recent batches of all windows
+ * together are bounded too.
+ *
  * @module
  */
 
@@ -13,6 +18,16 @@ import type { ProducerSnapshot } from "../../../format/machine_snapshot.ts";
 import { ProducerWindow } from "./producer_window.ts";
 import type { ProducerPosition } from "../../../format/replies.ts";
 import { Counts } from "../structures/counts.ts";
+import type { SessionTable } from "./session_table.ts";
+
+/** Windows are trimmed this many times while a batch is recent. */
+const TRIMS_PER_PERIOD = 8;
+
+/** The current end of a shard's log. */
+interface LogEnd {
+  readonly appliedIndex: number;
+  readonly nowMs: number;
+}
 
 /** A captured window. */
 export interface ProducerCapture {
@@ -30,16 +45,52 @@ export class PublisherTable {
   readonly #sessions = new Map<number, Set<number>>();
   /** By partition: the memory of its windows. */
   readonly charges = new Counts<number>();
+  /** The windows with more than `windowBatchesKept` batches. */
+  readonly #long = new Map<ProducerWindow, readonly [sessionId: number, partitionId: number]>();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
   }
 
   /** Call after a window has recorded a batch. */
-  recharge(partitionId: number, window: ProducerWindow): void {
+  recharge(sessionId: number, partitionId: number, window: ProducerWindow): void {
     const { memoryBytes } = window;
     this.charges.add(partitionId, memoryBytes - window.chargedBytes);
     window.chargedBytes = memoryBytes;
+    if (window.size > this.#limits.windowBatchesKept && !this.#long.has(window)) {
+      this.#long.set(window, [sessionId, partitionId]);
+    }
+  }
+
+  /** Whether the command that followed this log index and time must end with {@linkcode trim}. */
+  isTrimDue(previousIndex: number, previousMs: number, { appliedIndex, nowMs }: LogEnd): boolean {
+    const { windowRecentEntries, windowRecentMs } = this.#limits;
+    return this.#long.size > 0 &&
+      (crosses(previousIndex, appliedIndex, windowRecentEntries / TRIMS_PER_PERIOD) ||
+        crosses(previousMs, nowMs, windowRecentMs / TRIMS_PER_PERIOD));
+  }
+
+  /**
+   * Drops the batches that are neither recent nor among the last of their window.
+   *
+   * @param sessions Spares the windows of those whose clients are disconnected, or have just attached.
+   */
+  trim({ appliedIndex, nowMs }: LogEnd, sessions?: SessionTable): void {
+    const { windowBatchesKept, windowRecentEntries, windowRecentMs } = this.#limits;
+    const recent = {
+      afterIndex: appliedIndex - windowRecentEntries,
+      afterMs: nowMs - windowRecentMs,
+      lastIndex: appliedIndex,
+    };
+    const resendsAfterIndex = appliedIndex - windowRecentEntries / TRIMS_PER_PERIOD;
+    for (const [window, [sessionId, partitionId]] of this.#long) {
+      const session = sessions?.get(sessionId);
+      if (session?.state === "detached") continue;
+      if (session?.state === "attached" && session.attachIndex > resendsAfterIndex) continue;
+      window.trim(windowBatchesKept, recent);
+      if (window.size <= windowBatchesKept) this.#long.delete(window);
+      this.recharge(sessionId, partitionId, window);
+    }
   }
 
   window(sessionId: number, partitionId: number): ProducerWindow | undefined {
@@ -65,7 +116,8 @@ export class PublisherTable {
     invariant(!this.#windows.has(to), "A session that takes over windows has none of its own");
     this.#windows.delete(from);
     this.#windows.set(to, windows);
-    for (const partitionId of windows.keys()) {
+    for (const [partitionId, window] of windows) {
+      if (this.#long.has(window)) this.#long.set(window, [to, partitionId]);
       this.#sessions.get(partitionId)!.delete(from);
       this.#sessions.get(partitionId)!.add(to);
     }
@@ -92,6 +144,7 @@ export class PublisherTable {
       const sessionIds = this.#sessions.get(partitionId)!;
       sessionIds.delete(sessionId);
       this.charges.add(partitionId, -window.chargedBytes);
+      this.#long.delete(window);
       if (sessionIds.size === 0) this.#sessions.delete(partitionId);
     }
     this.#windows.delete(sessionId);
@@ -100,6 +153,7 @@ export class PublisherTable {
   deletePartition(partitionId: number): void {
     for (const sessionId of this.#sessions.get(partitionId) ?? []) {
       const windows = this.#windows.get(sessionId)!;
+      this.#long.delete(windows.get(partitionId)!);
       windows.delete(partitionId);
       if (windows.size === 0) this.#windows.delete(sessionId);
     }
@@ -145,6 +199,9 @@ export class PublisherTable {
       }
     }
     invariant(listed === 0, "Only publishers are listed");
+    for (const [window, key] of this.#long) {
+      invariant(this.window(...key) === window, "A long window is listed under its session");
+    }
   }
 
   #add(sessionId: number, partitionId: number, window: ProducerWindow): void {
@@ -154,6 +211,11 @@ export class PublisherTable {
     const sessionIds = this.#sessions.get(partitionId);
     if (sessionIds === undefined) this.#sessions.set(partitionId, new Set([sessionId]));
     else sessionIds.add(sessionId);
-    this.recharge(partitionId, window);
+    this.recharge(sessionId, partitionId, window);
   }
+}
+
+/** Whether a multiple of `step` is above `from`, and at most `to`. */
+function crosses(from: number, to: number, step: number): boolean {
+  return Math.floor(from / step) < Math.floor(to / step);
 }
