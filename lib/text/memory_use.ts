@@ -83,8 +83,10 @@ export function retentionAdvice(use: Use): string | undefined {
       return `Acked messages in the history use ${size(use.historyBytes)}, and a purge keeps ` +
         `them. Shorten the history, or delete it with: ${edit} --history 0`;
     case "producers":
-      return `Producers use ${size(use.producerBytes)}, and a purge keeps them. Close unused ` +
-        "clients, and remove unused named producers with: flowmq producer rm --user NAME";
+      return `Producers use ${size(use.producerBytes)}, and a purge keeps them. A client ` +
+        "that exits without close() counts for 10 minutes after its session has timed out, so " +
+        "reuse clients, or close them before they exit. If there are unused named producers, " +
+        "remove them with: flowmq producer rm --user NAME";
     case "schedules":
       return `Schedules use ${size(use.scheduleBytes)}. Remove some with: ` +
         `flowmq queue schedule rm ${word} ID`;

@@ -235,6 +235,15 @@ const LOADS: Record<string, (load: Load) => void> = {
       );
     });
   },
+  "clients that have exited without closing": (load) => {
+    load.partition({});
+    times(30_000, () => {
+      const sessionId = load.apply({ kind: "openSession", timeoutMs: 100, clientName: "load" });
+      const batch = { sessionId, partitionId: 1, baseSequence: 0, count: 1, bytes: 1 };
+      load.apply({ kind: "publish", ...batch });
+      load.apply({ kind: "detachSession", sessionId, attachIndex: sessionId });
+    });
+  },
   subscriptions: (load) => {
     load.queue("target");
     load.apply({ kind: "createTopic", topic: "events", options: {}, ifExists: "reject" });

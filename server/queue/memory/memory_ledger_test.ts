@@ -68,6 +68,24 @@ Deno.test("closing consumers is advised for consumers", () => {
   assertAdvice(shard, "Close unused", { kind: "closeSession", sessionId });
 });
 
+Deno.test("a client that exits without closing takes less than 900 bytes, for the advised time", () => {
+  const shard = new BatchShard();
+  const { memory } = shard.machine;
+  const [before, sessionBytes] = [memory.bytes, memory.sessions.bytesOf(undefined, false)];
+  for (let i = 0; i < 100; i++) {
+    const sessionId = shard.session(1_000);
+    shard.publish(sessionId, 0, 1);
+    shard.apply({ kind: "detachSession", sessionId, attachIndex: sessionId });
+  }
+  shard.apply(PURGE);
+  shard.pass(1_000);
+  assert(memory.bytes - before < 100 * 900, `${memory.bytes - before} bytes`);
+  assertStringIncludes(adviceFor(shard) ?? "", "exits without close() counts for 10 minutes");
+  shard.pass(600_000);
+  assertEquals(memory.retainedBy(1).producerBytes, 0);
+  assertEquals(memory.sessions.bytesOf(undefined, false), sessionBytes);
+});
+
 Deno.test("deleting the queue is advised for job batches, their sources and member lists", () => {
   const [batches, sources, lists] = [new BatchShard(), new BatchShard(), new BatchShard(RECORDS)];
   const rules = { onFailure: "continue", expiresInMs: 60_000, bytes: 1, priority: 0 } as const;

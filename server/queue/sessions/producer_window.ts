@@ -119,7 +119,7 @@ export class ProducerWindow {
 
   get memoryBytes(): number {
     const duplicateBytes = (this.#duplicates?.size ?? 0) * 250 + this.#runCount * RUN_FIELDS * 8;
-    return 600 + this.#ring.length * this.#ring.BYTES_PER_ELEMENT + duplicateBytes;
+    return 480 + this.#ring.length * this.#ring.BYTES_PER_ELEMENT + duplicateBytes;
   }
 
   /** Classifies a batch by its sequence numbers. */

@@ -39,10 +39,13 @@ export interface ProducerCapture {
 /** All producer windows of a shard. */
 export class PublisherTable {
   readonly #limits: MachineLimits;
-  /** By session, then by partition. */
+  /** By partition, then by session. */
   readonly #windows = new Map<number, Map<number, ProducerWindow>>();
-  /** By partition: the sessions that have a window for it. */
-  readonly #sessions = new Map<number, Set<number>>();
+  /**
+   * By session: its partitions, in order of first use. An array is much smaller than a map, which
+   * matters when many clients exit without closing their sessions.
+   */
+  readonly #partitions = new Map<number, number[]>();
   /** By partition: the memory of its windows. */
   readonly charges = new Counts<number>();
   /** The windows with more than `windowBatchesKept` batches. */
@@ -94,11 +97,11 @@ export class PublisherTable {
   }
 
   window(sessionId: number, partitionId: number): ProducerWindow | undefined {
-    return this.#windows.get(sessionId)?.get(partitionId);
+    return this.#windows.get(partitionId)?.get(sessionId);
   }
 
   count(sessionId: number): number {
-    return this.#windows.get(sessionId)?.size ?? 0;
+    return this.#partitions.get(sessionId)?.length ?? 0;
   }
 
   /** Creates a window, unless the session is at its limit. */
@@ -111,28 +114,26 @@ export class PublisherTable {
 
   /** Transfers the windows of a session to another that has none. */
   move(from: number, to: number): void {
-    const windows = this.#windows.get(from);
-    if (windows === undefined) return;
-    invariant(!this.#windows.has(to), "A session that takes over windows has none of its own");
-    this.#windows.delete(from);
-    this.#windows.set(to, windows);
-    for (const [partitionId, window] of windows) {
-      if (this.#long.has(window)) this.#long.set(window, [to, partitionId]);
-      this.#sessions.get(partitionId)!.delete(from);
-      this.#sessions.get(partitionId)!.add(to);
+    if (this.count(from) === 0) return;
+    invariant(this.count(to) === 0, "A session that takes over windows has none of its own");
+    for (const partitionId of this.#partitions.get(from)!) {
+      const window = this.window(from, partitionId)!;
+      this.#remove(from, partitionId);
+      this.#add(to, partitionId, window);
     }
+    this.#partitions.delete(from);
   }
 
   /** A session's next sequence number for each partition, in order of first use. */
   positions(sessionId: number): ProducerPosition[] {
-    return Array.from(this.#windows.get(sessionId) ?? [], ([partitionId, window]) => {
-      return { partitionId, nextSequence: window.nextSequence };
+    return (this.#partitions.get(sessionId) ?? []).map((partitionId) => {
+      return { partitionId, nextSequence: this.window(sessionId, partitionId)!.nextSequence };
     });
   }
 
   /** Captures the windows for a partition, sorted by session id. */
   of(partitionId: number): ProducerCapture[] {
-    const sessionIds = [...this.#sessions.get(partitionId) ?? []].sort((a, b) => a - b);
+    const sessionIds = [...this.#windows.get(partitionId)?.keys() ?? []].sort((a, b) => a - b);
     return sessionIds.map((sessionId) => {
       const window = this.window(sessionId, partitionId)!.capture();
       return { sessionId, partitionId, window };
@@ -140,32 +141,27 @@ export class PublisherTable {
   }
 
   deleteSession(sessionId: number): void {
-    for (const [partitionId, window] of this.#windows.get(sessionId) ?? []) {
-      const sessionIds = this.#sessions.get(partitionId)!;
-      sessionIds.delete(sessionId);
-      this.charges.add(partitionId, -window.chargedBytes);
-      this.#long.delete(window);
-      if (sessionIds.size === 0) this.#sessions.delete(partitionId);
+    for (const partitionId of this.#partitions.get(sessionId) ?? []) {
+      this.#remove(sessionId, partitionId);
     }
-    this.#windows.delete(sessionId);
+    this.#partitions.delete(sessionId);
   }
 
   deletePartition(partitionId: number): void {
-    for (const sessionId of this.#sessions.get(partitionId) ?? []) {
-      const windows = this.#windows.get(sessionId)!;
-      this.#long.delete(windows.get(partitionId)!);
-      windows.delete(partitionId);
-      if (windows.size === 0) this.#windows.delete(sessionId);
+    for (const sessionId of this.#windows.get(partitionId)?.keys() ?? []) {
+      this.#remove(sessionId, partitionId);
+      const partitionIds = this.#partitions.get(sessionId)!;
+      partitionIds.splice(partitionIds.lastIndexOf(partitionId), 1);
+      if (partitionIds.length === 0) this.#partitions.delete(sessionId);
     }
-    this.#sessions.delete(partitionId);
-    this.charges.add(partitionId, -this.charges.of(partitionId));
   }
 
   capture(): ProducerCapture[] {
     const producers: ProducerCapture[] = [];
-    for (const [sessionId, windows] of this.#windows) {
-      for (const [partitionId, window] of windows) {
-        producers.push({ sessionId, partitionId, window: window.capture() });
+    for (const [sessionId, partitionIds] of this.#partitions) {
+      for (const partitionId of partitionIds) {
+        const window = this.window(sessionId, partitionId)!.capture();
+        producers.push({ sessionId, partitionId, window });
       }
     }
     return producers;
@@ -182,19 +178,20 @@ export class PublisherTable {
    */
   checkInvariants(isLive: (sessionId: number, partitionId: number) => boolean): void {
     let listed = 0;
-    for (const sessionIds of this.#sessions.values()) {
-      invariant(sessionIds.size > 0, "Only partitions with publishers are listed");
-      listed += sessionIds.size;
+    for (const windows of this.#windows.values()) {
+      invariant(windows.size > 0, "Only partitions with publishers are listed");
+      listed += windows.size;
     }
-    for (const [sessionId, windows] of this.#windows) {
-      invariant(windows.size > 0, "Only sessions that publish are listed");
-      for (const [partitionId, window] of windows) {
+    for (const [sessionId, partitionIds] of this.#partitions) {
+      invariant(partitionIds.length > 0, "Only sessions that publish are listed");
+      for (const partitionId of partitionIds) {
+        const window = this.window(sessionId, partitionId);
+        invariant(window !== undefined, "A publisher is listed");
         window.checkInvariants();
         invariant(
           isLive(sessionId, partitionId),
           "A window belongs to a session and a partition that exist",
         );
-        invariant(this.#sessions.get(partitionId)?.has(sessionId), "A publisher is listed");
         listed--;
       }
     }
@@ -205,13 +202,26 @@ export class PublisherTable {
   }
 
   #add(sessionId: number, partitionId: number, window: ProducerWindow): void {
-    const windows = this.#windows.get(sessionId);
-    if (windows === undefined) this.#windows.set(sessionId, new Map([[partitionId, window]]));
-    else windows.set(partitionId, window);
-    const sessionIds = this.#sessions.get(partitionId);
-    if (sessionIds === undefined) this.#sessions.set(partitionId, new Set([sessionId]));
-    else sessionIds.add(sessionId);
+    const partitionIds = this.#partitions.get(sessionId);
+    // An arriving partition can replace a window, which then keeps its place.
+    if (this.window(sessionId, partitionId) !== undefined) this.#remove(sessionId, partitionId);
+    else if (partitionIds === undefined) this.#partitions.set(sessionId, [partitionId]);
+    else partitionIds.push(partitionId);
+    const windows = this.#windows.get(partitionId);
+    if (windows === undefined) this.#windows.set(partitionId, new Map([[sessionId, window]]));
+    else windows.set(sessionId, window);
     this.recharge(sessionId, partitionId, window);
+  }
+
+  /** Removes a window, but leaves its partition in the session's list. */
+  #remove(sessionId: number, partitionId: number): void {
+    const windows = this.#windows.get(partitionId)!;
+    const window = windows.get(sessionId)!;
+    this.charges.add(partitionId, -window.chargedBytes);
+    window.chargedBytes = 0;
+    this.#long.delete(window);
+    windows.delete(sessionId);
+    if (windows.size === 0) this.#windows.delete(partitionId);
   }
 }
 

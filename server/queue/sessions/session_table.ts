@@ -21,6 +21,7 @@
 
 import { type Consumer, CONSUMER_BYTES } from "../messages/consumer.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
+import { NO_MAP } from "../structures/empty_collections.ts";
 import { isForeign } from "../../../format/rules/foreign_ids.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
 import type { MachineLimits } from "../../../format/limits.ts";
@@ -30,6 +31,8 @@ import { Counts } from "../structures/counts.ts";
 
 /** The memory of a session without its names. */
 const SESSION_BYTES = 700;
+/** The same after it has ended, when it has neither a connection nor a table of consumers. */
+const ENDED_SESSION_BYTES = 300;
 
 /** An amount for each user; `undefined` stands for clients without authentication. */
 type ByUser = Counts<string | undefined>;
@@ -68,7 +71,7 @@ export class Session {
   /** The ack-and-publish commands that the client may still retry. */
   readonly settles = new SettleWindow();
   /** By partition: its only consumer, as is usual, or a map by consumer id. */
-  readonly #consumers = new Map<number, Consumer | Map<number, Consumer>>();
+  #consumers: Map<number, Consumer | Map<number, Consumer>> = NO_MAP;
   #consumerCount = 0;
   readonly #consumersByUser: ByUser;
 
@@ -94,7 +97,8 @@ export class Session {
   /** Without its consumers and producer windows. A character takes up to two bytes. */
   get memoryBytes(): number {
     const { clientName, producer = "", user = "" } = this;
-    return SESSION_BYTES + 2 * (clientName.length + producer.length + user.length);
+    const bytes = this.state === "ended" ? ENDED_SESSION_BYTES : SESSION_BYTES;
+    return bytes + 2 * (clientName.length + producer.length + user.length);
   }
 
   get consumerCount(): number {
@@ -122,6 +126,7 @@ export class Session {
       this.consumer(consumerId, partitionId) === undefined,
       "A consumer is attached to a partition once",
     );
+    if (this.#consumers === NO_MAP) this.#consumers = new Map();
     const found = this.#consumers.get(partitionId);
     if (found === undefined) this.#consumers.set(partitionId, consumer);
     else if (found instanceof Map) found.set(consumerId, consumer);
@@ -142,7 +147,7 @@ export class Session {
     const found = this.#consumers.get(partitionId);
     if (found instanceof Map && found.size > 1) found.delete(consumerId);
     else this.#consumers.delete(partitionId);
-    this.#consumerCount--;
+    if (--this.#consumerCount === 0) this.#consumers = NO_MAP;
     this.#consumersByUser.add(this.user, -1);
   }
 
@@ -247,7 +252,7 @@ export class SessionTable {
   /** Marks a session as connected. */
   attach(session: Session, index: number): void {
     session.attachIndex = index;
-    session.state = "attached";
+    this.#setState(session, "attached");
     session.deadlineMs = 0;
     this.#deadlines.delete(session.id);
   }
@@ -255,14 +260,14 @@ export class SessionTable {
   /** Starts or restarts the timeout of a session, unless it has ended. */
   detach(session: Session, nowMs: number): void {
     if (session.state === "ended") return;
-    session.state = "detached";
+    this.#setState(session, "detached");
     this.#schedule(session, nowMs + session.timeoutMs);
   }
 
   /** Ends a session. Only its producer windows are kept, for the retention period. */
   end(session: Session, nowMs: number): void {
     invariant(session.consumerCount === 0, "An ended session has no consumers");
-    session.state = "ended";
+    this.#setState(session, "ended");
     const { producerRetentionMs, namedProducerRetentionMs } = this.#limits;
     // The client of a session from another shard may still be connected to that shard, and merely
     // not have published here recently.
@@ -310,7 +315,7 @@ export class SessionTable {
     if (known.state !== "ended" || isEnded) return;
     // Revive the session: its consumers arrive with the partition, and an ended session cannot have
     // any.
-    known.state = "detached";
+    this.#setState(known, "detached");
     this.#schedule(known, deadlineMs);
   }
 
@@ -320,7 +325,7 @@ export class SessionTable {
     const session = this.#add(
       new Session(sessionId, clientName, timeoutMs, producer, user, attachIndex, this.#consumers),
     );
-    session.state = saved.state;
+    this.#setState(session, saved.state);
     if (saved.settles !== undefined) session.settles.restore(saved.settles);
     if (saved.state !== "attached") this.#schedule(session, saved.deadlineMs);
   }
@@ -368,10 +373,19 @@ export class SessionTable {
     return session;
   }
 
-  #count({ user, producer, memoryBytes }: Session, change: 1 | -1): void {
-    this.byUser.add(user, change);
-    const bytes = producer === undefined ? this.#unnamedBytes : this.#namedBytes;
-    bytes.add(user, change * memoryBytes);
+  #count(session: Session, change: 1 | -1): void {
+    this.byUser.add(session.user, change);
+    this.#charge(session, change * session.memoryBytes);
+  }
+
+  #setState(session: Session, state: SessionState): void {
+    const { memoryBytes } = session;
+    session.state = state;
+    this.#charge(session, session.memoryBytes - memoryBytes);
+  }
+
+  #charge({ user, producer }: Session, bytes: number): void {
+    (producer === undefined ? this.#unnamedBytes : this.#namedBytes).add(user, bytes);
   }
 
   #schedule(session: Session, deadlineMs: number): void {

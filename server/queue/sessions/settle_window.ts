@@ -8,6 +8,7 @@
  * @module
  */
 
+import { NO_SET } from "../structures/empty_collections.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { SettleWindowSnapshot } from "../../../format/machine_snapshot.ts";
@@ -16,7 +17,7 @@ export class SettleWindow {
   /** The client has responses for all lower sequence numbers. */
   #floor = 0;
   /** The applied sequence numbers that may be retried, almost always in ascending order. */
-  readonly #done = new Set<number>();
+  #done: Set<number> = NO_SET;
 
   /** Whether a sequence number was applied and may still be retried. */
   has(sequence: number): boolean {
@@ -24,7 +25,9 @@ export class SettleWindow {
   }
 
   add(sequence: number): void {
-    if (sequence >= this.#floor) this.#done.add(sequence);
+    if (sequence < this.#floor) return;
+    if (this.#done === NO_SET) this.#done = new Set();
+    this.#done.add(sequence);
   }
 
   /** Drops the sequence numbers below `floor`. */
@@ -51,7 +54,7 @@ export class SettleWindow {
 
   restore({ floor, done }: SettleWindowSnapshot): void {
     this.#floor = floor;
-    for (const sequence of done) this.#done.add(sequence);
+    if (done.length > 0) this.#done = new Set(done);
   }
 
   /** Checks the size limit. */
