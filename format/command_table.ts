@@ -379,6 +379,13 @@ export const COMMANDS = {
     level: FEATURES.jobBatches,
     fields: { partitionId: "uint", offset: "uint" },
   },
+  /** Drop the oldest records and member lists of finished batches, up to these numbers. */
+  dropFinishedBatches: {
+    code: 210,
+    from: ["leader"],
+    level: FEATURES.evictedBatches,
+    fields: { partitionId: "uint", records: "uint", lists: "uint" },
+  },
 
   // Sessions and their consumers.
 

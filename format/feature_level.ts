@@ -262,6 +262,8 @@ export const FEATURES = {
 
   /** Producer windows drop the old responses beyond their last few (`publisher_table.ts`). */
   trimmedWindows: 6,
+  /** The leader drops finished job batches to free memory (`dropFinishedBatches`). */
+  evictedBatches: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

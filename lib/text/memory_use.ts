@@ -96,8 +96,9 @@ export function retentionAdvice(use: Use): string | undefined {
     case "consumers":
       return `Consumers use ${size(use.consumerBytes)}. Close unused clients and consumers`;
     case "job batches":
-      return `Job batches use ${size(use.batchBytes)} until they expire, and a purge keeps them. ` +
-        `A lower --result-ttl frees only their member lists. To free all of it now, ${remove}`;
+      return `Job batches use ${size(use.batchBytes)}. Finished batches are dropped when ` +
+        "memory is short. Finish or cancel the others and consume their completion jobs, or " +
+        remove;
     case "other data":
       return `Data that a purge keeps, such as cooldowns, rate limits and cancellations, uses ${
         size(use.otherBytes)

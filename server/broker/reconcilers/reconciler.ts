@@ -163,6 +163,16 @@ export abstract class Reconciler<T> {
     }
   }
 
+  /** Proposes a command to this shard. Rejects unless the command is applied. */
+  protected proposeOwn(command: Parameters<RunningShard["proposeOwn"]>[0]): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.shard.proposeOwn(
+        command,
+        ({ kind }) => kind === "applied" ? resolve() : reject(new Error(kind)),
+      )
+    );
+  }
+
   /** Whether the task with this key is running or waiting for a retry. */
   protected isBusy(key: unknown): boolean {
     return this.#busy.has(key);

@@ -144,12 +144,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 
   protected override execute(change: Change): Promise<void> {
-    return new Promise((resolve, reject) =>
-      this.shard.proposeOwn(
-        change,
-        ({ kind }) => kind === "applied" ? resolve() : reject(new Error(kind)),
-      )
-    );
+    return this.proposeOwn(change);
   }
 
   #allowanceOf(partitionId: number): number {

@@ -7,6 +7,7 @@
 
 import { AccessReconciler } from "../reconcilers/access_reconciler.ts";
 import { CatalogReconciler } from "../reconcilers/catalog_reconciler.ts";
+import { FinishedBatchReconciler } from "../reconcilers/finished_batch_reconciler.ts";
 import { GrowthReconciler } from "../reconcilers/growth_reconciler.ts";
 import { JobBatchReconciler } from "../reconcilers/job_batch_reconciler.ts";
 import type { Reconciler } from "../reconcilers/reconciler.ts";
@@ -77,6 +78,7 @@ export class ShardReconcilers {
       this.diskShares,
       this.throttles,
       new JobBatchReconciler(shard, host),
+      new FinishedBatchReconciler(shard, host, shard.admission),
       new GrowthReconciler(shard, host),
       this.retirements,
       this.moves,

@@ -54,6 +54,7 @@ export interface BatchModel {
   sealedCount?: number;
   finishedAtMs?: number;
   dropAtMs?: number;
+  isAnnounced?: boolean;
 }
 
 interface Owner {
@@ -66,6 +67,10 @@ interface Owner {
 /** A deduplication key within a batch, or outside all batches. */
 export function keyIn(scope: string | undefined, unique: string | undefined): string | undefined {
   return scope === undefined || unique === undefined ? unique : `${unique} in ${scope}`;
+}
+
+function cancels(state: JobBatchState): boolean {
+  return state === "canceled" || state === "failed" || state === "replaced";
 }
 
 export class JobBatchesModel {
@@ -224,7 +229,11 @@ export class JobBatchesModel {
       "sealBatch" | "cancelBatch" | "reportBatch" | "finishMembers" | "batchAnnounced"
     >,
   ): ModelReply {
-    if (command.kind === "batchAnnounced") return { kind: "ok" };
+    if (command.kind === "batchAnnounced") {
+      const batch = this.batches.find(({ message }) => message.offset === command.offset);
+      if (batch !== undefined && isFinished(batch.state)) batch.isAnnounced = true;
+      return { kind: "ok" };
+    }
     if (command.kind === "finishMembers") {
       const source = this.sources.find(({ ticket }) => ticket === command.ticket);
       if (source === undefined || source.canceledAtMs !== undefined) return { kind: "ok" };
@@ -245,8 +254,7 @@ export class JobBatchesModel {
         this.#finishIfDone(batch);
       }
       const state = batch?.state ?? "removed";
-      const cancels = state === "canceled" || state === "failed" || state === "replaced";
-      const verdict = !isFinished(state) ? "count" : cancels ? "cancel" : "release";
+      const verdict = !isFinished(state) ? "count" : cancels(state) ? "cancel" : "release";
       return { kind: "batchVerdict", verdict };
     }
     if (batch === undefined) return refused("batchNotFound");
@@ -264,6 +272,17 @@ export class JobBatchesModel {
       this.#finishIfDone(batch);
     }
     return this.replyWith(batch);
+  }
+
+  dropFinished({ records, lists }: CommandOf<"dropFinishedBatches">): ModelReply {
+    const finished = this.batches.filter(({ dropAtMs }) => dropAtMs !== undefined)
+      .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
+    for (const batch of finished.slice(0, records)) {
+      if (cancels(batch.state) && batch.reports.length > 0 && !batch.isAnnounced) break;
+      this.batches = this.batches.filter((one) => one !== batch);
+    }
+    this.finishedLists.splice(0, lists);
+    return { kind: "ok" };
   }
 
   replyWith(batch: BatchModel): ModelReply {

@@ -27,6 +27,7 @@ const ACTIONS = {
   cancel: 1,
   finish: 1,
   announce: 1,
+  drop: 1,
 };
 
 export interface JobBatchStep {
@@ -78,6 +79,9 @@ export function jobBatchCommand(
       bytes: 5,
       priority: 0,
     };
+  }
+  if (what === "drop") {
+    return { kind: "dropFinishedBatches", partitionId, records: count - 1, lists: pick % 3 };
   }
   const sources = model.partitions.flatMap((partition) =>
     partition.jobBatches.sources.map((source) => ({ partition, source }))

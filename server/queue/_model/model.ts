@@ -278,6 +278,10 @@ export class Model implements ModelShard {
           ? partition.createBatch(meta, command)
           : partition.jobBatches.apply(command);
       }
+      case "dropFinishedBatches":
+        if (this.level < 6) return refused("overloaded");
+        return this.#partition(command.partitionId)?.jobBatches.dropFinished(command) ??
+          refused("partitionNotFound");
       case "openSession":
         return this.sessions.open(command);
       case "attachSession":

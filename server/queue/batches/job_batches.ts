@@ -3,7 +3,8 @@
  * of any batches. It exists only while there is either.
  *
  * A completion job is **gated**: delayed until the expiry date of its batch. When the batch finishes,
- * the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has ended.
+ * the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has ended, or
+ * until the leader needs its memory.
  *
  * @module
  */
@@ -19,6 +20,17 @@ import { MemberPlaces } from "./member_places.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
+
+/** The memory of a batch's record, and of each place of its members. */
+const RECORD_BYTES = 1_500;
+const PLACE_BYTES = 100;
+
+/** What {@linkcode JobBatches.dropFinished} can drop, and about how much memory that frees. */
+export interface Evictable {
+  readonly records: number;
+  readonly lists: number;
+  readonly bytes: number;
+}
 
 interface BatchesOwner extends MembersOwner {
   releaseGated(offset: number): void;
@@ -66,8 +78,16 @@ export class JobBatches {
 
   /** The memory that remains after its messages have ended. */
   get retainedBytes(): number {
-    return this.#batches.size * 1_500 + (this.members.sources.size + this.#reportCount) * 800 +
-      this.places.finishedCount * 100 + this.members.lists.bytes;
+    return this.#batches.size * RECORD_BYTES +
+      (this.members.sources.size + this.#reportCount) * 800 +
+      this.places.finishedCount * PLACE_BYTES + this.members.lists.bytes;
+  }
+
+  get evictable(): Evictable {
+    const { finishedCount: lists, bytes: listBytes } = this.members.lists;
+    const records = this.#isOldestEvictable ? this.retainedCount : 0;
+    const recordBytes = records * RECORD_BYTES + this.places.finishedCount * PLACE_BYTES;
+    return { records, lists, bytes: (records > 0 ? recordBytes : 0) + (lists > 0 ? listBytes : 0) };
   }
 
   /** The batches by offset, ascending. */
@@ -192,6 +212,12 @@ export class JobBatches {
     this.#freeKey(batch);
   }
 
+  /** Drops up to these numbers of records and member lists of finished batches, oldest first. */
+  dropFinished(records: number, lists: number): void {
+    for (let left = records; left > 0 && this.#isOldestEvictable; left--) this.dropOldest();
+    this.members.lists.dropFinished(lists);
+  }
+
   capture(): JobBatchPart[] {
     const parts: JobBatchPart[] = [];
     const all = [...this.#batches.values()];
@@ -257,6 +283,13 @@ export class JobBatches {
 
   get #dateMs(): number {
     return Math.max(0, this.#clock.nowMs + this.#clock.calendarAheadMs);
+  }
+
+  /** A batch stays until it has canceled its members, because a missing one lets them run. */
+  get #isOldestEvictable(): boolean {
+    if (this.#retained.size === 0) return false;
+    const oldest = this.#batches.get(this.#retained.firstId!)!;
+    return oldest.verdict !== "cancel" || !this.unannounced.has(oldest);
   }
 
   #put(batch: JobBatch): JobBatch {

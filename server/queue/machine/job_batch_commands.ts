@@ -51,6 +51,18 @@ export function applyJobBatchCommand(
   return replyWith(batch);
 }
 
+export function dropFinishedBatches(
+  tables: ShardTables,
+  { partitionId, records, lists }: CommandOf<"dropFinishedBatches">,
+): Reply {
+  if (!hasFeature(tables.level, "evictedBatches")) return tables.notUpgraded();
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  partition.jobBatches?.dropFinished(records, lists);
+  tables.touch(partition);
+  return OK;
+}
+
 export function batchNotFound(
   { queueName, number }: Partition["identity"],
   offset: number,

@@ -109,3 +109,23 @@ Deno.test("members are canceled in bounded steps, and late ones on arrival", () 
   const tick = () => apply({ kind: "tick" });
   assertEquals([readyAfter(tick()), readyAfter(tick()), readyAfter(add(0, 2))], [3, 1, 1]);
 });
+
+Deno.test("the leader drops the oldest finished batches, but none that has yet to cancel members", () => {
+  const { machine, apply, create, report } = shard();
+  const drop = (records: number) =>
+    apply({ kind: "dropFinishedBatches", partitionId, records, lists: 0 });
+  const offsets = () => [...machine.jobBatches.batchesOf(partitionId).keys()];
+  for (let number = 0; number < 4; number++) create(number);
+  report("members", [1, 0, 0, 0, 0]);
+  for (const offset of [0, 1, 2]) {
+    apply({ kind: "cancelBatch", partitionId, offset });
+    apply({ kind: "removeMessage", partitionId, offset });
+  }
+  drop(2);
+  assertEquals([offsets(), report("members", [1, 0, 0, 0, 0])], [[0, 1, 2, 3], "cancel"]);
+  apply({ kind: "batchAnnounced", partitionId, offset: 0 });
+  drop(2);
+  assertEquals(offsets(), [2, 3]);
+  drop(2);
+  assertEquals(offsets(), [3]);
+});

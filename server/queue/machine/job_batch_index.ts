@@ -7,6 +7,7 @@
 
 import type { MemberSource } from "../batches/batch_members.ts";
 import type { JobBatch } from "../batches/job_batch.ts";
+import type { Evictable } from "../batches/job_batches.ts";
 import type { MemberPlace } from "../../../format/job_batch.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
@@ -61,6 +62,13 @@ export class JobBatchIndex {
       }
     }
     return most;
+  }
+
+  /** What each partition keeps of finished batches. */
+  *evictable(): Generator<Evictable & { readonly identity: PartitionIdentity }> {
+    for (const { identity, jobBatches } of this.#partitions.keys()) {
+      yield { identity, ...jobBatches!.evictable };
+    }
   }
 
   /** A partition's batches by offset, ascending. */

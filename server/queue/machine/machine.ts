@@ -128,7 +128,7 @@ import { hasFeature } from "../../../format/feature_level.ts";
 import { hasQuotas, type PartitionIdentity, type QueueInfo } from "../../../format/queue_info.ts";
 import { liftCooldowns, reportProgress, saveCheckpoint, setCooldown } from "./job_commands.ts";
 import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
-import { applyJobBatchCommand } from "./job_batch_commands.ts";
+import { applyJobBatchCommand, dropFinishedBatches } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
 import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
 import type { TopicInfo } from "../../../format/topic.ts";
@@ -900,6 +900,8 @@ export class ShardMachine {
       case "finishMembers":
       case "batchAnnounced":
         return applyJobBatchCommand(tables, meta, command);
+      case "dropFinishedBatches":
+        return dropFinishedBatches(tables, command);
       case "openSession":
         return openSession(tables, meta, command);
       case "attachSession":

@@ -31,6 +31,8 @@ export interface ModelBatch {
   isSealed: boolean;
   isFinished: boolean;
   isReplaced: boolean;
+  /** Set once its record may have been dropped to free memory. */
+  mayBeDropped?: true;
   /** Set when it finishes, unless it has expired or its completion job was removed. */
   verdict?: "complete" | "cancel";
   /** When each partition applied the cancellation. */
@@ -69,7 +71,8 @@ export class JobBatchModel {
   ): boolean {
     const earlier = unique ? this.byKey.get(`${partition.queue} ${unique}`)?.at(-1) : undefined;
     const isOpen = earlier && !earlier.isSealed && !earlier.isFinished && isGated(earlier);
-    const expected = isOpen ? undefined : earlier?.completion.offset;
+    const isDropped = earlier?.mayBeDropped && !reply.duplicate;
+    const expected = isOpen || isDropped ? undefined : earlier?.completion.offset;
     if ((reply.duplicate ? reply.batch.offset : undefined) !== expected) {
       const what = `${JSON.stringify(reply)} after ${earlier?.id}`;
       host.violated("a key returns its batch exactly if that is no longer open", entry, what);
@@ -147,6 +150,14 @@ export class JobBatchModel {
     const isKnown = host.nowMs - (batch.canceledAtMs.get(partition) ?? -Infinity) < CANCELS_FOR_MS;
     if (!isKnown && own.length > 0) batch.canceledAtMs.set(partition, host.nowMs);
     this.#toCancel.set(partition, [...this.#toCancel.get(partition) ?? [], ...live]);
+  }
+
+  /** Only a batch whose completion job has ended may be dropped. */
+  dropFinished(partition: ModelPartition): void {
+    for (const [completion, batch] of this.#completions) {
+      const isHere = partition.messageAt(completion.offset) === completion;
+      if (isHere && !isAlive(completion)) batch.mayBeDropped = true;
+    }
   }
 
   /** Follows the reply to a command that may have finished the batch at `offset`. */

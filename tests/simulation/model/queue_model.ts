@@ -544,6 +544,9 @@ export class ShardModel implements PartitionHost, ShardHost {
         const partition = this.partition(entry, command.partitionId);
         return this.#cluster.jobBatches.finishMembers(this, entry, partition, command);
       }
+      case "dropFinishedBatches":
+        this.count("batches: dropped early");
+        return this.#cluster.jobBatches.dropFinished(this.partition(entry, command.partitionId));
       case "fireSchedule":
         this.#schedules.apply(entry, command, reply, this.#calendarMs);
         this.count("queue: schedules fired");
