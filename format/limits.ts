@@ -4,6 +4,9 @@
  * These limits decide which commands are rejected, so they are part of the state machine: all
  * replicas of a shard must use the same values for the lifetime of its log.
  *
+ * A bound must fit the memory of the smallest node, or its rows must be charged to an owner.
+ * Classify a new one in `tests/memory/bounds_test.ts`.
+ *
  * @module
  */
 

@@ -99,6 +99,7 @@ export function settleAndPublish(
     });
   }
   settles?.add(command.sequence);
+  if (session !== undefined) tables.sessions.recharge(session);
   tables.touch(partition);
   return {
     kind: "settled",

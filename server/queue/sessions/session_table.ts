@@ -66,6 +66,8 @@ export class Session {
   readonly user: string | undefined;
   state: SessionState = "attached";
   deadlineMs = 0;
+  /** The memory that its user is charged for it. */
+  chargedBytes = 0;
   /** The log index of the last command that opened or attached it. */
   attachIndex: number;
   /** The ack-and-publish commands that the client may still retry. */
@@ -98,7 +100,8 @@ export class Session {
   get memoryBytes(): number {
     const { clientName, producer = "", user = "" } = this;
     const bytes = this.state === "ended" ? ENDED_SESSION_BYTES : SESSION_BYTES;
-    return bytes + 2 * (clientName.length + producer.length + user.length);
+    return bytes + this.settles.memoryBytes +
+      2 * (clientName.length + producer.length + user.length);
   }
 
   get consumerCount(): number {
@@ -249,6 +252,11 @@ export class SessionTable {
     return this.#named.get(producer);
   }
 
+  /** Call after a session's settle window has changed. */
+  recharge(session: Session): void {
+    this.#charge(session, session.memoryBytes);
+  }
+
   /** Marks a session as connected. */
   attach(session: Session, index: number): void {
     session.attachIndex = index;
@@ -280,7 +288,8 @@ export class SessionTable {
     invariant(session.consumerCount === 0, "A deleted session has no consumers");
     this.#deadlines.delete(session.id);
     this.#sessions.delete(session.id);
-    this.#count(session, -1);
+    this.byUser.add(session.user, -1);
+    this.#charge(session, 0);
     const { producer } = session;
     if (producer !== undefined && this.#named.get(producer) === session) {
       this.#named.delete(producer);
@@ -312,6 +321,7 @@ export class SessionTable {
       return this.restore({ ...saved, state: isEnded ? "ended" : "detached", deadlineMs });
     }
     if (saved.settles !== undefined) known.settles.merge(saved.settles);
+    this.recharge(known);
     if (known.state !== "ended" || isEnded) return;
     // Revive the session: its consumers arrive with the partition, and an ended session cannot have
     // any.
@@ -325,8 +335,8 @@ export class SessionTable {
     const session = this.#add(
       new Session(sessionId, clientName, timeoutMs, producer, user, attachIndex, this.#consumers),
     );
-    this.#setState(session, saved.state);
     if (saved.settles !== undefined) session.settles.restore(saved.settles);
+    this.#setState(session, saved.state);
     if (saved.state !== "attached") this.#schedule(session, saved.deadlineMs);
   }
 
@@ -368,24 +378,21 @@ export class SessionTable {
 
   #add(session: Session): Session {
     this.#sessions.set(session.id, session);
-    this.#count(session, 1);
+    this.byUser.add(session.user, 1);
+    this.recharge(session);
     if (session.producer !== undefined) this.#named.set(session.producer, session);
     return session;
   }
 
-  #count(session: Session, change: 1 | -1): void {
-    this.byUser.add(session.user, change);
-    this.#charge(session, change * session.memoryBytes);
-  }
-
   #setState(session: Session, state: SessionState): void {
-    const { memoryBytes } = session;
     session.state = state;
-    this.#charge(session, session.memoryBytes - memoryBytes);
+    this.recharge(session);
   }
 
-  #charge({ user, producer }: Session, bytes: number): void {
-    (producer === undefined ? this.#unnamedBytes : this.#namedBytes).add(user, bytes);
+  #charge(session: Session, bytes: number): void {
+    const charges = session.producer === undefined ? this.#unnamedBytes : this.#namedBytes;
+    charges.add(session.user, bytes - session.chargedBytes);
+    session.chargedBytes = bytes;
   }
 
   #schedule(session: Session, deadlineMs: number): void {

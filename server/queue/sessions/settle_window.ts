@@ -13,11 +13,18 @@ import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { SettleWindowSnapshot } from "../../../format/machine_snapshot.ts";
 
+/** The memory of one sequence number in a set. */
+const SEQUENCE_BYTES = 32;
+
 export class SettleWindow {
   /** The client has responses for all lower sequence numbers. */
   #floor = 0;
   /** The applied sequence numbers that may be retried, almost always in ascending order. */
   #done: Set<number> = NO_SET;
+
+  get memoryBytes(): number {
+    return this.#done.size * SEQUENCE_BYTES;
+  }
 
   /** Whether a sequence number was applied and may still be retried. */
   has(sequence: number): boolean {

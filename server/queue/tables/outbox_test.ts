@@ -262,6 +262,18 @@ Deno.test("settleAndPublish is idempotent, even after a restart", () => {
   assertEquals(rig.machine.outbox.size, 2);
 });
 
+Deno.test("the acks that a session may retry are charged to its user", () => {
+  const rig = new Rig(3);
+  const charged = () => rig.machine.memory.sessions.bytesOf(undefined, false);
+  const before = charged();
+  rig.ack([0], 0);
+  const withOne = charged();
+  rig.ack([1], 1);
+  assertEquals([withOne > before, charged() > withOne], [true, true]);
+  rig.ack([2], 2, { answeredBelow: 2 });
+  assertEquals(charged(), withOne);
+});
+
 Deno.test("settleAndPublish waits while the outbox is full, and the message stays leased", () => {
   const rig = new Rig(2, 1);
   assertEquals(statusesOf(rig.ack([0], 0, { publish: 2 })), "overloaded");
