@@ -79,6 +79,8 @@ const NO_BATCHES = new Int32Array(0);
 export class ProducerWindow {
   /** Owned by `PublisherTable`: the memory that is charged for it. */
   chargedBytes = 0;
+  /** Owned by `PublisherTable`: set while it is listed for trimming. This spares each batch a lookup. */
+  isLong = false;
   readonly #capacityMax: number;
   #nextSequence: number;
   /** Has 32-bit fields until a number does not fit, because windows are most of a shard's memory. */

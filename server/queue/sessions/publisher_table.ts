@@ -58,9 +58,12 @@ export class PublisherTable {
   /** Call after a window has recorded a batch. */
   recharge(sessionId: number, partitionId: number, window: ProducerWindow): void {
     const { memoryBytes } = window;
-    this.charges.add(partitionId, memoryBytes - window.chargedBytes);
-    window.chargedBytes = memoryBytes;
-    if (window.size > this.#limits.windowBatchesKept && !this.#long.has(window)) {
+    if (memoryBytes !== window.chargedBytes) {
+      this.charges.add(partitionId, memoryBytes - window.chargedBytes);
+      window.chargedBytes = memoryBytes;
+    }
+    if (!window.isLong && window.size > this.#limits.windowBatchesKept) {
+      window.isLong = true;
       this.#long.set(window, [sessionId, partitionId]);
     }
   }
@@ -91,7 +94,7 @@ export class PublisherTable {
       if (session?.state === "detached") continue;
       if (session?.state === "attached" && session.attachIndex > resendsAfterIndex) continue;
       window.trim(windowBatchesKept, recent);
-      if (window.size <= windowBatchesKept) this.#long.delete(window);
+      if (window.size <= windowBatchesKept) this.#unlist(window);
       this.recharge(sessionId, partitionId, window);
     }
   }
@@ -213,13 +216,18 @@ export class PublisherTable {
     this.recharge(sessionId, partitionId, window);
   }
 
+  #unlist(window: ProducerWindow): void {
+    window.isLong = false;
+    this.#long.delete(window);
+  }
+
   /** Removes a window, but leaves its partition in the session's list. */
   #remove(sessionId: number, partitionId: number): void {
     const windows = this.#windows.get(partitionId)!;
     const window = windows.get(sessionId)!;
     this.charges.add(partitionId, -window.chargedBytes);
     window.chargedBytes = 0;
-    this.#long.delete(window);
+    this.#unlist(window);
     windows.delete(sessionId);
     if (windows.size === 0) this.#windows.delete(partitionId);
   }
@@ -227,5 +235,5 @@ export class PublisherTable {
 
 /** Whether a multiple of `step` is above `from`, and at most `to`. */
 function crosses(from: number, to: number, step: number): boolean {
-  return Math.floor(from / step) < Math.floor(to / step);
+  return from !== to && Math.floor(from / step) < Math.floor(to / step);
 }
