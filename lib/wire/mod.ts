@@ -49,6 +49,7 @@ export {
   encodeSettleFrame,
   encodeSettleGroup,
   hasResults,
+  isNack,
   isReturn,
   partitionIdsOf,
 } from "./commands/settle_codec.ts";

@@ -181,3 +181,26 @@ Deno.test("a lease whose ack was refused is released before it expires", async (
   await cluster.advance(10_000);
   assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
 });
+
+/** Leases the job, and has its ack refused. */
+async function refusedLease(queue: Queue): Promise<string> {
+  const { leaseId } = (await queue.receive())[0]!;
+  const ack = queue.settle([{ leaseId, operation: "ack", answer: "x".repeat(10_000) }]);
+  await assertRejects(() => ack, FlowMQError, "cannot store the results");
+  return leaseId;
+}
+
+Deno.test("a job that is nacked after a refused ack is retried with backoff", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await jobOnLowDisk(cluster, client);
+  await client.editQueue("jobs", { backoffFirstMs: 2_000, backoffJitterPercent: 0 });
+  for (const [delayMs, expectedMs] of [[undefined, 2_000], [undefined, 4_000], [0, 1_000]]) {
+    const leaseId = await refusedLease(queue);
+    await queue.settle([{ leaseId, operation: "nack", ...delayMs === 0 && { delayMs } }]);
+    await cluster.advance(expectedMs! - 500);
+    assertEquals(await queue.receive(), []);
+    await cluster.advance(1_000);
+  }
+  assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
+});

@@ -181,6 +181,11 @@ function checkLayout(bytes: Uint8Array, start: number, end: number): void {
   }
 }
 
+/** Whether a settle command reports failures. */
+export function isNack(command: Uint8Array): boolean {
+  return command[operationOffset] === SettleOperation.nack;
+}
+
 /** Whether a settle command releases messages without counting a failure. */
 export function isReturn(command: Uint8Array): boolean {
   return command[operationOffset] === SettleOperation.return;

@@ -8,10 +8,13 @@
  * @module
  */
 
+import { backoffMs } from "../../queue/messages/backoff.ts";
 import { hasFeature } from "../../queue/mod.ts";
 import {
   decodeSettle,
   encodeSettle,
+  isNack,
+  messageTimeMsMax,
   type SettleCommand,
   SettleOperation,
 } from "../../../lib/wire/mod.ts";
@@ -35,6 +38,9 @@ const LEASES_MAX = 20_000;
 /** A lease is checked this often, and released this long before it expires, or at a quarter of its time. */
 const MARGIN_MS = 1_000;
 
+/** No limit on attempts ends the retries of such a job, so they must not form a tight loop. */
+const DELAY_MS_MIN = 1_000;
+
 export class RefusedAcks {
   readonly #shard: Pick<RunningShard, "machine" | "leading" | "propose">;
   readonly #byLease = new Map<string, RefusedAck>();
@@ -45,6 +51,10 @@ export class RefusedAcks {
 
   get isEmpty(): boolean {
     return this.#byLease.size === 0;
+  }
+
+  get use(): readonly [rows: number, capacity: number] {
+    return [this.#byLease.size, LEASES_MAX];
   }
 
   add(ack: Leases): void {
@@ -59,18 +69,23 @@ export class RefusedAcks {
     }
   }
 
-  /** Call when an ack is admitted. If it fails after all, the cause is no shortage. */
+  /** Call when an ack that publishes is admitted. If it fails after all, the cause is no shortage. */
   delete(ack: Leases): void {
     for (const key of keysOf(ack)) this.#byLease.delete(key);
   }
 
   /** Turns a nack into a release if the acks of all its jobs were refused. Returns other settles unchanged. */
   withoutFailure(encoded: Uint8Array): Uint8Array {
-    const settle = decodeSettle(encoded);
-    if (settle.operation === SettleOperation.ack) this.delete(settle);
-    const isSpared = settle.operation === SettleOperation.nack &&
-      keysOf(settle).every((key) => this.#byLease.has(key));
-    return isSpared ? encodeSettle({ ...settle, operation: SettleOperation.return }) : encoded;
+    if (!isNack(encoded)) return encoded;
+    // A release records no stack trace, and with one, the options could exceed their size limit.
+    const { stack: _, ...nack } = decodeSettle(encoded);
+    const { partitionId, offsets, deliveryCounts } = nack;
+    const settings = this.#shard.machine.identity(partitionId)?.settings;
+    if (!settings || !keysOf(nack).every((key) => this.#byLease.has(key))) return encoded;
+    const waitMs = nack.delayMs ??
+      backoffMs(settings, partitionId, offsets[0]!, deliveryCounts[0]!);
+    const delayMs = Math.min(messageTimeMsMax, Math.max(DELAY_MS_MIN, waitMs));
+    return encodeSettle({ ...nack, operation: SettleOperation.return, delayMs });
   }
 
   /** Releases the leases that are about to expire, and forgets those that have ended. */

@@ -93,6 +93,7 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
       ...machine.memory.tableSizes(),
       longPolls: shard.clients.longPolls.use,
       jobWaiters: shard.clients.jobWaiters.use,
+      refusedAcks: shard.refusedAcks.use,
     },
     logCacheBytes: shard.store.memoryBytes,
     scrub: {
