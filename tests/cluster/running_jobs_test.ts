@@ -204,3 +204,23 @@ Deno.test("a job that is nacked after a refused ack is retried with backoff", as
   }
   assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
 });
+
+Deno.test("a move that has closed its partition finishes below the floor", async () => {
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, shards: 2 });
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  const { partitions } = await client.createQueue("jobs", { leaseMs: 3_600_000 });
+  await queue.publishBatch(Array(50).fill({ body: "a" }));
+  for (const { leaseId } of await queue.receive({ max: 50 })) {
+    await queue.saveCheckpoint(leaseId, "c".repeat(20_000));
+  }
+  // Checkpoints are copied after the partition has closed. Another program then fills the disk.
+  const disk = cluster.disk(1);
+  const fullAtBytes = disk.usedBytes + 200 * KIB;
+  disk.freeBytes = () => disk.usedBytes < fullAtBytes ? 4 * MIB : 0.2 * MIB;
+  await cluster.advance(500);
+  await cluster.advanceDuring(
+    queue.move({ shards: [1 - partitions[0]!.shard], timeoutMs: 20_000 }),
+  );
+  assertEquals(disk.freeBytes("/"), 0.2 * MIB);
+});

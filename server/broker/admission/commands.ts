@@ -38,15 +38,16 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(FREES, "removeProducers", "dropFinishedBatches"),
   ...all(IN_PLACE, "attachSession", "tick", "pauseSchedule", "planSchedule", "throttlePartition"),
   ...all(() => WRITE, "promoteMessage", "sealBatch", "resumeSchedule", "reportProgress"),
+  moveQueue: () => WRITE,
   ...all(FREES, "liftCooldowns"),
   // The memory of deliveries is limited by the sources `lease`, `record` and `delivery`.
   ...all(CONTINUES, "receive"),
   ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
   ...all(CONTINUES, "finishMembers", "batchAnnounced", "createPartition", "updatePartition"),
   ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
-  // The source `arrival` limits moves and restores.
-  ...all(() => WRITE, "moveQueue", "arriveMessages", "arriveResults", "arriveRecords"),
-  ...all(() => WRITE, "arriveState", "arriveCheckpoint"),
+  // Moves and restores check their own space. A closed partition serves nothing until it has moved.
+  ...all(CONTINUES, "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
+  ...all(CONTINUES, "arriveCheckpoint"),
   ...all(ADMIN, "endRestoration", "commitRestoration", "recordBackup", "setPolicy", "deletePolicy"),
   ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
   ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
