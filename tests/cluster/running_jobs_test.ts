@@ -224,3 +224,25 @@ Deno.test("a move that has closed its partition finishes below the floor", async
   );
   assertEquals(disk.freeBytes("/"), 0.2 * MIB);
 });
+
+Deno.test("a cycle of acks drains while its tenant is above its maximum of disk space", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = client.queue("shop.jobs");
+  for (let i = 0; i < 30; i++) {
+    await queue.publish(new Uint8Array(i % 2 ? 150_000 : 50_000), { headers: { step: "1" } });
+  }
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: MIB });
+  await cluster.advance(1_000);
+  for (let acked = 0; acked < 60;) {
+    for (const { leaseId, headers, value } of await queue.receive()) {
+      const next = { queue: "shop.jobs", body: value as Uint8Array, headers: { step: "2" } };
+      const ack = { leaseId, ...headers.step === "1" && { publish: [next] } };
+      await cluster.advanceDuring(
+        queue.settle([{ ...ack, operation: "ack" }], { timeoutMs: 10_000 }),
+      );
+      acked++;
+    }
+    await cluster.advance(100);
+  }
+});

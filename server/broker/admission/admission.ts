@@ -107,7 +107,7 @@ export class Admission implements Context {
     }
     const command = decodeCommand(encoded);
     if (command.kind === "settleAndPublish") {
-      return diskShares.holdForward(command.targets, encoded.length);
+      return diskShares.holdForward(command, encoded.length);
     }
     // The other commands change only the state, which is limited as memory.
     if (!("partitionId" in command)) return undefined;

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { decodeSettleAndPublish } from "../../../lib/wire/mod.ts";
 import type { Demand } from "../common/demand.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
@@ -90,13 +91,16 @@ export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowance
 
 function transitShortage(
   context: Context,
-  { targets, bytes = 0 }: Demand,
+  { targets, command, bytes = 0 }: Demand,
   shares: number,
 ): Shortage | undefined {
   const { shard: { machine: { outbox }, reconcilers: { diskShares } }, host } = context;
   for (const name of new Set(targets!().map(({ queue }) => queue))) {
     const usage = diskShares.forwardExcess(name, bytes, shares);
     if (usage === undefined) continue;
+    if (command && diskShares.isReplacement(decodeSettleAndPublish(command), bytes)) {
+      return undefined;
+    }
     const count = outbox.lanesTo(name).reduce((sum, { transfers }) => sum + transfers.size, 0);
     return excessVerdict({
       ...{ resource: "disk", owner: ownerOf(context, name), usage, node: host.nodeId },

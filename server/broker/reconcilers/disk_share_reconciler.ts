@@ -10,13 +10,13 @@
  * @module
  */
 
-import type { QueueMemory, Tenants, TransferTarget } from "../../queue/mod.ts";
+import type { CommandOf, QueueMemory, Tenants } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import { isMajorOwner, unchargedCause, withDeadSpace } from "../../../lib/text/memory_use.ts";
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { diskHeadroom } from "../cluster/decisions.ts";
-import { CheckpointDraws, Loans } from "../cluster/disk_allowance.ts";
+import { type AllowanceOwner, CheckpointDraws, Loans } from "../cluster/disk_allowance.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {
   checkpointAllowance,
@@ -53,6 +53,14 @@ export const JOB_SHARES = 2;
 
 /** While the disks are low, tenants within their quotas may add this fraction of the reserve. */
 const LOW_FRACTION = 1 / 4;
+
+/** An ack may publish this much more for each message that it frees, which covers the framing. */
+const FORWARD_SLACK_BYTES = 256;
+
+/** An ack that publishes a higher multiple of the average message cannot use the allowance. */
+const FORWARD_FACTOR_MAX = 4;
+
+type Forward = CommandOf<"settleAndPublish">;
 
 interface Counters {
   readonly bytesPublished: number;
@@ -93,6 +101,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
   readonly #ackLoans = new Loans<string>((target) =>
     this.#pendingForwards.of(target) === 0 && this.shard.machine.outbox.lanesTo(target).next().done!
   );
+  /** For owners at their limit: how much more their acks have freed than they have published. */
+  readonly #forwardCredits = new Map<AllowanceOwner, number>();
   readonly #checkpointDraws = new CheckpointDraws();
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
@@ -213,8 +223,12 @@ export class DiskShareReconciler extends Reconciler<Round> {
   }
 
   /** Like `hold()`, for an ack's messages. Each of their targets is charged an equal part. */
-  holdForward(targets: readonly TransferTarget[], bytes: number): () => void {
-    const queues = new Set(targets.map(({ queue }) => queue));
+  holdForward(ack: Forward, bytes: number): () => void {
+    const queues = new Set(ack.targets.map(({ queue }) => queue));
+    const credit = this.#forwardCredits.size > 0 && this.#creditAfter(ack, bytes);
+    if (credit && this.#forwardCredits.has(credit.owner)) {
+      this.#forwardCredits.set(credit.owner, credit.bytes);
+    }
     const add = (sign: 1 | -1): void => {
       for (const queue of queues) {
         this.#pendingForwards.add(queue, sign * Math.ceil(bytes / queues.size));
@@ -234,6 +248,41 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return left > 0 || this.#ackLoans.take(tenant, target)
       ? undefined
       : this.usageOf(tenant, bytes);
+  }
+
+  /**
+   * Whether an ack only replaces what acks have freed of the same owner. Refusing it would free
+   * nothing, and would stop a cycle of queues, whose transfers wait until their target is empty.
+   */
+  isReplacement(ack: Forward, bytes: number): boolean {
+    const owner = this.#creditAfter(ack, bytes)?.owner;
+    if (owner !== undefined && !this.#forwardCredits.has(owner)) this.#forwardCredits.set(owner, 0);
+    return owner !== undefined;
+  }
+
+  /**
+   * `undefined` if an ack is no replacement. Only the average size of the acked messages is known,
+   * so the allowance absorbs the differences.
+   */
+  #creditAfter(
+    { partitionId, offsets, targets }: Forward,
+    addedBytes: number,
+  ): { readonly owner: AllowanceOwner; readonly bytes: number } | undefined {
+    const partition = this.shard.machine.partition(partitionId);
+    if (partition === undefined) return undefined;
+    const owner = this.#ownerOf(partition.identity.queueName);
+    if (targets.some(({ queue }) => this.#ownerOf(queue) !== owner)) return undefined;
+    const { published, bytesPublished } = partition.stats();
+    const count = offsets.filter((offset) => partition.find(offset)?.lease).length;
+    const freedBytes = count * (bytesPublished / Math.max(1, published) + FORWARD_SLACK_BYTES);
+    const bytes = (this.#forwardCredits.get(owner) ?? 0) + freedBytes - addedBytes;
+    const allowanceBytes = checkpointAllowance(this.#shares!.use);
+    const bytesMin = addedBytes <= FORWARD_FACTOR_MAX * freedBytes ? -allowanceBytes : 0;
+    return bytes < bytesMin ? undefined : { owner, bytes: Math.min(bytes, allowanceBytes) };
+  }
+
+  #ownerOf(queue: string): AllowanceOwner {
+    return this.host.memory.tenants.of(queue) ?? queue;
   }
 
   #refreshForwarded(name: string): number {
@@ -284,7 +333,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (name === undefined) return void this.#checkpointDraws.delete(id);
     const { storedBytes = 0, size = 0 } = this.shard.machine.partition(id)!.checkpoints ?? {};
     const bytes = storedBytes + size * CHECKPOINT_ENTRY_BYTES + this.#pending.of(id);
-    return this.#checkpointDraws.update(id, this.host.memory.tenants.of(name) ?? name, bytes);
+    return this.#checkpointDraws.update(id, this.#ownerOf(name), bytes);
   }
 
   /** Adds the owners of the disk space to the message for a user. */
@@ -351,6 +400,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     for (const one of transit.values()) this.#count(one, 1);
     this.#transit = transit;
     this.#measuredLanes = lanes;
+    this.#dropUnusedCredits();
     for (const target of [...this.#forwarded.keys()]) this.#refreshForwarded(target);
     if (round === "all") {
       this.#report = undefined;
@@ -358,6 +408,15 @@ export class DiskShareReconciler extends Reconciler<Round> {
     }
     const { factor, msMin } = PAUSES[round];
     this.#nextAtMs[round] = startMs + Math.max(msMin, factor * (clock.monotonic() - startMs));
+  }
+
+  #dropUnusedCredits(): void {
+    if (this.#forwardCredits.size === 0) return;
+    const { lanes } = this.shard.machine.outbox;
+    const owners = new Set(lanes.map(({ target }) => this.#ownerOf(target.queue)));
+    for (const owner of this.#forwardCredits.keys()) {
+      if (!owners.has(owner)) this.#forwardCredits.delete(owner);
+    }
   }
 
   #update(): void {
@@ -384,6 +443,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     this.#measurements.clear();
     this.#transit = new Map();
     this.#forwarded.clear();
+    this.#forwardCredits.clear();
     this.#byTenant.clear();
     this.#due.clear();
     for (const id of this.#checkpointDraws.partitions()) this.#checkpointDraws.delete(id);
