@@ -35,7 +35,7 @@ function offsetMinutes(tz: string, ms: number): number | undefined {
     // /etc/localtime is a symlink to the zone file.
     const file = place.startsWith("/") ? Deno.realPathSync(place) : place;
     const name = file.replace(/^.*\/zoneinfo\//, "").replace(/^(posix|right)\//, "");
-    return new TimeZone(name).offsetMs(ms) / 60_000;
+    return TimeZone.of(name).offsetMs(ms) / 60_000;
   } catch {
     return undefined;
   }

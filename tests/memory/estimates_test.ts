@@ -30,3 +30,21 @@ Deno.test("objects keep their size if the first instances of their class were co
   const bytes = Number(new TextDecoder().decode(stdout));
   assert(bytes > 80 && bytes < 300, `${bytes} bytes`);
 });
+
+Deno.test("an evaluated schedule keeps no parsed cron expression", async () => {
+  const module = new URL("../../server/broker/time/schedule_times.ts", import.meta.url);
+  const script = `
+    import { ScheduleTimes } from "${module}";
+    const timesOf = (i) =>
+      new ScheduleTimes({ cron: [i % 60, i / 60 | 0, "* * *"].join(" "), timeZone: "Asia/Tokyo" });
+    for (let i = 0; i < 100; i++) timesOf(i);
+    gc();
+    const before = Deno.memoryUsage().heapUsed;
+    const all = Array.from({ length: 200 }, (_, i) => timesOf(i));
+    gc();
+    console.log(String((Deno.memoryUsage().heapUsed - before) / all.length));`;
+  const args = ["eval", "--v8-flags=--expose-gc", script];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args }).output();
+  const bytes = parseFloat(new TextDecoder().decode(stdout));
+  assert(bytes < 4_000, `${bytes} bytes`);
+});

@@ -38,9 +38,26 @@ const HOUR_MS = 60 * 60 * 1_000;
 /** How far ahead to search for offset changes. */
 const NEAR_MS = 48 * HOUR_MS;
 
+/**
+ * A parsed expression takes over 80 KiB, for the library's table of years. Schedules therefore keep
+ * only the text, and this many recently parsed expressions are shared.
+ */
+const PARSED_MAX = 32;
+
+const parsed = new Map<string, Cron>();
+
+function parse(pattern: string): Cron {
+  let cron = parsed.get(pattern);
+  if (cron !== undefined) return cron;
+  // The library works on local times as if they were UTC.
+  parsed.set(pattern, cron = new Cron(pattern, { utcOffset: 0, paused: true }));
+  if (parsed.size > PARSED_MAX) parsed.delete(parsed.keys().next().value!);
+  return cron;
+}
+
 /** The due times of one expression. */
 export class CronTimes {
-  readonly #cron: Cron;
+  readonly #pattern: string;
   readonly #zone: TimeZone;
   /** Whether the expression matches every hour of the day. */
   readonly #isHourly: boolean;
@@ -58,8 +75,8 @@ export class CronTimes {
     const fields = (CRON_ALIASES.get(text.toLowerCase()) ?? text).split(/\s+/);
     if (fields.length === 5) fields.unshift("0");
     if (fields.length === 6) fields.push(YEARS);
-    // The library works on local times as if they were UTC.
-    this.#cron = new Cron(fields.join(" "), { utcOffset: 0, paused: true });
+    this.#pattern = fields.join(" ");
+    parse(this.#pattern);
     this.#zone = zone;
     const clock = fields.slice(0, 3);
     this.#isHourly = /^([*?](\/1)?|0-23)$/.test(clock[2]!);
@@ -124,7 +141,7 @@ export class CronTimes {
 
   #nextMatch(localMs: number): number {
     try {
-      return this.#cron.nextRun(new Date(localMs))?.getTime() ?? Infinity;
+      return parse(this.#pattern).nextRun(new Date(localMs))?.getTime() ?? Infinity;
     } catch (error) {
       // The library recurses for each month without such a day, and can overflow the stack.
       if (error instanceof RangeError) return Infinity;

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { CronTimes } from "./cron_times.ts";
 import { TimeZone } from "./time_zone.ts";
@@ -7,7 +7,7 @@ const minute = 60_000;
 const hour = 60 * minute;
 
 function timesIn(timeZone: string, expression: string, fromMs: number, count: number): string[] {
-  const times = new CronTimes(expression, new TimeZone(timeZone));
+  const times = new CronTimes(expression, TimeZone.of(timeZone));
   const found: string[] = [];
   for (let ms = fromMs; found.length < count;) {
     ms = times.after(ms);
@@ -49,7 +49,7 @@ Deno.test("a daily schedule fires once on a day with a repeated hour", () => {
 });
 
 Deno.test("the search ends for an expression that is never due, even near an offset change", () => {
-  const times = new CronTimes("0 0 30 2 *", new TimeZone("Europe/Berlin"));
+  const times = new CronTimes("0 0 30 2 *", TimeZone.of("Europe/Berlin"));
   for (
     const ms of [Date.UTC(2026, 5, 1), Date.UTC(2026, 9, 24, 12), Date.UTC(2026, 9, 25, 1, 10)]
   ) {
@@ -59,7 +59,7 @@ Deno.test("the search ends for an expression that is never due, even near an off
 
 Deno.test("a schedule created during a repeated hour is next due in the future", () => {
   const secondTenPastOne = Date.UTC(2026, 10, 1, 6, 10);
-  const times = new CronTimes("*/10 * * * * *", new TimeZone("America/New_York"));
+  const times = new CronTimes("*/10 * * * * *", TimeZone.of("America/New_York"));
   assertEquals(times.after(secondTenPastOne), secondTenPastOne + 10_000);
 });
 
@@ -186,7 +186,7 @@ Deno.test("due times match those of a minute-by-minute search", () => {
   let changes = 0;
   fc.assert(
     fc.property(zone, year, fields, fc.boolean(), fc.nat(), (name, year, fields, isFirst, at) => {
-      const timeZone = new TimeZone(name);
+      const timeZone = TimeZone.of(name);
       const half = Date.UTC(year, isFirst ? 0 : 6);
       // Around a change of the clocks, if there is one in this half of the year.
       let fromMs = half + at % 180 * 24 * hour;
@@ -207,4 +207,10 @@ Deno.test("due times match those of a minute-by-minute search", () => {
     { seed: 1, numRuns: 50 },
   );
   assertEquals(changes > 25, true);
+});
+
+Deno.test("all spellings of a time zone share one formatter", () => {
+  assertStrictEquals(TimeZone.of("Asia/Tokyo"), TimeZone.of("asia/TOKYO"));
+  assertThrows(() => TimeZone.of("Asia/To\u212Ayo"), RangeError);
+  assertEquals(["-02:30", "+02"].map((name) => TimeZone.of(name).offsetMs(0) / hour), [-2.5, 2]);
 });

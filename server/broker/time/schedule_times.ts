@@ -117,7 +117,7 @@ function parseCron(cron: string, timeZone: string): CronTimes {
 
 function findTimeZone(name: string): TimeZone {
   try {
-    return new TimeZone(name);
+    return TimeZone.of(name);
   } catch {
     throw new ScheduleError(
       `Unknown time zone ${JSON.stringify(name)}: expected a name such as ` +

@@ -14,28 +14,40 @@ export interface ClockChange {
   readonly afterMs: number;
 }
 
-export class TimeZone {
-  readonly #format: Intl.DateTimeFormat | undefined;
+/**
+ * The zones that were used, by lowercase name. A formatter takes about 35 KiB of native memory, so
+ * all schedules of a zone share one. Only valid names are stored, which bounds the table.
+ */
+const zones = new Map<string, TimeZone>();
 
-  /** @throws {RangeError} If there is no zone with this name. */
-  constructor(name: string) {
+export class TimeZone {
+  /** Absent for UTC and for an offset, of which there are thousands. */
+  readonly #format: Intl.DateTimeFormat | undefined;
+  readonly #fixedOffsetMs: number;
+
+  private constructor(name: string) {
     const format = new Intl.DateTimeFormat("en", {
       timeZone: name,
       timeZoneName: "longOffset",
       year: "numeric",
     });
-    // UTC skips the formatter, which costs a few microseconds per call.
-    this.#format = format.resolvedOptions().timeZone === "UTC" ? undefined : format;
+    const isFixed = /^(UTC$|[+-])/.test(format.resolvedOptions().timeZone);
+    this.#format = isFixed ? undefined : format;
+    this.#fixedOffsetMs = isFixed ? offsetAt(format, 0) : 0;
+  }
+
+  /** @throws {RangeError} If there is no zone with this name. */
+  static of(name: string): TimeZone {
+    // Names ignore only the case of ASCII letters.
+    const key = name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+    let zone = zones.get(key);
+    if (zone === undefined) zones.set(key, zone = new TimeZone(name));
+    return zone;
   }
 
   /** The UTC offset at a moment; positive east of UTC. */
   offsetMs(ms: number): number {
-    if (this.#format === undefined) return 0;
-    const text = this.#format.format(ms);
-    const [, sign, hours = "0", minutes = "0", seconds = "0"] =
-      /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/.exec(text)!;
-    const offset = ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1_000;
-    return sign === "-" ? -offset : offset;
+    return this.#format === undefined ? this.#fixedOffsetMs : offsetAt(this.#format, ms);
   }
 
   /** The first transition in the two days after a moment. */
@@ -51,4 +63,11 @@ export class TimeZone {
     }
     return { atMs: high * 1_000, beforeMs, afterMs };
   }
+}
+
+function offsetAt(format: Intl.DateTimeFormat, ms: number): number {
+  const [, sign, hours = "0", minutes = "0", seconds = "0"] =
+    /GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/.exec(format.format(ms))!;
+  const offset = ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1_000;
+  return sign === "-" ? -offset : offset;
 }
