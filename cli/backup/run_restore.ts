@@ -10,6 +10,7 @@ import type { Restorer } from "../../server/broker/restore/restoration.ts";
 import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
@@ -53,7 +54,7 @@ export async function runRestore(
   const cluster = new Restoration(coreOf(client));
   const stagedIds = new Set<number>();
   const ended = new AbortController();
-  const stopped = AbortSignal.any([signal, ended.signal]);
+  using stopped = anySignal(signal, ended.signal);
   const renew = async () => {
     while (true) {
       await sleep(clock, RENEW_MS, ended.signal);
@@ -67,7 +68,7 @@ export async function runRestore(
     await restorer.run({
       now: () => cluster.now(),
       async restoreQueue(queue) {
-        stopped.throwIfAborted();
+        stopped.signal.throwIfAborted();
         const staged = isAtomic
           ? await cluster.stageQueue({ ...queue, replace })
           : await deleteAndRestore(client, queue, options);
@@ -75,13 +76,13 @@ export async function runRestore(
         return staged;
       },
       restorePartition(shard, arrival) {
-        stopped.throwIfAborted();
+        stopped.signal.throwIfAborted();
         options.onProgress();
         return cluster.restorePartition(shard, arrival);
       },
       async endRestoration() {
         await options.beforeCommit?.();
-        stopped.throwIfAborted();
+        stopped.signal.throwIfAborted();
         isCommitSent = true;
         if (!isAtomic) return await cluster.endRestoration(id);
         const lastQueueId = stagedIds.values().reduce((a, b) => Math.max(a, b), 0);

@@ -14,6 +14,7 @@ import { Histogram } from "./histogram.ts";
 import type { BenchLoad } from "./load.ts";
 import { nameOf, publishedAtOf } from "./bodies.ts";
 import { shareOf } from "./publishers.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 
 /**
  * Acks count as stalled after this long without one. Longer than any lease or session timeout that
@@ -156,10 +157,10 @@ export class Consumers implements AsyncDisposable {
   /** Ends the wait when acks have stalled or the measurement is aborted. */
   async #stall(over: AbortSignal): Promise<void> {
     const { signal, checker } = this.#context;
-    const either = AbortSignal.any([over, signal]);
+    using either = anySignal(over, signal);
     for (let acked = -1; acked !== this.acked;) {
       acked = this.acked;
-      await sleep(stallMs, either);
+      await sleep(stallMs, either.signal);
       signal.throwIfAborted();
       if (over.aborted) return;
     }

@@ -6,6 +6,7 @@
 
 import { parseServer } from "../../client/internal.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../lib/runtime/runtime.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
@@ -63,12 +64,12 @@ export const ping = clusterCommand({
     const tls = tlsOf(flags);
     const dialer = tls === undefined ? plain : tlsDialer!(tls);
     const deadline = AbortSignal.timeout(flags.timeout);
-    const signal = AbortSignal.any([deadline, interrupted]);
+    using ended = anySignal(deadline, interrupted);
     const answers = await Promise.all(flags.server.map(async (text) => {
       const server = formatAddress(parseServer(text));
       const startMs = performance.now();
       try {
-        await sendPing(dialer, text, signal);
+        await sendPing(dialer, text, ended.signal);
         return { server, answers: true, ms: Math.round(performance.now() - startMs) };
       } catch (error) {
         interrupted.throwIfAborted();

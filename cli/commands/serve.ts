@@ -13,6 +13,7 @@ import {
 } from "../../server/broker/common/config.ts";
 import { NODE_ID_MAX } from "../../server/broker/common/replica_id.ts";
 import { parseAddress } from "../../lib/runtime/address.ts";
+import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
 import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
@@ -206,9 +207,10 @@ const flags = { ...nodeSettings, config: configFlag };
  */
 function shutdownSignal(values: FlagValues<typeof flags>, terminal: Terminal): AbortSignal {
   if (!values.stopWithStdin) return terminal.interrupted;
-  const stdinEnded = new AbortController();
-  void drainStdin(terminal.stdin).then(() => stdinEnded.abort());
-  return AbortSignal.any([terminal.interrupted, stdinEnded.signal]);
+  const shutdown = new AbortController();
+  forwardAborts(shutdown, terminal.interrupted);
+  void drainStdin(terminal.stdin).then(() => shutdown.abort());
+  return shutdown.signal;
 }
 
 /** Discards stdin until it ends. */

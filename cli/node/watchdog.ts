@@ -8,6 +8,7 @@
 import type { RunningNode } from "../../server/broker/mod.ts";
 import { allChecksPass, liveness } from "../../server/ports/http/health/readiness.ts";
 import { sleep } from "../terminal/waiting.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 
 export interface Watchdog {
   readonly intervalMs: number;
@@ -24,9 +25,9 @@ export async function runWatchdog(
 ): Promise<void> {
   const failed = new AbortController();
   void node.failed.then(() => failed.abort());
-  const stopped = AbortSignal.any([ended, failed.signal]);
-  while (!stopped.aborted) {
+  using stopped = anySignal(ended, failed.signal);
+  while (!stopped.signal.aborted) {
     if (allChecksPass(await liveness(node))) tell();
-    await sleep(everyMs, stopped);
+    await sleep(everyMs, stopped.signal);
   }
 }

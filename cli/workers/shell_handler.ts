@@ -5,6 +5,7 @@
  */
 
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { writeDuration } from "../../lib/text/times.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import type { JobHandler } from "./job_handler.ts";
@@ -70,8 +71,8 @@ export function shellHandler(
       const onEnd = (): void => {
         isWaitUseful ||= hasLateOutput && lateMs() <= waitMs;
       };
-      const stop = AbortSignal.any([signal, timeout.signal]);
-      const running = runShellJob(command, job, stop, {
+      using stop = anySignal(signal, timeout.signal);
+      const running = runShellJob(command, job, stop.signal, {
         stdout: { write },
         stderr: terminal.stderr,
         clock: terminal.clock,

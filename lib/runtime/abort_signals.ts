@@ -2,8 +2,8 @@
  * Abort callbacks that share one event listener per signal.
  *
  * A program may legitimately use one signal for everything, but Node 20 reports more than ten
- * listeners as a leak. `AbortSignal.any()` is no alternative: before Node 22.12 each call leaks
- * memory in a long-lived signal, and Jest's jsdom lacks it.
+ * listeners as a leak. `AbortSignal.any()` is no alternative: in Deno 2.6 and before Node 22.12
+ * each call leaks memory in a long-lived signal, and Jest's jsdom lacks it.
  *
  * @module
  */
@@ -56,4 +56,12 @@ export function forwardAborts(
     return () => removeAbortCallback(signal, abort);
   });
   return () => unsubscribers.forEach((end) => end());
+}
+
+/** The replacement for `AbortSignal.any()`. The signal follows the others until it is disposed. */
+export function anySignal(
+  ...signals: readonly (AbortSignal | undefined)[]
+): Disposable & { readonly signal: AbortSignal } {
+  const controller = new AbortController();
+  return { signal: controller.signal, [Symbol.dispose]: forwardAborts(controller, ...signals) };
 }

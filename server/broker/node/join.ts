@@ -24,6 +24,7 @@ import {
   type ServerReply,
 } from "../../../lib/wire/mod.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
+import { anySignal } from "../../../lib/runtime/abort_signals.ts";
 import type { Address, NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { sleep, untilAborted } from "../../../lib/runtime/waiting.ts";
@@ -211,11 +212,11 @@ async function sendRequest(
     () => timeout.abort(new Error(`timed out after ${REQUEST_TIMEOUT_MS / 1_000} s`)),
     REQUEST_TIMEOUT_MS,
   );
-  const ended = signal === undefined ? timeout.signal : AbortSignal.any([signal, timeout.signal]);
+  using ended = anySignal(signal, timeout.signal);
   const isSecured = tls !== undefined || peerTls !== undefined;
   const chosenDialer = isSecured ? tlsDialer!({ caCerts: peerTls?.current.caCerts ?? [] }) : dialer;
   try {
-    const stream = await chosenDialer.connect(address, ended);
+    const stream = await chosenDialer.connect(address, ended.signal);
     try {
       const writer = new FrameWriter(stream);
       const hello = {
@@ -237,7 +238,7 @@ async function sendRequest(
           reject,
         );
       });
-      return await untilAborted(response, ended);
+      return await untilAborted(response, ended.signal);
     } finally {
       stream.close();
     }
