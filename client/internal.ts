@@ -77,4 +77,5 @@ export { asTopicError, routedHeaders } from "./topics/routing_key.ts";
 export { blockedLines, topicCountsLine } from "./topics/topic_explanation.ts";
 export { topicRequest } from "./topics/topic_requests.ts";
 export { graceMsDefault } from "./worker/work_options.ts";
+export type { QueueTable } from "./cluster/queue_tables.ts";
 export { PART_BYTES } from "./queue_host.ts";

@@ -7,6 +7,7 @@
  */
 
 import type { ClientCore } from "./cluster/core.ts";
+import type { QueueTable } from "./cluster/queue_tables.ts";
 import { QueueNotFoundError } from "./common/errors.ts";
 import { removeMessage } from "./manage/message_by_id.ts";
 import { Publisher } from "./publish/publisher.ts";
@@ -20,6 +21,8 @@ export const PART_BYTES: number = 10 * 1024;
 const CACHED_QUEUE_BYTES = 2_000;
 /** Each further partition of a cached queue, with its producer. */
 const PARTITION_BYTES = 800;
+/** A row of any other `QueueTable`. */
+const ROW_BYTES = 1_024;
 
 /**
  * Holds the publishers, sessionless receivers and the requester of a client, and creates each on
@@ -28,11 +31,13 @@ const PARTITION_BYTES = 800;
 export class QueueHost {
   readonly core: ClientCore;
   readonly #publishers = new Map<string, Publisher>();
-  readonly #leases = new Map<string, QueueLeases>();
+  readonly #leases: QueueTable<QueueLeases>;
+  #hasDroppedLeases = false;
   #requester: Requester | undefined;
 
   constructor(core: ClientCore) {
     this.core = core;
+    this.#leases = core.tables.create(() => this.#hasDroppedLeases = true);
   }
 
   publisher(queue: string): Publisher {
@@ -53,13 +58,13 @@ export class QueueHost {
     const { size: parts } = this.core.parts;
     const [queues, partitions] = this.core.queues.sizes;
     return parts * PART_BYTES + Math.max(0, queues - parts) * CACHED_QUEUE_BYTES +
-      (partitions - queues) * PARTITION_BYTES;
+      (partitions - queues) * PARTITION_BYTES + (this.core.tables.rowCount - queues) * ROW_BYTES;
   }
 
-  /** Drops the idle publishers and the cached queues. */
+  /** Drops the idle publishers, and all that is cached about queues. */
   trim(): void {
     for (const publisher of this.#publishers.values()) publisher.closeIfUnused();
-    this.core.queues.clear();
+    this.core.tables.clear();
   }
 
   /** The publisher for `topic:NAME`. Throws a `QueueNotFoundError` if a plain queue has that name. */
@@ -76,7 +81,12 @@ export class QueueHost {
     let leases = this.#leases.get(queue);
     if (leases === undefined) {
       const { core } = this;
-      leases = { receiver: new Receiver(core, queue), settler: new LeaseSettler(core, queue) };
+      // A client that rarely receives would otherwise always start at the first partition.
+      const turn = this.#hasDroppedLeases ? Math.floor(core.runtime.random() * 2 ** 20) : 0;
+      leases = {
+        receiver: new Receiver(core, queue, turn),
+        settler: new LeaseSettler(core, queue),
+      };
       this.#leases.set(queue, leases);
     }
     return leases;

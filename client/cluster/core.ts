@@ -22,6 +22,7 @@ import { EventLoop } from "./event_loop.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
+import { QueueTables } from "./queue_tables.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
 import { Tracing } from "../tracing/tracing.ts";
@@ -57,6 +58,7 @@ export class ClientCore {
   readonly queues: QueueCache;
   readonly sessions: SessionPool;
   readonly parts: Parts = new Parts();
+  readonly tables: QueueTables = new QueueTables();
   /** Set only with the `telemetry` option. */
   readonly tracing: Tracing | undefined;
   /** Set only with the `onBlocked` option. */
@@ -91,10 +93,10 @@ export class ClientCore {
       this.#pushed(connection, frame);
     });
     this.shards = new Shards(this.cluster, this.keepAlive);
-    this.queues = new QueueCache(this.shards, runtime.clock);
+    this.queues = new QueueCache(this.shards, runtime.clock, this.tables);
     this.sessions = new SessionPool(this.cluster);
     this.cluster.whenReplaced((error) => {
-      this.queues.clear();
+      this.tables.clear();
       this.sessions.endForNewCluster(error);
     });
     EventLoop.of(runtime.clock).addSweep(this.#sweep);
@@ -177,6 +179,7 @@ export class ClientCore {
     resumeInspection();
     this.cluster.sweep(nowMs);
     this.parts.sweep(nowMs);
+    this.tables.sweep(nowMs);
     this.sessions.sweep(this.cluster.closed);
     if (this.keepAlive.isActive && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
   };

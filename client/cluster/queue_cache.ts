@@ -32,6 +32,7 @@ import type { Verb } from "../../format/rules/permissions.ts";
 import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
 import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";
+import type { QueueTable, QueueTables } from "./queue_tables.ts";
 import type { Shards } from "./shards.ts";
 
 /** Options for `Client.queues()` and `Client.queueReports()`. */
@@ -110,12 +111,13 @@ export class QueueCache {
   findsForReply = false;
   readonly #shards: Shards;
   readonly #clock: Clock;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries: QueueTable<Entry>;
   #partitionCount = 0;
 
-  constructor(shards: Shards, clock: Clock) {
+  constructor(shards: Shards, clock: Clock, tables: QueueTables) {
     this.#shards = shards;
     this.#clock = clock;
+    this.#entries = tables.create(({ info }) => this.#partitionCount -= info.partitions.length);
   }
 
   /** The number of cached queues, and of their partitions. */
@@ -322,18 +324,11 @@ export class QueueCache {
     const known = this.#entries.get(name);
     if (known !== undefined && this.#clock.monotonic() - known.atMs >= ageMs) {
       this.#entries.delete(name);
-      this.#partitionCount -= known.info.partitions.length;
     }
   }
 
-  clear(): void {
-    this.#entries.clear();
-    this.#partitionCount = 0;
-  }
-
   #store(info: QueueInfo): QueueInfo {
-    this.#partitionCount += info.partitions.length -
-      (this.cached(info.name)?.partitions.length ?? 0);
+    this.#partitionCount += info.partitions.length;
     this.#entries.set(info.name, { info, atMs: this.#clock.monotonic() });
     return info;
   }

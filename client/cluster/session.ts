@@ -138,6 +138,11 @@ export class Session {
   #isRunning = false;
   /** The next sequence numbers of partitions that currently have no producer. */
   readonly #sequences = new Map<number, number | "unknown">();
+  /**
+   * Set when `#sequences` has overflowed, as it does with deleted partitions. No producer may join
+   * afterward: if it started at 0 again, the node would discard its messages as duplicates.
+   */
+  #hasDroppedSequences = false;
   /** A named producer's next sequence numbers when the session was opened, by partition. */
   #positions: readonly ProducerPosition[] = [];
 
@@ -209,12 +214,14 @@ export class Session {
 
   /** Saves a departing producer's next sequence number for the partition's next producer. */
   saveSequence(partitionId: number, next: number | "unknown"): void {
-    this.#sequences.set(partitionId, next);
+    this.#hasDroppedSequences ||= this.#sequences.size >= clientLimits.savedSequencesMax;
+    if (this.#hasDroppedSequences) this.#sequences.clear();
+    else this.#sequences.set(partitionId, next);
   }
 
   /** Whether a new producer of a partition can continue in this session. */
   knowsSequence(partitionId: number): boolean {
-    return this.#sequences.get(partitionId) !== "unknown";
+    return !this.#hasDroppedSequences && this.#sequences.get(partitionId) !== "unknown";
   }
 
   /** Returns the first sequence number for a new producer of a partition. */

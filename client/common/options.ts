@@ -172,6 +172,12 @@ export const clientLimits = {
   batchesInFlightMax: 32,
   /** A publisher is removed after this much idle time. */
   publisherIdleMs: 60_000,
+  /** An unused row of a `QueueTable` is removed after this time, or at most twice this time. */
+  queueRowIdleMs: 300_000,
+  /** Beyond this many rows, a `QueueTable` removes its oldest. */
+  queueRowsMax: 10_000,
+  /** A session saves the sequence numbers of at most this many partitions without a producer. */
+  savedSequencesMax: 1_024,
   /** How long a consumer waits for its deleted queue to be re-created. */
   recreateWaitMs: 2_000,
   /** The number of messages at which a settle frame is full. */

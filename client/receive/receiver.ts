@@ -90,9 +90,10 @@ export class Receiver {
   #nonEmpty: number[] = [];
   #nonEmptySinceMs = 0;
   /** The round-robin counter for the first partition of the next poll. */
-  #turn = 0;
+  #turn: number;
 
-  constructor(core: ClientCore, queue: string) {
+  constructor(core: ClientCore, queue: string, turn: number) {
+    this.#turn = turn;
     this.#core = core;
     this.#queue = queue;
     this.#claims = new Claims(core, queue);

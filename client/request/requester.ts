@@ -21,6 +21,7 @@ import {
 } from "../../lib/wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import type { QueueTable } from "../cluster/queue_tables.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";
 import {
@@ -113,7 +114,7 @@ export class Requester implements ClientPart {
   readonly #waiting = new Map<string, Waiting>();
   readonly #removals = new Set<Promise<unknown>>();
   /** Queues in which this client may not remove messages. Each further attempt would add a line to the audit log. */
-  readonly #removalDenied = new Set<string>();
+  readonly #removalDenied: QueueTable<true>;
   /** The earliest deadline of any pending request, so that most sweeps can skip checking them. */
   #nextDeadlineMs = Infinity;
 
@@ -127,6 +128,7 @@ export class Requester implements ClientPart {
     remove: (message: MessagePlace) => Promise<unknown>,
   ) {
     this.#remove = remove;
+    this.#removalDenied = core.tables.create();
     this.#core = core;
     this.#publisherOf = publisherOf;
     this.#replies = new ReplyQueue(core, (delivery) => this.#received(delivery));
@@ -323,9 +325,9 @@ export class Requester implements ClientPart {
 
   /** Removes an aborted request from its queue, if possible. Otherwise it is processed, or expires with its timeout. */
   #withdraw(place: MessagePlace): void {
-    if (this.#removalDenied.has(place.queue)) return;
+    if (this.#removalDenied.get(place.queue)) return;
     const removal = this.#remove(place).catch((error) => {
-      if (hasCode(error, ErrorCode.permissionDenied)) this.#removalDenied.add(place.queue);
+      if (hasCode(error, ErrorCode.permissionDenied)) this.#removalDenied.set(place.queue, true);
     }).finally(() => this.#removals.delete(removal));
     this.#removals.add(removal);
   }

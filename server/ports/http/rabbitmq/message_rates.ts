@@ -73,7 +73,11 @@ export class MessageRates {
     }
     this.#samples.delete(id);
     this.#samples.set(id, newest === undefined ? [sample] : [sample, newest]);
-    if (this.#samples.size > QUEUES_MAX) this.#samples.delete(this.#samples.keys().next().value!);
+    // Outdated samples are useless, and their queues may have been deleted.
+    for (const [oldestId, [latest]] of this.#samples) {
+      if (this.#samples.size <= QUEUES_MAX && atMs - latest!.atMs <= INTERVAL_MS_MAX) break;
+      this.#samples.delete(oldestId);
+    }
     this.#stats.sampledQueues = this.#samples.size;
     return newest && ratesBetween(newest, sample);
   }

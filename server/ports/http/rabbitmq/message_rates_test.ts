@@ -38,4 +38,6 @@ Deno.test("a rate covers the time since an earlier request, or else one second",
   const many = Array.from({ length: 10_001 }, (_, at) => ({ ...queue, published, id: 2 + at }));
   assertEquals((await rates.measure(() => Promise.resolve(many))).length, many.length);
   assertEquals([stats.sampledQueues, await measureAfter(0)], [10_000, [2, true]]);
+  await measureAfter(600_000);
+  assertEquals(stats.sampledQueues, 1, "outdated samples are removed");
 });

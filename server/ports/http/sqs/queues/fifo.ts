@@ -9,7 +9,7 @@
  * @module
  */
 
-import { coreOf } from "../../../../../client/internal.ts";
+import { coreOf, type QueueTable } from "../../../../../client/internal.ts";
 import {
   type Client,
   type QueueInfo,
@@ -32,9 +32,6 @@ const REFRESH_WAIT_MS = 500;
 /** The maximum age of a fallback entry. */
 const FALLBACK_AGE_MS_MAX = 60_000;
 
-/** The cache size per client. */
-const QUEUES_MAX = 10_000;
-
 interface CacheEntry {
   info: QueueInfo | undefined;
   atMs: number;
@@ -42,7 +39,7 @@ interface CacheEntry {
   next: Promise<QueueInfo> | undefined;
 }
 
-const caches = new WeakMap<Client, Map<string, CacheEntry>>();
+const caches = new WeakMap<Client, QueueTable<CacheEntry>>();
 
 /** Whether a queue is an SQS FIFO queue, which delivers the messages of a group in order. */
 export function isFifo(
@@ -116,12 +113,10 @@ export function forgetQueue(client: Client, name: string): void {
 
 function cacheEntryOf(client: Client, name: string): CacheEntry {
   let queues = caches.get(client);
-  if (queues === undefined) caches.set(client, queues = new Map());
+  if (queues === undefined) caches.set(client, queues = coreOf(client).tables.create());
   let queue = queues.get(name);
   if (queue === undefined) {
     queue = { info: undefined, atMs: 0, next: undefined };
-    const [oldest] = queues.keys();
-    if (queues.size >= QUEUES_MAX) queues.delete(oldest!);
     queues.set(name, queue);
   }
   return queue;
