@@ -91,3 +91,14 @@ Deno.test("flowmq cluster status warns only admins that their last token expires
     await call(`token add boss --ends 31d --token ${boss}`);
     assertEquals(await status(boss), false);
   }));
+
+Deno.test("flowmq cluster status fails when the renewal of the last admin token is overdue", () =>
+  withNode(async (call) => {
+    const token = (await call("user add boss --allow admin --ends 16d")).stdout.trim();
+    const { now } = Date;
+    const codeAfter = async (days: number) => {
+      Date.now = () => now() + days * 86_400_000;
+      return (await call(`cluster status --token ${token}`).finally(() => Date.now = now)).code;
+    };
+    assertEquals([await codeAfter(13), await codeAfter(15)], [ExitCode.ok, ExitCode.failed]);
+  }));

@@ -12,6 +12,7 @@ import {
   certificateForKey,
   certificateRejectionReason,
 } from "../../lib/runtime/platforms/deno_certificate_check.ts";
+import { overdueAtMs } from "../../lib/health/expiry.ts";
 import { certificatesIn } from "../../lib/runtime/pem.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import type { ServerTls } from "../../lib/runtime/runtime.ts";
@@ -50,6 +51,7 @@ interface Identity extends ServerTls {
   readonly startsAtMs: number;
   /** When to start warning about the expiry. */
   readonly warnAtMs: number;
+  readonly overdueAtMs: number;
 }
 
 /** A certificate that is reloaded when its files change. */
@@ -187,7 +189,13 @@ async function identityOf({ certs, key, cas }: PemContents, source: Source): Pro
     const { validFrom, validTo } = new X509Certificate(own);
     const [startsAtMs, endsAtMs] = [Date.parse(validFrom), Date.parse(validTo)];
     const warnAtMs = endsAtMs - Math.min(warningMs, (endsAtMs - startsAtMs) / 4);
-    return { cert, key, cas, startsAtMs, endsAtMs, warnAtMs };
+    const times = {
+      startsAtMs,
+      endsAtMs,
+      warnAtMs,
+      overdueAtMs: overdueAtMs(startsAtMs, endsAtMs),
+    };
+    return { cert, key, cas, ...times };
   } catch (error) {
     throw new UsageError(
       `cannot use the certificate ${source.cert} with ${source.key}: ${messageOf(error)}`,

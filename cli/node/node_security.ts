@@ -103,13 +103,20 @@ export async function nodeSecurity(
       hosts: isSame ? [...forNodes, ...forClients] : forNodes,
     },
     log,
-    ({ cert, key, endsAtMs, cas: caCerts }) => ({ cert, key, endsAtMs, caCerts }),
+    ({ cert, key, endsAtMs, overdueAtMs, cas }) => ({
+      cert,
+      key,
+      endsAtMs,
+      overdueAtMs,
+      caCerts: cas,
+    }),
   );
   const tls = isSame ? peerTls : cert === undefined ? undefined : await CertificateFiles.open(
     { cert, key: key!, ca: clientCa, isSignedByCa: false, hosts: forClients },
     log,
-    ({ cert, key, endsAtMs, cas }) => {
-      return { cert, key, endsAtMs, ...(clientCa === undefined ? {} : { clientCa: cas.join("") }) };
+    ({ cert, key, endsAtMs, overdueAtMs, cas }) => {
+      const mutual = clientCa === undefined ? {} : { clientCa: cas.join("") };
+      return { cert, key, endsAtMs, overdueAtMs, ...mutual };
     },
   );
   const peerSecret = secretIn(peerSecretFile ?? inFolder(SecureFile.peerSecret));

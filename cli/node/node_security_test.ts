@@ -43,6 +43,7 @@ Deno.test("a node loads its secure folder, and reloads a renewed certificate imm
   assertEquals(security.adminTokenHash?.length, 64);
   assertEquals(security.tls, security.peerTls);
   const first = security.tls!.current;
+  assertEquals(first.endsAtMs - first.overdueAtMs!, 7 * 86_400_000);
 
   const authority = await createAuthority();
   const stranger = await createCertificate(authority, ["a.example"]);

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
 import { type ClusterHealth, healthOf, type NodeView } from "./cluster_health.ts";
+import { overdueAtMs } from "./expiry.ts";
 import { findingsOf, findingsOfMap } from "./findings.ts";
 import { localFaultTolerance } from "./quorum.ts";
 
@@ -197,6 +198,14 @@ Deno.test("full disks, wrong clocks and expiring certificates are reported, wors
     "The clock of node 1 is 90s behind the cluster's",
     "The certificate of node 2 expires in 3 days",
   ]);
+});
+
+Deno.test("a renewal is overdue in the last week, or in the last eighth of a short validity", () => {
+  const dayMs = 86_400_000;
+  assertEquals([365, 8].map((days) => overdueAtMs(0, days * dayMs) / dayMs), [358, 7]);
+  const status = { certificateEndsAtMs: NOW_MS + dayMs, certificateOverdueAtMs: NOW_MS };
+  const severityAt = (nowMs: number) => findingsOf(assess({ status }, {}, {}), nowMs)[0]!.severity;
+  assertEquals([severityAt(NOW_MS - 1), severityAt(NOW_MS)], ["warning", "critical"]);
 });
 
 Deno.test("the cluster map alone shows unreachable nodes and shards without a leader", () => {

@@ -47,7 +47,7 @@ export interface Finding {
     | "schedulesLate"
     | "clock"
     | "certificate";
-  /** `critical`: something is failing now. `warning`: the cluster works, but is at risk. */
+  /** `critical`: something is failing, or is about to expire. `warning`: the cluster works, but is at risk. */
   readonly severity: "critical" | "warning";
   /** One or more complete sentences. */
   readonly message: string;
@@ -261,11 +261,13 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
   const leftMs = certificateEndsAtMs - nowMs;
   const certificate = `The certificate of node ${id}`;
   const fix = "Renew it with: flowmq secure renew";
+  const isOverdue = nowMs >= (status?.certificateOverdueAtMs ?? Infinity);
   if (leftMs < 0) found.push(critical("certificate", `${certificate} has expired. ${fix}`));
   else if (leftMs < CERTIFICATE_WARNING_MS) {
     const days = Math.floor(leftMs / DAY_MS);
     const left = days === 0 ? "less than a day" : days === 1 ? "1 day" : `${days} days`;
-    found.push(warning("certificate", `${certificate} expires in ${left}. ${fix}`));
+    const message = `${certificate} expires in ${left}. ${fix}`;
+    found.push((isOverdue ? critical : warning)("certificate", message));
   }
   return found;
 }

@@ -134,6 +134,8 @@ export interface ServerTls {
   readonly key: string;
   /** When the certificate expires, in milliseconds since the epoch. */
   readonly endsAtMs: number;
+  /** When its renewal becomes overdue. @default {when it expires} */
+  readonly overdueAtMs?: number;
   /**
    * Requires client certificates issued by this CA. @default {no client certificate is required}
    */

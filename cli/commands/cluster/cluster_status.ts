@@ -5,7 +5,7 @@
  */
 
 import type { Client, ClusterNode, NodeStatus } from "../../../mod.ts";
-import { lastAdminExpiryMs } from "../../../server/queue/tables/access.ts";
+import { adminTokensOf, lastAdminExpiryMs } from "../../../server/queue/tables/access.ts";
 import { adminLockoutWarning } from "../../messages/access_warnings.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type NodeHealth,
   type NodeState,
 } from "../../../lib/health/cluster_health.ts";
+import { overdueAtMs } from "../../../lib/health/expiry.ts";
 import { capitalize, type Finding, findingsOf } from "../../../lib/health/findings.ts";
 import { blockedOwners } from "../../../lib/health/quotas.ts";
 import { marginOf } from "../../../lib/health/quorum.ts";
@@ -98,6 +99,7 @@ function jsonOf(
       isExposed: status.isExposed,
       failedLogins: status.failedLogins,
       certificateEndsAtMs: status.certificateEndsAtMs,
+      certificateOverdueAtMs: status.certificateOverdueAtMs,
       waitsFor: status.waitsFor,
       split: status.split,
       featureLevelMax: status.featureLevelMax,
@@ -252,14 +254,18 @@ function certificateExpiryNotes({ nodes }: ClusterHealth, nowMs: number): string
  * Warns if the last admin token expires soon. Best effort: only admins can list users, and an
  * unhealthy cluster is skipped because it may be slow to respond.
  */
-async function adminExpiryNotes(
+async function checkAdminExpiry(
   { users }: Client,
   { isHealthy }: ClusterHealth,
-): Promise<string[]> {
+): Promise<{ readonly notes: string[]; readonly isOverdue: boolean }> {
   const all = isHealthy ? await users.list().catch(() => []) : [];
   const isSoon = all.length > 0 &&
     lastAdminExpiryMs(all) < Date.now() + adminExpiryWarningDays * dayMs;
-  return isSoon ? [`${adminLockoutWarning(all)}.`] : [];
+  const isOverdue = isSoon && adminTokensOf(all)
+    .every(({ createdAtMs, endsAtMs = Infinity }) =>
+      overdueAtMs(createdAtMs, endsAtMs) <= Date.now()
+    );
+  return { notes: isSoon ? [`${adminLockoutWarning(all)}.`] : [], isOverdue };
 }
 
 function idsOf(nodes: readonly NodeHealth[], state: NodeState): number[] {
@@ -318,6 +324,8 @@ export const clusterStatus = clusterCommand({
     "and no recovery has left a second cluster, and 1 otherwise. A script can use it to wait for a healthy cluster " +
     "before stopping the next node. Health is judged by the leaders: a node that responds to " +
     "this command but not to them is cut off.",
+    "The exit code is also 1 in the last 7 days of a node's certificate, or in the last eighth " +
+    "of its validity if that is shorter. For admins, the same applies to the last admin token.",
     "Lag is the number of committed entries that a node has yet to apply. Publishes are " +
     "rejected while a majority of the nodes has less free disk space than the reserve " +
     "(flowmq serve --disk-reserve-bytes). A learner is a node that is catching up after its " +
@@ -337,7 +345,7 @@ export const clusterStatus = clusterCommand({
       const health = healthOf(await viewNodes(client, nodes, flags.server));
       const [members, adminExpiry] = await Promise.all([
         membersOf(client, health),
-        adminExpiryNotes(client, health),
+        checkAdminExpiry(client, health),
       ]);
       return { clusterId, health, members, ends: adminExpiry };
     });
@@ -368,21 +376,24 @@ export const clusterStatus = clusterCommand({
       ...findings.some(({ kind }) => kind === "certificate")
         ? []
         : certificateExpiryNotes(health, Date.now()),
-      ...adminExpiry,
+      ...adminExpiry.notes,
     ];
+    const isOverdue = adminExpiry.isOverdue ||
+      findings.some(({ kind, severity }) => kind === "certificate" && severity === "critical");
     return {
       json: jsonOf(clusterId, health, members, versions),
       text: [
         summary(clusterId, health, paint) +
         HEADLINES.filter(([kind]) => findings.some((one) => one.kind === kind))
-          .map(([, text]) => paint.red(`, ${text}`)).join(""),
+          .map(([, text]) => paint.red(`, ${text}`)).join("") +
+        (isOverdue ? paint.red(", renewal overdue") : ""),
         ...(versions.nodesOf.size > 0 ? [describeVersions(versions)] : []),
         ...(uid === undefined ? [] : [`uid ${uid}`]),
         "",
         ...table,
         ...(notes.length > 0 ? ["", ...notes] : []),
       ],
-      exitCode: health.isHealthy ? ExitCode.ok : ExitCode.failed,
+      exitCode: health.isHealthy && !isOverdue ? ExitCode.ok : ExitCode.failed,
     };
   },
 });

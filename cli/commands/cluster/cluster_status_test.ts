@@ -5,7 +5,9 @@ import { startNode } from "../../../server/broker/mod.ts";
 import { allocateAddresses } from "../../../tests/loopback.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";
-import { flowmq } from "../../_testing.ts";
+import { Renewable } from "../../../lib/runtime/renewable.ts";
+import { flowmq, withNode } from "../../_testing.ts";
+import { createAuthority, createCertificate } from "../../node/certificates.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { freePort } from "../../local_cluster/ports.ts";
 
@@ -105,4 +107,22 @@ Deno.test("flowmq cluster status tells apart two clusters that were started with
     uids.add(clusterUid);
   }
   assertEquals(uids.size, 2);
+});
+
+Deno.test("the status fails while the renewal of a certificate is overdue", async () => {
+  const authority = await createAuthority();
+  const identity = {
+    ...await createCertificate(authority, ["127.0.0.1"]),
+    caCerts: [authority.cert],
+    endsAtMs: Date.now() + 86_400_000,
+    overdueAtMs: Date.now() + 3_600_000,
+  };
+  const peerTls = new Renewable(identity);
+  await withNode(async (call) => {
+    await until("it is healthy", async () => (await call("cluster status")).code === ExitCode.ok);
+    peerTls.renew({ ...identity, overdueAtMs: Date.now() - 1_000 });
+    const { code, stdout } = await call("cluster status");
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stdout, /, renewal overdue\n[^]*flowmq secure renew/);
+  }, { peerTls, peerSecret: "secret" });
 });

@@ -283,6 +283,8 @@ export interface NodeStatus {
    * certificates, and in version 0.1.0.
    */
   readonly certificateEndsAtMs?: number;
+  /** When the renewal of a certificate becomes overdue. Not reported before version 0.7.0. */
+  readonly certificateOverdueAtMs?: number;
   /**
    * During startup, the nodes that this node is waiting for before it serves requests. A new
    * cluster starts once all its nodes are up.
@@ -453,6 +455,7 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "blockedSnapshotBytes?": amount,
   "clockAheadMs?": integer,
   "certificateEndsAtMs?": uint,
+  "certificateOverdueAtMs?": uint,
   "isExposed?": boolean,
   "failedLogins?": uint,
   "limitedLogins?": uint,

@@ -389,10 +389,14 @@ function fnv1a(text: string, basis: number): string {
   return (hash >>> 0).toString(16).padStart(8, "0");
 }
 
-/**
- * The earliest expiry of the node's certificates, in milliseconds since the epoch, if it has any.
- */
-export function certificateEndsAtMs({ tls, peerTls }: NodeConfig): number | undefined {
-  const ends = [tls, peerTls].flatMap((one) => one === undefined ? [] : [one.current.endsAtMs]);
-  return ends.length === 0 ? undefined : Math.min(...ends);
+/** The earliest times of the node's certificates, for its status; `undefined` if it has none. */
+export function certificateTimes(
+  { tls, peerTls }: NodeConfig,
+): { readonly certificateEndsAtMs: number; readonly certificateOverdueAtMs: number } | undefined {
+  const all = [tls, peerTls].flatMap((one) => one?.current ?? []);
+  if (all.length === 0) return undefined;
+  return {
+    certificateEndsAtMs: Math.min(...all.map(({ endsAtMs }) => endsAtMs)),
+    certificateOverdueAtMs: Math.min(...all.map((one) => one.overdueAtMs ?? one.endsAtMs)),
+  };
 }

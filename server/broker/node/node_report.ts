@@ -17,7 +17,7 @@ import type {
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
-import { certificateEndsAtMs, type NodeConfig } from "../common/config.ts";
+import { certificateTimes, type NodeConfig } from "../common/config.ts";
 import { version } from "../../../format/release/version.ts";
 import { advertisesDialedAddress } from "../connections/advertise.ts";
 import type { PeerNetwork } from "../peers/peer_network.ts";
@@ -94,7 +94,6 @@ export class NodeReport {
     const { nodeId } = config;
     const waitsFor = this.#context.waitsFor();
     const blocked = [...thread.connections.blocked(), ...threads?.blocked ?? []];
-    const endsAtMs = certificateEndsAtMs(config);
     const shards = Array.from({ length: shardCount() }, (_, id) => this.shardStatus(id));
     return {
       nodeId,
@@ -115,7 +114,7 @@ export class NodeReport {
       failedLogins: logins.failed + (threads?.failedLogins ?? 0),
       limitedLogins: logins.limited,
       ...(blocked.length > 0 && { blocked }),
-      ...(endsAtMs === undefined ? {} : { certificateEndsAtMs: endsAtMs }),
+      ...certificateTimes(config),
       ...(waitsFor === undefined ? {} : { waitsFor }),
       featureLevelMax: FEATURE_LEVEL,
       ...(this.#context.level() < FEATURE_LEVEL && { holdsUpgrade: true }),

@@ -273,15 +273,15 @@ export class AccessTable {
 /** The size limit of the permission cache. */
 const PERMISSION_CACHE_MAX = 10_000;
 
-/**
- * When the last admin token expires: `Infinity` for never, `-Infinity` if there is none. Passwords
- * do not count, because they cannot manage users.
- */
+/** The tokens of all admins. Passwords do not count, because they cannot manage users. */
+export function adminTokensOf(users: readonly UserRecord[]): UserRecord["tokens"] {
+  return users.filter(({ allow }) => allow.includes("admin"))
+    .flatMap(({ tokens }) => tokens.filter((token) => !isPassword(token)));
+}
+
+/** When the last admin token expires: `Infinity` for never, `-Infinity` if there is none. */
 export function lastAdminExpiryMs(users: readonly UserRecord[]): number {
-  const ends = users.filter(({ allow }) => allow.includes("admin"))
-    .flatMap(({ tokens }) => tokens.filter((token) => !isPassword(token)))
-    .map(({ endsAtMs = Infinity }) => endsAtMs);
-  return Math.max(-Infinity, ...ends);
+  return Math.max(-Infinity, ...adminTokensOf(users).map(({ endsAtMs = Infinity }) => endsAtMs));
 }
 
 /** Whether a change removes a permission or token from a user, or shortens a token's validity. */
