@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { coreOf } from "../../client/internal.ts";
 import { withNode } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
@@ -101,4 +102,23 @@ Deno.test("flowmq cluster status fails when the renewal of the last admin token 
       return (await call(`cluster status --token ${token}`).finally(() => Date.now = now)).code;
     };
     assertEquals([await codeAfter(13), await codeAfter(15)], [ExitCode.ok, ExitCode.failed]);
+  }));
+
+Deno.test("expired tokens do not block a rotation, and valid ones are never evicted", () =>
+  withNode(async (call, _server, cluster) => {
+    const token = (await call("user add boss --allow admin")).stdout.trim();
+    await using client = await cluster.connect(1, "test", { token });
+    const add = async (endsAt: number) => (await client.users.addToken("boss", { endsAt })).user;
+    const nowMs = coreOf(client).runtime.clock.now();
+    await add(nowMs + 1_000);
+    for (let i = 0; i < 14; i++) await add(nowMs + 86_400_000);
+    await cluster.advance(2_000);
+    const { tokens } = await add(nowMs + 86_400_000);
+    assertEquals([tokens.length, tokens.some((one) => one.endsAtMs === nowMs + 1_000)], [
+      16,
+      false,
+    ]);
+    const { code, stderr } = await call(`token add boss --token ${token}`);
+    assertEquals(code, ExitCode.refused);
+    assertMatch(stderr.join(), /at most 16 tokens.*flowmq token rm boss/);
   }));

@@ -11,6 +11,7 @@
 import { lastAdminExpiryMs, type ShardMachine, type UserRecord } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
+import { expiredTokenToEvict } from "../../queue/tables/access.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/mod.ts";
 import type { WallClock } from "../cluster/cluster_clock.ts";
@@ -153,10 +154,9 @@ export class Admins {
   /**
    * If the user is at the token limit, picks a token to remove: an expired one, or else the oldest.
    */
-  #tokenToEvict({ tokens }: UserRecord): { readonly removeToken?: string } {
-    if (tokens.length < COMMAND_BOUNDS.tokensMax) return {};
-    const nowMs = this.#host.clusterClock.now();
-    const expired = tokens.find(({ endsAtMs = Infinity }) => endsAtMs <= nowMs);
-    return { removeToken: (expired ?? tokens[0]!).hash };
+  #tokenToEvict(user: UserRecord): { readonly removeToken?: string } {
+    if (user.tokens.length < COMMAND_BOUNDS.tokensMax) return {};
+    const expired = expiredTokenToEvict(user, this.#host.clusterClock.now());
+    return { removeToken: expired ?? user.tokens[0]!.hash };
   }
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { newerFieldsProblem } from "../../queue/tables/access.ts";
+import { expiredTokenToEvict, newerFieldsProblem } from "../../queue/tables/access.ts";
 import { hashToken, type RequestOf } from "../../../lib/wire/mod.ts";
 import type { accessRequests } from "../../../lib/wire/messages/access_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
@@ -41,7 +41,10 @@ function setUser(
   request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword" | "setUserWithLimits">,
 ): void {
   if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
-  call.propose({ ...request, kind: "setUser" }, ({ reply }) => {
+  // The leader makes this choice, so replicas of every version apply the same command.
+  const user = request.addToken && call.shard.machine.access.find(request.name);
+  const removeToken = user && expiredTokenToEvict(user, call.shard.calendarMs);
+  call.propose({ ...removeToken && { removeToken }, ...request, kind: "setUser" }, ({ reply }) => {
     if (reply.kind !== "user") return call.rejectWithReply(reply);
     whenCopied(call, () => call.respond({ kind: "userReply", user: reply.user }));
   });

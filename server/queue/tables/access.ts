@@ -284,6 +284,12 @@ export function lastAdminExpiryMs(users: readonly UserRecord[]): number {
   return Math.max(-Infinity, ...adminTokensOf(users).map(({ endsAtMs = Infinity }) => endsAtMs));
 }
 
+/** The hash of a user's first expired token, if the user has no capacity for another token. */
+export function expiredTokenToEvict({ tokens }: UserRecord, dateMs: number): string | undefined {
+  if (tokens.length < COMMAND_BOUNDS.tokensMax) return undefined;
+  return tokens.find(({ endsAtMs = Infinity }) => endsAtMs <= dateMs)?.hash;
+}
+
 /** Whether a change removes a permission or token from a user, or shortens a token's validity. */
 export function losesAccess(before: UserRecord, after: UserRecord | undefined): boolean {
   if (after === undefined) return true;
@@ -302,7 +308,8 @@ export function userProblem(user: UserRecord, level: number): string | undefined
     return `A user can have at most ${permissionsMax} permissions: ${name} would have ${allow.length}`;
   }
   if (tokens.length > tokensMax) {
-    return `A user can have at most ${tokensMax} tokens: ${name} would have ${tokens.length}`;
+    return `A user can have at most ${tokensMax} tokens: ${name} would have ${tokens.length}. ` +
+      `Remove one with: flowmq token rm ${name} ID`;
   }
   const label = tokens.find(({ label = "" }) => label.length > labelLengthMax);
   if (label !== undefined) return `A token label must be at most ${labelLengthMax} characters`;
