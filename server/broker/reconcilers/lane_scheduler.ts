@@ -10,7 +10,7 @@
  */
 
 import { laneKey, type TransferTarget } from "../../queue/mod.ts";
-import { Turns } from "./turns.ts";
+import { Turns } from "../common/turns.ts";
 
 /** The most concurrent transfers of one group. */
 const RUNNING_MAX = 32;

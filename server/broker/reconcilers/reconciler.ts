@@ -21,7 +21,7 @@ import { Backoff, type BackoffOptions, sleep } from "../../../lib/runtime/waitin
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import { TableTurns } from "./turns.ts";
+import { TableTurns } from "../common/turns.ts";
 
 /** Called with `true` when the condition holds, or `false` if this node loses leadership first. */
 export type Waiter = (isDone: boolean) => void;

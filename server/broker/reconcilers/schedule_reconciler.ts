@@ -18,7 +18,7 @@ import { dueMsOf } from "../../queue/tables/schedule_table.ts";
 import { encodeCommand, encodeFireSchedule, type ShardStatus } from "../../../lib/wire/mod.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import { Reconciler } from "./reconciler.ts";
-import { TableTurns } from "./turns.ts";
+import { TableTurns } from "../common/turns.ts";
 
 /**
  * How many schedules are fired at a time. Computing their next due times takes a millisecond or
