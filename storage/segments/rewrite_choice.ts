@@ -59,7 +59,8 @@ export function limitsWhenShort(
   copyBytesMax: number,
 ): RewriteLimits {
   const gainAt = (deadShareMin: number): number =>
-    uses.filter((use) => use.liveBytes <= copyBytesMax && isDeadEnough(use, deadShareMin))
+    uses.filter(({ segment }) => !isEmpty(segment))
+      .filter((use) => use.liveBytes <= copyBytesMax && isDeadEnough(use, deadShareMin))
       .reduce((sum, { segment, liveBytes }) => sum + segment.bytes - liveBytes, 0);
   const deadShareMin = deadShares.find((share) => gainAt(share) >= gainBytesMin) ?? deadShares[0];
   // If no copy seems to fit, half-dead segments are tried anyway, because an estimate may be too
@@ -69,6 +70,11 @@ export function limitsWhenShort(
 
 function isDeadEnough({ segment, liveBytes }: SegmentUse, deadShareMin: number): boolean {
   return liveBytes <= segment.bytes * (1 - deadShareMin);
+}
+
+/** Rewriting a sparse segment without records would free nothing. */
+function isEmpty({ sparse, records }: ArchivedSegment): boolean {
+  return sparse && records === 0;
 }
 
 interface Candidate {
@@ -105,10 +111,8 @@ export class RewriteChooser {
       this.#bytes + liveBytes > Math.min(this.#bytesMax, copyBytesMax);
     const chosen = isFull || !isCandidate ? this.finish() : [];
     if (isCandidate) {
-      // Rewriting a sparse segment without records would free nothing.
-      const isEmpty = segment.sparse && segment.records === 0;
       const weight = Math.max(weightShareMin * this.#bytesMax, liveBytes);
-      this.#run.push({ segment, isDead: isDead && !isEmpty, weight });
+      this.#run.push({ segment, isDead: isDead && !isEmpty(segment), weight });
       this.#bytes += liveBytes;
     }
     return chosen;

@@ -96,3 +96,10 @@ Deno.test("limitsWhenShort() selects the highest dead share that frees enough, a
   assertEquals(limits(500, 400, 700, 700), [1 / 2, 500]);
   assertEquals(limits(100, 400), [1 / 2, Infinity], "the estimate may be too high");
 });
+
+Deno.test("limitsWhenShort() expects no gain from an empty sparse segment", () => {
+  const empty = { bytes: 64, sparse: true, records: 0 } as ArchivedSegment;
+  const halfDead = { bytes: 1_000 } as ArchivedSegment;
+  const uses = [{ segment: empty, liveBytes: 0 }, { segment: halfDead, liveBytes: 400 }];
+  assertEquals(limitsWhenShort(uses, 1_000, 100).copyBytesMax, Infinity);
+});
