@@ -19,6 +19,7 @@ import { invariant } from "../files/invariant.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";
 import { resolveLogOptions } from "../segments/log_options.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
+import type { RecordIndex } from "../segments/record_index.ts";
 import type { RecordEntry } from "../files/record.ts";
 import {
   estimateLiveBytes,
@@ -95,6 +96,8 @@ export class LogCompactor {
   readonly #options: Required<SegmentedLogOptions>;
   readonly #log: SegmentedLog;
   readonly #archive: Archive;
+  /** By segment: the most bytes that an abandoned copy found, while it had that many live entries. */
+  readonly #abandoned = new WeakMap<RecordIndex, { liveCount: number; bytes: number }>();
   #rewriting = false;
   #deleting = false;
   #isStopped = false;
@@ -210,41 +213,57 @@ export class LogCompactor {
     if (this.#rewriting) return;
     this.#rewriting = true;
     try {
-      const segments = this.closedSegments(lastIndex);
-      const uses: SegmentUse[] = [];
-      let liveTotal = 0;
-      for (const segment of segments) {
-        if (this.#isStopped) return;
-        const liveBytes = estimateLiveBytes(segment, live);
-        uses.push({ segment, liveBytes });
-        liveTotal += liveBytes;
-        await work.pace(0);
-      }
-      const keptBytes = Math.min(liveTotal, work.keptBytesMax);
-      const { isShortOfSpace = false, isDamaged = () => false } = work;
-      const last = this.#lastArchivableIndex(keptBytes, isShortOfSpace);
-      const archivable = uses.filter(({ segment }) => segment.lastIndex <= last);
-      const freeBytes = isShortOfSpace ? this.#freeBytes() : Infinity;
-      const limits = isShortOfSpace
-        ? limitsWhenShort(
-          archivable.filter(({ segment }) => !isDamaged(segment)),
-          this.#gainBytesMin,
-          (1 - spareShareAtStart) * freeBytes,
-        )
-        : undefined;
-      const freeBytesMin = freeBytes < Infinity ? spareShareMin * freeBytes : 0;
-      const chooser = new RewriteChooser(this.#options.segmentBytesMax, limits);
-      for (const { segment, liveBytes } of archivable) {
-        const chosen = chooser.next(segment, isDamaged(segment) ? Infinity : liveBytes);
-        if (chosen.length > 0 && !await this.#rewriteGroup(chosen, live, work, freeBytesMin)) {
-          return;
-        }
-      }
-      const chosen = chooser.finish();
-      if (chosen.length > 0) await this.#rewriteGroup(chosen, live, work, freeBytesMin);
+      // An abandoned copy may correct an estimate. Without another pass, it would block the
+      // segments after it.
+      while (await this.#rewritePass(lastIndex, live, work) && !work.isOver());
     } finally {
       this.#rewriting = false;
     }
+  }
+
+  /** Returns whether it ended at a copy that a new pass would not select again. */
+  async #rewritePass(lastIndex: number, live: IndexSet, work: RewriteWork): Promise<boolean> {
+    const uses: SegmentUse[] = [];
+    let liveTotal = 0;
+    for (const segment of this.closedSegments(lastIndex)) {
+      if (this.#isStopped) return false;
+      const liveBytes = estimateLiveBytes(segment, live);
+      uses.push({ segment, liveBytes });
+      liveTotal += liveBytes;
+      await work.pace(0);
+    }
+    const keptBytes = Math.min(liveTotal, work.keptBytesMax);
+    const { isShortOfSpace = false, isDamaged = () => false } = work;
+    const last = this.#lastArchivableIndex(keptBytes, isShortOfSpace);
+    const freeBytes = isShortOfSpace ? this.#freeBytes() : Infinity;
+    const copyBytesMax = (1 - spareShareAtStart) * freeBytes;
+    // A segment with infinite live bytes is never selected.
+    const corrected = ({ segment, liveBytes }: SegmentUse): SegmentUse => {
+      const knownBytes = this.#knownLiveBytes(segment, live);
+      const isSkipped = isDamaged(segment) || knownBytes > copyBytesMax;
+      return { segment, liveBytes: isSkipped ? Infinity : Math.max(liveBytes, knownBytes) };
+    };
+    const archivable = uses.filter(({ segment }) => segment.lastIndex <= last).map(corrected);
+    const limits = isShortOfSpace
+      ? limitsWhenShort(archivable, this.#gainBytesMin, copyBytesMax)
+      : undefined;
+    const freeBytesMin = freeBytes < Infinity ? spareShareMin * freeBytes : 0;
+    const chooser = new RewriteChooser(this.#options.segmentBytesMax, limits);
+    for (const use of [...archivable, undefined]) {
+      const chosen = use === undefined
+        ? chooser.finish()
+        : chooser.next(use.segment, corrected(use).liveBytes);
+      if (chosen.length > 0 && !await this.#rewriteGroup(chosen, live, work, freeBytesMin)) {
+        return isShortOfSpace && archivable.some((one) => corrected(one).liveBytes > one.liveBytes);
+      }
+    }
+    return false;
+  }
+
+  /** A lower bound for a segment's live bytes, if its copy was abandoned; otherwise 0. */
+  #knownLiveBytes(segment: ArchivedSegment, live: IndexSet): number {
+    const known = this.#abandoned.get(segment.places);
+    return known !== undefined && known.liveCount === liveCountOf(segment, live) ? known.bytes : 0;
   }
 
   /**
@@ -335,6 +354,10 @@ export class LogCompactor {
     const { shard, segmentBytesMax } = this.#options;
     const isStopped = (): boolean =>
       this.#isStopped || freeBytesMin > 0 && this.#freeBytes() < freeBytesMin;
+    const copied = new Map<ArchivedSegment, number>();
+    const copying = (source: ArchivedSegment, bytes: number): void => {
+      copied.set(source, (copied.get(source) ?? 0) + bytes);
+    };
     const rewriting = await rewriteSegments(
       this.#files,
       this.#directory,
@@ -343,9 +366,15 @@ export class LogCompactor {
       live,
       segmentBytesMax,
       pace,
-      { isStopped, isRetired: () => this.#isRetired },
+      { isStopped, isRetired: () => this.#isRetired, copying },
       fetch,
     );
+    if (rewriting === undefined) {
+      for (const [source, bytes] of copied) {
+        if (bytes <= this.#knownLiveBytes(source, live)) continue;
+        this.#abandoned.set(source.places, { liveCount: liveCountOf(source, live), bytes });
+      }
+    }
     if (rewriting === undefined || this.#isRetired) return false;
     if (!this.#hasSources(rewriting) || !publish(rewriting)) {
       rewriting.writer.discard();
@@ -392,6 +421,10 @@ function publish({ writer }: PendingRewrite): boolean {
     if (!(error instanceof DiskFullError)) throw error;
     return false;
   }
+}
+
+function liveCountOf({ firstIndex, lastIndex }: ArchivedSegment, live: IndexSet): number {
+  return live.countIn(firstIndex, lastIndex + 1);
 }
 
 function summary({ sources }: PendingRewrite): RewriteSummary {

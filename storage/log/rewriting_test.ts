@@ -527,3 +527,44 @@ Deno.test("a mostly live active segment is closed if it has much of the log's de
   await rig.rewriteWhenShort();
   assert(rig.bytes < 0.75 * before, `${rig.bytes} of ${before} bytes are left`);
 });
+
+/** The first segment looks mostly dead, but has one large live entry. The others are 60% dead. */
+async function underestimated(freeBytes: number): Promise<[Rig, number[]]> {
+  const rig = await (await new Rig(5_600).open()).fill(1, 4_400);
+  await rig.fill(1_000);
+  const small = Array.from({ length: 970 }, (_, at) => at + 30).filter((index) => index % 10 < 4);
+  const live = [1, ...small];
+  const index = 999;
+  const writer = rig.store.beginSnapshot({ index, term: 1, configuration, neededIndex: 1 });
+  writer.write(stateOf(index));
+  assert(await rig.clock.run(writer.finish(IndexSet.of(live), pause)));
+  rig.disk.capacityBytes = rig.disk.usedBytes + freeBytes;
+  return [rig, small];
+}
+
+Deno.test("a copy that exceeds its estimate and the free space does not block later segments", async () => {
+  const [rig, small] = await underestimated(3_500);
+  const before = rig.bytes;
+  await rig.rewriteWhenShort();
+  assert(rig.bytes < 0.6 * before, `${rig.bytes} of ${before} bytes are left`);
+  rig.check(small);
+  rig.check([1], 4_400);
+});
+
+Deno.test("a copy that did not fit is retried only when there is space for it", async () => {
+  const [rig] = await underestimated(1_500);
+  const before = rig.files();
+  await rig.rewriteWhenShort();
+  assertEquals(rig.files(), before);
+  const open = rig.disk.open.bind(rig.disk);
+  const copies: string[] = [];
+  rig.disk.open = (path, options) => {
+    if (path.endsWith(".new")) copies.push(path);
+    return open(path, options);
+  };
+  await rig.rewriteWhenShort();
+  assertEquals(copies, []);
+  rig.disk.capacityBytes += 2_000;
+  await rig.rewriteWhenShort();
+  assert(rig.done.length > 0);
+});

@@ -28,12 +28,14 @@ export type Pace = (bytes: number) => Promise<void>;
  */
 export type FetchEntries = (indexes: readonly number[]) => Promise<readonly RecordEntry[]>;
 
-/** The conditions that abort a rewrite. */
+/** Observes a rewrite, and decides whether to abort it. */
 export interface RewriteCancellation {
   /** Whether to abort and delete the output. */
   isStopped(): boolean;
   /** Whether another log has replaced this one. If so, no file may be touched. */
   isRetired(): boolean;
+  /** Called before live records of a source are written, even if they then do not fit. */
+  copying(source: ArchivedSegment, bytes: number): void;
 }
 
 /** Source segments and their replacement. */
@@ -94,7 +96,7 @@ async function copy(
   live: IndexSet,
   writer: SparseSegmentWriter,
   pace: Pace,
-  { isStopped }: RewriteCancellation,
+  { isStopped, copying }: RewriteCancellation,
   fetch: FetchEntries | undefined,
 ): Promise<boolean> {
   const { path, lastIndex, bytes } = source;
@@ -109,7 +111,9 @@ async function copy(
       let found = 0;
       for (const chunk of file ? readRange(file, source, range, fetch !== undefined) : []) {
         const before = writer.records;
-        writer.write(compact(chunk.bytes, chunk.offsets, live));
+        const records = compact(chunk.bytes, chunk.offsets, live);
+        copying(source, records.length);
+        writer.write(records);
         found += writer.records - before;
         await writer.syncSome();
         if (isStopped()) return false;
