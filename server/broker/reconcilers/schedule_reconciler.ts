@@ -42,6 +42,9 @@ const BEHIND_MS = 10_000;
 const LATE_MS = 1_000;
 const LATE_QUEUES_MAX = 5;
 
+/** Counting late schedules reads the whole table, and a thread reads its status very often. */
+const LATE_CACHE_MS = 1_000;
+
 /** A task is a round of due schedules, and one round runs at a time. */
 export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
   protected override readonly failureMessage = "Failed to fire schedules; retrying";
@@ -62,11 +65,19 @@ export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
   /** Since when schedules have been due without a break, in monotonic time. */
   #behindSinceMs: number | undefined;
   #firedLateAtMs = -Infinity;
+  #late: { readonly report: ShardStatus["lateSchedules"]; readonly atMs: number } | undefined;
 
   /** For the shard's status; `undefined` while the schedules fire on time. */
   get late(): ShardStatus["lateSchedules"] {
     const nowMs = this.host.clock.monotonic();
     if (nowMs - (this.#behindSinceMs ?? Infinity) < BEHIND_MS) return undefined;
+    if (this.#late === undefined || nowMs - this.#late.atMs >= LATE_CACHE_MS) {
+      this.#late = { report: this.#countLate(nowMs), atMs: nowMs };
+    }
+    return this.#late.report;
+  }
+
+  #countLate(nowMs: number): ShardStatus["lateSchedules"] {
     const { machine, calendarMs } = this.shard;
     const late = machine.schedules.dueBy(calendarMs).filter(({ isStale }) => !isStale).toArray();
     const lateMs = late.reduce((most, { nextMs }) => Math.max(most, calendarMs - nextMs), 0);

@@ -1,4 +1,4 @@
-import { assertEquals, assertGreaterOrEqual } from "@std/assert";
+import { assertEquals, assertGreaterOrEqual, assertStrictEquals } from "@std/assert";
 import { setImmediate } from "node:timers";
 import { FEATURE_LEVEL, type Reply, type ScheduleTiming, ShardMachine } from "../../queue/mod.ts";
 import { queueSettings } from "../../../format/settings.ts";
@@ -314,4 +314,17 @@ Deno.test("a mild overload that skips runs is reported at every moment", async (
     await shard.commit();
     if (round > 120) assertEquals(shard.reconciler.late?.queues, ["reports"]);
   }
+});
+
+Deno.test("late schedules are counted once per second, however often the status is read", async () => {
+  const shard = new FakeShard();
+  shard.add("beat", minutely, shard.calendarMs + 60_000);
+  shard.reconciler.setLeading(true);
+  await shard.pass(70_000);
+  const first = shard.reconciler.late;
+  assertEquals(first?.lateMs, 10_000);
+  await shard.pass(999);
+  assertStrictEquals(shard.reconciler.late, first);
+  await shard.pass(1);
+  assertEquals(shard.reconciler.late?.lateMs, 11_000);
 });
