@@ -66,3 +66,19 @@ Deno.test("a client that drops sequence numbers continues in a new session", asy
   assertEquals(server.requestsOf("closeSession").map(({ sessionId }) => sessionId), [1_001]);
   await client.close();
 });
+
+Deno.test("a queue stays cached and charged while it has a publisher", async () => {
+  const { network, client } = await startClient();
+  const host = hostOf(client);
+  network.addQueue("wide", 4);
+  const queue = client.queue("wide");
+  await queue.publish("first");
+  const { bytes } = host;
+  for (const turn of [2, 4, 6]) {
+    host.core.tables.sweep(turn * clientLimits.queueRowIdleMs);
+    await queue.publish("next");
+    await network.clock.advance(2_000);
+  }
+  assertEquals([host.core.queues.sizes, host.bytes], [[1, 4], bytes]);
+  await client.close();
+});

@@ -313,6 +313,9 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   sweep(nowMs: number): void {
+    // Keep the cached queue from expiring. A publisher does not look it up again, but needs its
+    // settings for warnings, and is charged by its partitions.
+    this.#core.queues.cached(this.#queue);
     // Each queued message has its own timeout, so check all of them.
     if (this.#waiting.some((one) => one.deadlineMs <= nowMs)) {
       const late = this.#waiting.filter((one) => one.deadlineMs <= nowMs);
