@@ -379,12 +379,12 @@ export const COMMANDS = {
     level: FEATURES.jobBatches,
     fields: { partitionId: "uint", offset: "uint" },
   },
-  /** Drop the oldest records and member lists of finished batches, up to these numbers. */
+  /** Drop the oldest records of finished batches, up to this number. */
   dropFinishedBatches: {
     code: 210,
     from: ["leader"],
     level: FEATURES.evictedBatches,
-    fields: { partitionId: "uint", records: "uint", lists: "uint" },
+    fields: { partitionId: "uint", records: "uint" },
   },
 
   // Sessions and their consumers.

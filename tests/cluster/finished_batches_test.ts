@@ -62,3 +62,21 @@ Deno.test("finished batches stay while memory is free, and give way to the backl
   });
   assert((await client.queue("backlog").info()).ready > 0);
 });
+
+Deno.test("a completion job can list its members although later batches have been dropped", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("orders", { resultTtlMs: 3_600_000 });
+  const batch = await client.batches.create({ completion: { queue: "waiting", body: "x" } });
+  await batch.add("orders", "member");
+  await batch.seal();
+  await client.queue("orders").purge();
+  await until("the completion job is ready", async () => {
+    await cluster.advance(50);
+    return (await client.queue("waiting").info()).ready === 1;
+  });
+  const [first] = await finishBatches(cluster, client, ["orders"], 300);
+  await assertRejects(() => client.batches.status(first!), FlowMQError, "not found");
+  assertEquals((await Array.fromAsync(client.batches.members(batch.id))).length, 1);
+});

@@ -55,14 +55,13 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
       partitions.sort((a, b) => b.bytes - a.bytes);
       if (this.#fitsAgain(partitions[0]!.identity.id, totalBytes * shardCount())) continue;
       let leftBytes = DROPPED_FRACTION * totalBytes;
-      for (const { identity, records, lists, bytes } of partitions) {
+      for (const { identity, records, bytes } of partitions) {
         // Halving at most keeps the newest batches of a partition that has many.
         const fraction = Math.min(1 / 2, leftBytes / bytes);
         yield {
           kind: "dropFinishedBatches",
           partitionId: identity.id,
           records: Math.ceil(fraction * records),
-          lists: Math.ceil(fraction * lists),
         };
         if ((leftBytes -= bytes / 2) <= 0) break;
       }

@@ -274,14 +274,13 @@ export class JobBatchesModel {
     return this.replyWith(batch);
   }
 
-  dropFinished({ records, lists }: CommandOf<"dropFinishedBatches">): ModelReply {
+  dropFinished({ records }: CommandOf<"dropFinishedBatches">): ModelReply {
     const finished = this.batches.filter(({ dropAtMs }) => dropAtMs !== undefined)
       .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
     for (const batch of finished.slice(0, records)) {
       if (cancels(batch.state) && batch.reports.length > 0 && !batch.isAnnounced) break;
       this.batches = this.batches.filter((one) => one !== batch);
     }
-    this.finishedLists.splice(0, lists);
     return { kind: "ok" };
   }
 

@@ -81,7 +81,7 @@ export function jobBatchCommand(
     };
   }
   if (what === "drop") {
-    return { kind: "dropFinishedBatches", partitionId, records: count - 1, lists: pick % 3 };
+    return { kind: "dropFinishedBatches", partitionId, records: count - 1 };
   }
   const sources = model.partitions.flatMap((partition) =>
     partition.jobBatches.sources.map((source) => ({ partition, source }))

@@ -28,7 +28,6 @@ const PLACE_BYTES = 100;
 /** What {@linkcode JobBatches.dropFinished} can drop, and about how much memory that frees. */
 export interface Evictable {
   readonly records: number;
-  readonly lists: number;
   readonly bytes: number;
 }
 
@@ -84,10 +83,9 @@ export class JobBatches {
   }
 
   get evictable(): Evictable {
-    const { finishedCount: lists, bytes: listBytes } = this.members.lists;
     const records = this.#isOldestEvictable ? this.retainedCount : 0;
-    const recordBytes = records * RECORD_BYTES + this.places.finishedCount * PLACE_BYTES;
-    return { records, lists, bytes: (records > 0 ? recordBytes : 0) + (lists > 0 ? listBytes : 0) };
+    const bytes = records * RECORD_BYTES + this.places.finishedCount * PLACE_BYTES;
+    return { records, bytes: records > 0 ? bytes : 0 };
   }
 
   /** The batches by offset, ascending. */
@@ -212,10 +210,9 @@ export class JobBatches {
     this.#freeKey(batch);
   }
 
-  /** Drops up to these numbers of records and member lists of finished batches, oldest first. */
-  dropFinished(records: number, lists: number): void {
+  /** Drops up to this number of batches whose completion jobs have ended, oldest first. */
+  dropFinished(records: number): void {
     for (let left = records; left > 0 && this.#isOldestEvictable; left--) this.dropOldest();
-    this.members.lists.dropFinished(lists);
   }
 
   capture(): JobBatchPart[] {

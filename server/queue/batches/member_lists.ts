@@ -56,10 +56,6 @@ export class MemberLists {
     return this.#bytes;
   }
 
-  get finishedCount(): number {
-    return this.#finished.size;
-  }
-
   get firstDeadlineMs(): number {
     if (this.#finished.size === 0) return Infinity;
     const [first] = this.#finished;
@@ -101,11 +97,6 @@ export class MemberLists {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= nowMs; count++) this.#dropOldest();
     return count;
-  }
-
-  /** Drops up to `countMax` lists of finished batches, oldest first. */
-  dropFinished(countMax: number): void {
-    for (let left = Math.min(countMax, this.#finished.size); left > 0; left--) this.#dropOldest();
   }
 
   /** Drops lists to free memory, those of finished batches first. */

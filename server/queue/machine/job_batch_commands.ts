@@ -53,12 +53,12 @@ export function applyJobBatchCommand(
 
 export function dropFinishedBatches(
   tables: ShardTables,
-  { partitionId, records, lists }: CommandOf<"dropFinishedBatches">,
+  { partitionId, records }: CommandOf<"dropFinishedBatches">,
 ): Reply {
   if (!hasFeature(tables.level, "evictedBatches")) return tables.notUpgraded();
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  partition.jobBatches?.dropFinished(records, lists);
+  partition.jobBatches?.dropFinished(records);
   tables.touch(partition);
   return OK;
 }

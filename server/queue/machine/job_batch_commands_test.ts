@@ -112,8 +112,7 @@ Deno.test("members are canceled in bounded steps, and late ones on arrival", () 
 
 Deno.test("the leader drops the oldest finished batches, but none that has yet to cancel members", () => {
   const { machine, apply, create, report } = shard();
-  const drop = (records: number) =>
-    apply({ kind: "dropFinishedBatches", partitionId, records, lists: 0 });
+  const drop = (records: number) => apply({ kind: "dropFinishedBatches", partitionId, records });
   const offsets = () => [...machine.jobBatches.batchesOf(partitionId).keys()];
   for (let number = 0; number < 4; number++) create(number);
   report("members", [1, 0, 0, 0, 0]);
