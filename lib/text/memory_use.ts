@@ -97,8 +97,9 @@ export function retentionAdvice(use: Use): string | undefined {
       return `Consumers use ${size(use.consumerBytes)}. Close unused clients and consumers`;
     case "job batches":
       return `Job batches use ${size(use.batchBytes)}. Finished batches are dropped when ` +
-        "memory is short, and a lower --result-ttl frees their member lists. Finish or cancel " +
-        `the others and consume their completion jobs, or ${remove}`;
+        "memory is short, after 10 minutes if they have a key or were canceled. A lower " +
+        "--result-ttl frees their member lists. Finish or cancel the others and consume their " +
+        `completion jobs, or ${remove}`;
     case "other data":
       return `Data that a purge keeps, such as cooldowns, rate limits and cancellations, uses ${
         size(use.otherBytes)

@@ -45,7 +45,7 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
     if (nowMs < this.#pausedUntilMs) return this.checkIn(this.#pausedUntilMs - nowMs);
     this.#pausedUntilMs = nowMs + PAUSE_MS;
     const byTenant = Map.groupBy(
-      jobBatches.evictable().filter(({ bytes }) => bytes > 0),
+      jobBatches.evictable(this.shard.nowMs).filter(({ bytes }) => bytes > 0),
       ({ identity }) => memory.tenants.of(identity.queueName),
     );
     for (const partitions of byTenant.values()) {
@@ -55,7 +55,8 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
       partitions.sort((a, b) => b.bytes - a.bytes);
       if (this.#fitsAgain(partitions[0]!.identity.id, totalBytes * shardCount())) continue;
       let leftBytes = DROPPED_FRACTION * totalBytes;
-      for (const { identity, records, bytes } of partitions) {
+      for (const { identity, records, bytes, canDrop } of partitions) {
+        if (!canDrop) continue;
         // Halving at most keeps the newest batches of a partition that has many.
         const fraction = Math.min(1 / 2, leftBytes / bytes);
         yield {

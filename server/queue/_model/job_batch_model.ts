@@ -20,6 +20,7 @@ import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
 
 const RETENTION_MS = 7 * 24 * 60 * 60 * 1_000;
+const RETENTION_MS_MIN = 600_000;
 const CANCELED_SOURCE_MS = 60_000;
 
 /** The position of an outcome in encoded counts. Any other state is skipped, at 4. */
@@ -279,6 +280,9 @@ export class JobBatchesModel {
       .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
     for (const batch of finished.slice(0, records)) {
       if (cancels(batch.state) && batch.reports.length > 0 && !batch.isAnnounced) break;
+      const ageMs = this.#shard.nowMs - (batch.dropAtMs! - RETENTION_MS);
+      const isProtected = cancels(batch.state) || batch.command.unique !== undefined;
+      if (isProtected && ageMs < RETENTION_MS_MIN) break;
       this.batches = this.batches.filter((one) => one !== batch);
     }
     return { kind: "ok" };

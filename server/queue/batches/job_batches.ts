@@ -21,14 +21,19 @@ import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
+/** The retention of a keyed or canceled batch when memory is short. */
+const RETENTION_MS_MIN = 10 * 60 * 1_000;
+
 /** The memory of a batch's record, and of each place of its members. */
 const RECORD_BYTES = 1_500;
 const PLACE_BYTES = 100;
 
-/** What {@linkcode JobBatches.dropFinished} can drop, and about how much memory that frees. */
+/** The batches whose completion jobs have ended, and about how much memory they use. */
 export interface Evictable {
   readonly records: number;
   readonly bytes: number;
+  /** Whether {@linkcode JobBatches.dropFinished} would drop the oldest. */
+  readonly canDrop: boolean;
 }
 
 interface BatchesOwner extends MembersOwner {
@@ -82,12 +87,6 @@ export class JobBatches {
       this.places.finishedCount * PLACE_BYTES + this.members.lists.bytes;
   }
 
-  get evictable(): Evictable {
-    const records = this.#isOldestEvictable ? this.retainedCount : 0;
-    const bytes = records * RECORD_BYTES + this.places.finishedCount * PLACE_BYTES;
-    return { records, bytes: records > 0 ? bytes : 0 };
-  }
-
   /** The batches by offset, ascending. */
   get batches(): ReadonlyMap<number, JobBatch> {
     return this.#batches;
@@ -114,6 +113,12 @@ export class JobBatches {
       this.members.firstDeadlineMs,
       this.members.lists.firstDeadlineMs,
     );
+  }
+
+  evictable(nowMs: number): Evictable {
+    const records = this.retainedCount;
+    const bytes = records * RECORD_BYTES + this.places.finishedCount * PLACE_BYTES;
+    return { records, bytes: records > 0 ? bytes : 0, canDrop: this.#canDropOldest(nowMs) };
   }
 
   withToken(token: string): JobBatch | undefined {
@@ -212,7 +217,8 @@ export class JobBatches {
 
   /** Drops up to this number of batches whose completion jobs have ended, oldest first. */
   dropFinished(records: number): void {
-    for (let left = records; left > 0 && this.#isOldestEvictable; left--) this.dropOldest();
+    const { nowMs } = this.#clock;
+    for (let left = records; left > 0 && this.#canDropOldest(nowMs); left--) this.dropOldest();
   }
 
   capture(): JobBatchPart[] {
@@ -282,11 +288,17 @@ export class JobBatches {
     return Math.max(0, this.#clock.nowMs + this.#clock.calendarAheadMs);
   }
 
-  /** A batch stays until it has canceled its members, because a missing one lets them run. */
-  get #isOldestEvictable(): boolean {
+  /**
+   * Without its record, the members of a canceled batch run, and the retry of a handler creates a
+   * keyed batch again. Both therefore stay long enough for late members and retries.
+   */
+  #canDropOldest(nowMs: number): boolean {
     if (this.#retained.size === 0) return false;
     const oldest = this.#batches.get(this.#retained.firstId!)!;
-    return oldest.verdict !== "cancel" || !this.unannounced.has(oldest);
+    const cancels = oldest.verdict === "cancel";
+    if (!cancels && oldest.unique === undefined) return true;
+    if (cancels && this.unannounced.has(oldest)) return false;
+    return nowMs >= oldest.dropAtMs! - BATCH_RETENTION_MS + RETENTION_MS_MIN;
   }
 
   #put(batch: JobBatch): JobBatch {

@@ -8,6 +8,9 @@ import { ShardMachine } from "./machine.ts";
 
 const partitionId = 1;
 
+/** When a canceled or keyed batch may be dropped, if its completion job ended at the default time. */
+const UNPROTECTED_AT_MS = 601_000;
+
 function tokenOf(number: number): string {
   return String(number).padStart(32, "0");
 }
@@ -112,7 +115,8 @@ Deno.test("members are canceled in bounded steps, and late ones on arrival", () 
 
 Deno.test("the leader drops the oldest finished batches, but none that has yet to cancel members", () => {
   const { machine, apply, create, report } = shard();
-  const drop = (records: number) => apply({ kind: "dropFinishedBatches", partitionId, records });
+  const drop = (records: number) =>
+    apply({ kind: "dropFinishedBatches", partitionId, records }, UNPROTECTED_AT_MS);
   const offsets = () => [...machine.jobBatches.batchesOf(partitionId).keys()];
   for (let number = 0; number < 4; number++) create(number);
   report("members", [1, 0, 0, 0, 0]);
@@ -127,4 +131,28 @@ Deno.test("the leader drops the oldest finished batches, but none that has yet t
   assertEquals(offsets(), [2, 3]);
   drop(2);
   assertEquals(offsets(), [3]);
+});
+
+Deno.test("a key deduplicates the retry of a handler for ten minutes, however short memory is", () => {
+  const { apply, createUnique, seal } = shard();
+  const drop = { kind: "dropFinishedBatches", partitionId, records: 1 } as const;
+  createUnique(0);
+  seal(0);
+  apply({ kind: "removeMessage", partitionId, offset: 0 });
+  apply(drop, UNPROTECTED_AT_MS - 1);
+  assertEquals(createUnique(1), "duplicate");
+  apply(drop, UNPROTECTED_AT_MS);
+  assertEquals(createUnique(1), "open");
+});
+
+Deno.test("a canceled batch cancels late members for ten minutes, however short memory is", () => {
+  const { apply, create, report } = shard();
+  const drop = { kind: "dropFinishedBatches", partitionId, records: 1 } as const;
+  create(0);
+  apply({ kind: "cancelBatch", partitionId, offset: 0 });
+  apply({ kind: "removeMessage", partitionId, offset: 0 });
+  apply(drop, UNPROTECTED_AT_MS - 1);
+  assertEquals(report("late", [1, 0, 0, 0, 0]), "cancel");
+  apply(drop, UNPROTECTED_AT_MS);
+  assertEquals(report("late", [1, 0, 0, 0, 0]), "release");
 });

@@ -65,9 +65,9 @@ export class JobBatchIndex {
   }
 
   /** What each partition keeps of finished batches. */
-  *evictable(): Generator<Evictable & { readonly identity: PartitionIdentity }> {
+  *evictable(nowMs: number): Generator<Evictable & { readonly identity: PartitionIdentity }> {
     for (const { identity, jobBatches } of this.#partitions.keys()) {
-      yield { identity, ...jobBatches!.evictable };
+      yield { identity, ...jobBatches!.evictable(nowMs) };
     }
   }
 
