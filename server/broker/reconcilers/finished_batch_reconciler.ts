@@ -38,7 +38,7 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
   }
 
   protected override *tasks(): Generator<Drop> {
-    const { jobBatches, level } = this.shard.machine;
+    const { jobBatches, level, quarantine } = this.shard.machine;
     if (jobBatches.isEmpty || !hasFeature(level, "evictedBatches")) return;
     const { clock, memory, shardCount } = this.host;
     const nowMs = clock.monotonic();
@@ -56,14 +56,15 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
       if (this.#fitsAgain(partitions[0]!.identity.id, totalBytes * shardCount())) continue;
       let leftBytes = DROPPED_FRACTION * totalBytes;
       for (const { identity, records, bytes, canDrop } of partitions) {
-        if (!canDrop) continue;
         // Halving at most keeps the newest batches of a partition that has many.
         const fraction = Math.min(1 / 2, leftBytes / bytes);
-        yield {
+        const drop: Drop = {
           kind: "dropFinishedBatches",
           partitionId: identity.id,
           records: Math.ceil(fraction * records),
         };
+        if (!canDrop || quarantine.rejection(drop) !== undefined) continue;
+        yield drop;
         if ((leftBytes -= bytes / 2) <= 0) break;
       }
     }

@@ -77,3 +77,15 @@ Deno.test("an idle shard drops other batches first, and those with keys after te
   await rig.clock.advance(20_000);
   assertEquals([rig.kept(1) < 50, rig.kept(1) > 0, rig.clock.timerCount], [true, true, 0]);
 });
+
+Deno.test("a drop that log skip has paused is not proposed, and other partitions give way", async () => {
+  const rig = new Rig();
+  rig.finish(1, 100, false);
+  rig.finish(2, 10, false);
+  rig.machine.pause({ kind: "dropFinishedBatches", partitionId: 1, records: 1 });
+  rig.lead();
+  await rig.clock.advance(10_000);
+  rig.proposals = 0;
+  await rig.clock.advance(10_000);
+  assertEquals([rig.kept(1), rig.kept(2), rig.proposals], [100, 0, 0]);
+});
