@@ -352,7 +352,7 @@ Deno.test("connections borrow only memory that is neither used nor reserved", ()
   });
   assert(memory.hasSpare(1_000 * MIB));
   memory.setPolicies([{ name: "a", pattern: "a.*", defaults: {}, limits: {}, maxQueues: 0 }]);
-  assertEquals([memory.hasSpare(500 * MIB), memory.hasSpare(600 * MIB)], [true, false]);
+  assertEquals([memory.hasSpare(1_100 * MIB), memory.hasSpare(1_200 * MIB)], [true, false]);
   residentBytes = 800 * MIB;
   memory.check();
   assert(!memory.hasSpare(500 * MIB));

@@ -6,7 +6,7 @@
  */
 
 /** The code, the young heap, log caches, entries in flight, and garbage. */
-export const RUNTIME_BYTES: number = 192 << 20;
+const RUNTIME_BYTES = 192 << 20;
 
 /** The same for each further thread. */
 const THREAD_BYTES = 96 << 20;
@@ -19,6 +19,15 @@ const HEAP_FRACTION = 0.4;
 
 /** The lowest limit that `--memory-limit` accepts. */
 export const MEMORY_LIMIT_MIN: number = 256 << 20;
+
+/** The pool of connections, channels and consumers, as a fraction of the limit. */
+export const CONNECTIONS_FRACTION: number = 1 / 3;
+
+/** What connections leave for the code and the young heap. Their own charge includes garbage. */
+const BASE_BYTES = 120 << 20;
+
+/** From this fraction of the limit on, a node collects garbage, and connections cannot borrow. */
+export const COLLECT_FRACTION = 0.75;
 
 /** The parts of a memory limit. */
 export interface MemoryBudgets {
@@ -43,4 +52,23 @@ export function memoryBudgets(
   const portBytes = Math.floor(limitBytes / 8);
   const stateBytes = Math.floor((limitBytes - runtimeBytes - portBytes) / 2);
   return { portBytes, stateBytes: Math.min(stateBytes, heapBytes) };
+}
+
+/** The memory of a node. */
+export interface MemoryUse {
+  readonly limitBytes: number;
+  readonly residentBytes: number;
+  readonly stateBytes: number;
+  /** The unused quotas of tenants. */
+  readonly reservedBytes: number;
+}
+
+/**
+ * Whether connections with this charge may exceed their share. The resident size lags behind a
+ * burst, so the charge must fit too. It is a peak, and is therefore compared with the whole limit.
+ */
+export function canConnectionsBorrow(connectionBytes: number, use: MemoryUse): boolean {
+  const { limitBytes, residentBytes, stateBytes, reservedBytes } = use;
+  return residentBytes + 2 * reservedBytes < COLLECT_FRACTION * limitBytes &&
+    BASE_BYTES + connectionBytes + 2 * (stateBytes + reservedBytes) < limitBytes;
 }

@@ -14,14 +14,16 @@ import { Counts } from "../../queue/structures/counts.ts";
 import type { NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import type { Logger } from "./logger.ts";
-import { type MemoryBudgets, memoryBudgets, RUNTIME_BYTES } from "./memory_budgets.ts";
+import {
+  canConnectionsBorrow,
+  COLLECT_FRACTION,
+  type MemoryBudgets,
+  memoryBudgets,
+} from "./memory_budgets.ts";
 import { type OwnerUsage, Quotas, type Stated, type Usage } from "./shares.ts";
 import { sumOverThreads, threadCountOf } from "./thread_counters.ts";
 
-/** From this fraction of the limit on, the node collects garbage. */
-const COLLECT_FRACTION = 0.75;
-
-/** From this fraction on, its memory is low, until it falls below the second. */
+/** From this fraction of the limit on, the memory is low, until it falls below the second. */
 const LOW_FRACTION = 0.9;
 const RECOVERY_FRACTION = 0.85;
 
@@ -40,6 +42,9 @@ const MARGIN_FRACTION = 1 / 16;
 
 /** For this long after the margin was lent, all growth counts as its use. */
 const LENDING_MS = 2_000;
+
+/** Connections borrow memory only if the resident size was measured this recently. */
+const RESIDENT_AGE_MS_MAX = 200;
 
 /** Smaller buffers are not worth measuring the resident size for. */
 const LARGE_BUFFER_BYTES = 64 << 10;
@@ -84,6 +89,7 @@ export class NodeMemory {
   #marginBytes = 0;
   #lendsUntilMs = -Infinity;
   #residentBytes = 0;
+  #residentAtMs = -Infinity;
   #isLow = false;
   #collectedAtMs = -Infinity;
   #collectPauseMs = 0;
@@ -166,15 +172,22 @@ export class NodeMemory {
     return true;
   }
 
-  /** Whether connections of this size leave enough for the runtime, the state and all quotas. */
-  hasSpare(connectionBytes: number): boolean {
-    const reservedBytes = 2 * this.#quotasIn(this.budgets.stateBytes).unused;
-    // The resident size lags behind a burst.
-    const usedBytes = Math.max(
-      this.#residentBytes,
-      RUNTIME_BYTES + connectionBytes + 2 * this.#stateBytes,
-    );
-    return usedBytes + reservedBytes < COLLECT_FRACTION * this.limitBytes;
+  /**
+   * Whether connections of this size leave enough for the runtime, the state and all quotas.
+   *
+   * @param isAdding False for the work of existing connections. Garbage often fills a busy node up
+   *   to its next collection, so the resident size slows them only once the memory is low.
+   */
+  hasSpare(connectionBytes: number, isAdding = true): boolean {
+    // Connections alone do not end a node's idle state, in which it rarely checks its memory.
+    const ageMs = this.#host.runtime.clock.monotonic() - this.#residentAtMs;
+    if (ageMs > RESIDENT_AGE_MS_MAX) this.#measureResident();
+    return canConnectionsBorrow(connectionBytes, {
+      limitBytes: this.limitBytes,
+      residentBytes: isAdding || this.#isLow ? this.#residentBytes : 0,
+      stateBytes: this.#stateBytes,
+      reservedBytes: this.#quotasIn(this.budgets.stateBytes).unused,
+    });
   }
 
   #quotasIn(budget: number): Quotas {
@@ -217,13 +230,13 @@ export class NodeMemory {
 
   /** Called as often as the disk is checked. */
   check(): void {
-    const { runtime, limitBytes, log, counters } = this.#host;
+    const { limitBytes, log, counters } = this.#host;
     const stateBytes = this.measureState();
     this.#quotas = undefined;
     // This publishes the sums for the other threads.
     if (threadCountOf(counters) > 1) this.#tenants.owners.forEach((one) => this.measureTenant(one));
     if (limitBytes === Infinity) return;
-    const residentBytes = this.#residentBytes = this.#collect(runtime.memoryBytes());
+    const residentBytes = this.#measureResident();
     const isLow = residentBytes >= (this.#isLow ? RECOVERY_FRACTION : LOW_FRACTION) * limitBytes;
     if (isLow === this.#isLow) return;
     this.#isLow = isLow;
@@ -231,6 +244,13 @@ export class NodeMemory {
     if (isLow) log.warn("Memory is nearly full", fields);
     else log.info("Memory recovered", fields);
     this.#host.changed();
+  }
+
+  #measureResident(): number {
+    const { runtime } = this.#host;
+    this.#residentBytes = this.#collect(runtime.memoryBytes());
+    this.#residentAtMs = runtime.clock.monotonic();
+    return this.#residentBytes;
   }
 
   /** Collects garbage if that is due, and returns the resident size afterward. */

@@ -41,3 +41,17 @@ Deno.test("a node collects sooner before new garbage makes its memory low, and c
   await collected;
   assertEquals([collections, timers, memory.whenCollected(1 << 20)], [3, [], undefined]);
 });
+
+Deno.test("connections borrow by the current resident size, and by their charge in a burst", () => {
+  let [nowMs, residentMiB] = [0, 352];
+  const memory = new NodeMemory({
+    runtime: { clock: { monotonic: () => nowMs }, memoryBytes: () => residentMiB << 20 },
+    limitBytes: 512 << 20,
+    counters: threadCounters(1),
+  } as unknown as NodeMemoryHost);
+  const hasSpare = () => [380, 420].map((mib) => memory.hasSpare(mib << 20));
+  assertEquals(hasSpare(), [true, false]);
+  [nowMs, residentMiB] = [1_000, 420];
+  assertEquals(hasSpare(), [false, false]);
+  assertEquals(memory.hasSpare(380 << 20, false), true, "existing connections keep working");
+});

@@ -18,7 +18,7 @@ import type { ClientDescription } from "./connection_registry.ts";
 const KIB = 1024;
 
 /** The measured size of an idle connection. */
-const CONNECTION_BYTES: Readonly<Record<ClientDescription["protocol"], number>> = {
+export const CONNECTION_BYTES: Readonly<Record<ClientDescription["protocol"], number>> = {
   native: 12 * KIB,
   http: 12 * KIB,
   sqs: 12 * KIB,
@@ -39,6 +39,12 @@ const RESERVED_CONNECTIONS = 256;
 const FEW = 8;
 const EARLY_FACTOR = 1.02;
 
+/**
+ * While connections borrow, a factor moves a decision by at most this fraction of the pool. Their
+ * deliveries would otherwise wait while half of the node's memory is free.
+ */
+const MARGIN_FRACTION = 1 / 8;
+
 /** A refusal can close the connection and so end the shortage, but it is reported for this long. */
 const REPORTED_MS = 15_000;
 const REPORTED_MAX = 20;
@@ -51,7 +57,7 @@ export interface LedgerHost {
   readonly clock: Pick<Clock, "monotonic">;
   findUser(name: string): UserRecord | undefined;
   /** Whether the pool may have this size, beyond the shares. */
-  canBorrow?(bytes: number): boolean;
+  canBorrow?(bytes: number, isAdding: boolean): boolean;
 }
 
 interface Refused {
@@ -127,7 +133,10 @@ export class ConnectionLedger {
     const used = this.pool.bytesOf(name);
     const limit = Math.floor((used + this.pool.availableTo(name)) / factor);
     if (used + bytes <= limit) return undefined;
-    if (this.#host.canBorrow?.(factor * (this.pool.bytes + bytes))) return undefined;
+    const total = this.pool.bytes + bytes;
+    const marginMax = MARGIN_FRACTION * this.pool.bytesMax;
+    const margin = Math.max(-marginMax, Math.min(marginMax, (factor - 1) * total));
+    if (this.#host.canBorrow?.(total + margin, bytes > 0)) return undefined;
     const counts = Object.entries(this.counts).filter(([, one]) => one.of(name) > 0)
       .map(([resource, one]) => `${resource}: ${one.of(name)}`).join(", ");
     const subject = name.startsWith("host ") ? `The ${name}` : `User ${name}`;

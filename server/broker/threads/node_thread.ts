@@ -52,6 +52,7 @@ import type { Outages } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
+import { CONNECTIONS_FRACTION } from "../common/memory_budgets.ts";
 import { NodeMemory } from "../common/node_memory.ts";
 import { UpgradeGate } from "../cluster/upgrade_gate.ts";
 import { maxOverThreads, SLOTS, sumOverThreads, threadCountOf } from "../common/thread_counters.ts";
@@ -62,8 +63,7 @@ const CONNECTION_CHECK_MS = 400;
 /** A thread's buffers hold at least this many messages of the maximum size. */
 const BUFFERED_MESSAGES_MIN = 4;
 
-/** The memory for connections, channels and consumers: a fraction of the limit, and its minimum. */
-const CONNECTIONS_FRACTION = 1 / 3;
+/** The least memory for connections, channels and consumers. */
 const CONNECTION_BYTES_MIN = 8 << 20;
 
 /** The parts that differ between threads. */
@@ -252,7 +252,7 @@ export class NodeThread {
       bytesMax: Math.max(CONNECTION_BYTES_MIN, memory.limitBytes * CONNECTIONS_FRACTION * share),
       clock,
       findUser: (name) => this.userShard?.machine.access.find(name),
-      canBorrow: (bytes) => memory.hasSpare(bytes),
+      canBorrow: (bytes, isAdding) => memory.hasSpare(bytes, isAdding),
     });
     const requests = new RequestHandler({
       nodeId,

@@ -8,6 +8,7 @@ import type { OpenPort, PortOptions } from "../../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
 import { type Feature, hasFeature } from "../../../format/feature_level.ts";
 import type { Renewable } from "../../../lib/runtime/renewable.ts";
+import { ClosingTurns } from "./common/closing_turns.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../../../lib/runtime/runtime.ts";
 import { Scheduler } from "../../../lib/runtime/scheduler.ts";
 import { defaultLimits } from "../../../lib/wire/format/limits.ts";
@@ -88,6 +89,7 @@ class Server implements AmqpServer, ConnectionHost {
   unavailable: AmqpError | undefined;
   readonly #listeners: OpenPort[] = [];
   /** Open connections, each with a promise that resolves when it has ended. */
+  readonly closingTurns: ClosingTurns = new ClosingTurns();
   readonly #connections = new Map<Connection, Promise<unknown>>();
   #timer: TimerId | undefined;
   /** How long the node has been without any leader, counted in checks. */

@@ -13,6 +13,7 @@ import type { ClientCore } from "../../../../client/internal.ts";
 import type { Client } from "../../../../client/mod.ts";
 import type { Feature } from "../../../../format/feature_level.ts";
 import type { Clock } from "../../../../lib/runtime/runtime.ts";
+import type { ClosingTurns } from "./closing_turns.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";
 import type { AmqpCounters } from "./counters.ts";
 import type { PartClass } from "./parts.ts";
@@ -20,6 +21,7 @@ import type { VirtualHost } from "./virtual_host.ts";
 
 /** The AMQP port of a node. */
 export interface PortContext {
+  readonly closingTurns: ClosingTurns;
   readonly nodeId: number;
   readonly clock: Clock;
   readonly log: Logger;

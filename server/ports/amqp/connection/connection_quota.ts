@@ -7,6 +7,7 @@
 import type { PortConnection } from "../../../broker/mod.ts";
 import { PART_BYTES } from "../../../../client/internal.ts";
 import { AmqpError } from "../codec/mod.ts";
+import { CLOSING_MAX } from "../common/closing_turns.ts";
 import type { ConsumerQuota } from "../common/context.ts";
 
 /** The internal client, which a connection gets at the end of its handshake. */
@@ -52,7 +53,9 @@ export class ConnectionQuota implements ConsumerQuota {
   }
 
   admit(resource: "channels" | "consumers", count: number): void {
-    const bytes = count * (resource === "channels" ? CHANNEL_BYTES : PART_BYTES);
+    // The consumers of one channel close together, so a connection with many needs memory for that.
+    const parts = count + Math.max(0, this.consumers - CLOSING_MAX) / 2;
+    const bytes = resource === "channels" ? count * CHANNEL_BYTES : parts * PART_BYTES;
     const message = this.#charge.admit(resource, count, bytes);
     // RabbitMQ's limits close the connection too.
     if (message !== undefined) throw new AmqpError("NOT_ALLOWED", message);

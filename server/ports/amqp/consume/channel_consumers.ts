@@ -326,8 +326,16 @@ export class ChannelConsumers {
   }
 
   /** Completes the pending acks, and requeues all unacked messages. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#scheduler.close();
+    let count = 0;
+    for (const { queue } of this.#consumers.values()) count += queue.partitions.length;
+    if (count === 0) return this.#closeReaders();
+    const { port, connection } = this.#channel;
+    return port.closingTurns.run(connection.user, count, () => this.#closeReaders());
+  }
+
+  async #closeReaders(): Promise<void> {
     const partitions = new Set(this.#poller.close());
     for (const [consumerTag, consumer] of this.#consumers) {
       for (const partition of consumer.queue.partitions) partitions.add(partition);
