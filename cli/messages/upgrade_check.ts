@@ -10,6 +10,13 @@ import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
 import { formatNodeIds } from "../../lib/text/counts.ts";
 import { formatBytes } from "../../lib/text/sizes.ts";
+import { PART_BYTES } from "../../client/internal.ts";
+import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages.ts";
+import {
+  canConnectionsBorrow,
+  CONNECTIONS_FRACTION,
+} from "../../server/broker/common/memory_budgets.ts";
+import { CONNECTION_BYTES } from "../../server/broker/listeners/connection_ledger.ts";
 
 /** The oldest version that can be upgraded directly to this one. */
 const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
@@ -102,6 +109,48 @@ export function memoryWarnings({ nodes }: ClusterHealth): string[] {
     `${formatBytes(LIMIT_PER_BUDGET * bytes)}, its queues may exceed the new version's budget. ` +
     `${effect} Check the limit of its container or machine.`,
   ];
+}
+
+/** The charge for the internal client and one channel of an AMQP connection. */
+const AMQP_WORKER_BYTES = 24 * 1024;
+
+/** The part of the pool that one user can have whatever else uses memory. */
+const USER_FRACTION = 3 / 4;
+
+/**
+ * Warns of nodes on which the new version may refuse the current connections. Nodes do not report
+ * consumers by connection, so all `consumers` are divided among the AMQP connections.
+ */
+export function connectionWarnings(
+  { nodes }: ClusterHealth,
+  connections: readonly Pick<ConnectionInfo, "nodeId" | "protocol">[],
+  consumers: number,
+): string[] {
+  const amqpCount = connections.filter(({ protocol }) => protocol === "amqp").length;
+  const sizes: Readonly<Record<string, number>> = {
+    ...CONNECTION_BYTES,
+    amqp: CONNECTION_BYTES.amqp + AMQP_WORKER_BYTES + PART_BYTES * consumers / amqpCount,
+  };
+  const charges = nodes.map(({ id }) =>
+    connections.filter(({ nodeId }) => nodeId === id)
+      .reduce((sum, { protocol }) => sum + (sizes[protocol] ?? CONNECTION_BYTES.native), 0)
+  );
+  return nodes.flatMap(({ id, status }, at) => {
+    if (status?.memoryLimitBytes === undefined) return [];
+    const { memoryLimitBytes: limitBytes, memoryBytes, stateBytes = 0, quotas = [] } = status;
+    // While a node restarts, its clients connect to the others.
+    const movedBytes = Math.max(0, ...charges.toSpliced(at, 1)) / (nodes.length - 1 || 1);
+    const bytes = Math.round(charges[at]! + movedBytes);
+    const reservedBytes = quotas.filter(({ resource }) => resource === "memory")
+      .reduce((sum, { quota, used }) => sum + Math.max(0, quota - used), 0);
+    const use = { limitBytes, residentBytes: memoryBytes, stateBytes, reservedBytes };
+    const shareBytes = USER_FRACTION * CONNECTIONS_FRACTION * limitBytes;
+    if (bytes <= shareBytes || canConnectionsBorrow(bytes, use)) return [];
+    return `Node ${id} uses ${formatBytes(memoryBytes)} of its ${formatBytes(limitBytes)} of ` +
+      `memory, and its connections and consumers will be charged about ${formatBytes(bytes)}. ` +
+      "The new version may refuse some of them. Raise --memory-limit, or close unused ones " +
+      "(flowmq connection ls).";
+  });
 }
 
 /** Whether the cluster is too small to stay available while a node restarts. */

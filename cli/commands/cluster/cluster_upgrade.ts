@@ -8,7 +8,7 @@ import { version } from "../../../format/release/version.ts";
 import type { Client } from "../../../mod.ts";
 import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { healthOf } from "../../../lib/health/cluster_health.ts";
+import { type ClusterHealth, healthOf } from "../../../lib/health/cluster_health.ts";
 import {
   compareVersions,
   describeUpgradeBlockers,
@@ -18,6 +18,7 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import {
+  connectionWarnings,
   isUnavailableDuringRestart,
   memoryWarnings,
   upgradeProblems,
@@ -30,6 +31,7 @@ import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
 import { coreOf } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { formatNodeIds } from "../../../lib/text/counts.ts";
 
 const POLL_MS = 100;
@@ -38,6 +40,23 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
   const { nodes } = await client.cluster.metadata();
   const views = await viewNodes(client, nodes, servers);
   return { health: healthOf(views), versions: versionsOf(views) };
+}
+
+/** Evaluates this version's memory limits against the current load. */
+async function limitWarnings(client: Client, health: ClusterHealth): Promise<string[]> {
+  // Without a leader, the requests would only time out.
+  if (health.leaderless.length > 0) return memoryWarnings(health);
+  const ofConnections = await Promise.all([client.cluster.connections(), client.queueReports()])
+    .then(
+      ([{ connections }, queues]) =>
+        connectionWarnings(
+          health,
+          connections,
+          queues.reduce((sum, one) => sum + one.consumers, 0),
+        ),
+      (error) => [`The memory for connections was not checked: ${messageOf(error)}`],
+    );
+  return [...memoryWarnings(health), ...ofConnections];
 }
 
 const clusterUpgradeCheck = clusterCommand({
@@ -49,6 +68,8 @@ const clusterUpgradeCheck = clusterCommand({
     "The exit code is 0 if nothing blocks the upgrade to its version, and 1 otherwise.",
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
+    "It also warns if the current queues or connections would exceed the new version's memory " +
+    "limits. Run it under the usual load.",
   ],
   positionals: [],
   examples: {
@@ -57,12 +78,18 @@ const clusterUpgradeCheck = clusterCommand({
   },
 
   async answer({ flags }, withCluster) {
-    const { health, versions } = await withCluster((client) =>
-      inspectCluster(client, flags.server)
-    );
+    const { health, versions, old, warnings } = await withCluster(async (client) => {
+      const { health, versions } = await inspectCluster(client, flags.server);
+      const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
+      const isUpgrade = old.length > 0 || versions.next !== undefined;
+      return {
+        health,
+        versions,
+        old,
+        warnings: isUpgrade ? await limitWarnings(client, health) : [],
+      };
+    });
     const obstacles = upgradeProblems(version, health, versions);
-    const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
-    const warnings = old.length > 0 || versions.next !== undefined ? memoryWarnings(health) : [];
     const notes = [
       ...warnings.map((text) => `Warning: ${text}`),
       ...describeUpgradeBlockers(versions),
