@@ -116,7 +116,8 @@ const policyLs = clusterCommand({
   synonyms: ["policy list", "policies"],
   description: [
     "Exceeding queues predate one of a policy's limits, and are above it. Memory and disk are a " +
-    "tenant's use of its quota.",
+    "tenant's use of its quota. Its publishes wait at the limit, which is the quota plus what it " +
+    "can borrow now, up to its maximum.",
   ],
   positionals: [],
   flags: {
@@ -138,7 +139,8 @@ const policyLs = clusterCommand({
       maxQueues === 0 ? "-" : formatCount(maxQueues),
       formatCount(exceeding),
       ...Object.keys(QUOTA_FIELDS).map((resource) =>
-        usage?.filter((one) => one.resource === resource).map(formatQuotaUse)[0] ?? "-"
+        usage?.filter((one) => one.resource === resource)
+          .map((one) => `${formatQuotaUse(one)}, limit ${formatBytes(one.limit)}`)[0] ?? "-"
       ),
       formatSettings(limits),
     ]);

@@ -23,6 +23,7 @@ Deno.test("flowmq policy sets, shows and deletes policies", () =>
       changed: false,
     });
     assertMatch((await call("policy ls")).stdout, /shop +shop\.\* +1 +2 +1 .* max-bytes=1024/);
+    assertMatch((await call("policy ls")).stdout, /B, limit 1(\.0+)? GiB/);
     assertMatch(
       (await call("policy info shop")).stdout,
       /disk-quota: 0B\nmax-disk: 1GiB\n[^]*above a limit: shop\.old/,
