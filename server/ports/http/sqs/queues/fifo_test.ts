@@ -1,6 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client } from "../../../../../client/client.ts";
 import type { ClientCore } from "../../../../../client/cluster/core.ts";
+import { QueueTables } from "../../../../../client/cluster/queue_tables.ts";
 import { type QueueInfo, QueueNotFoundError } from "../../../../../client/mod.ts";
 import { queueSettings } from "../../../../../format/settings.ts";
 import { deduplicationWarning, forgetQueue, isFifo, queueInfo } from "./fifo.ts";
@@ -11,6 +12,7 @@ class FakeCluster {
   asked = 0;
   revision = 1;
   answer = (): Promise<QueueInfo> => Promise.resolve({ revision: this.revision } as QueueInfo);
+  readonly tables = new QueueTables();
   readonly client = new Client(this as unknown as ClientCore);
   readonly queues = {
     refresh: () => {
