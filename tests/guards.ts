@@ -24,7 +24,13 @@ const DEFAULT_DATA = resolve("flowmq-data");
 
 /** Tests in these folders build or install programs first. */
 const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(Deno.mainModule);
-const TIMEOUT_MS = (isSlow ? 20 : 5) * 60_000;
+/** These compute for up to a minute, and get a small part of a core while other suites run. */
+const LONG_SEARCHES = /^tests\/(simulation\/simulation|random\/random)_test|\/model_test/;
+
+/** The timeout only has to end a hang. */
+function timeoutMsOf(file: string): number {
+  return (isSlow || LONG_SEARCHES.test(file) ? 20 : 5) * 60_000;
+}
 
 const violations: Error[] = [];
 
@@ -112,7 +118,7 @@ function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
   return {
     ...definition,
     name: prefix + name,
-    timeout: timeout || TIMEOUT_MS,
+    timeout: timeout || timeoutMsOf(prefix),
     async fn(context: Deno.TestContext): Promise<void> {
       let violation: Error | undefined;
       const endMeasurement = measure(prefix.split(":")[0]!);
