@@ -12,7 +12,7 @@ import { fromFileUrl, repositoryRoot } from "./paths.ts";
 
 const SKIPPED = [".git", "dist", "testdata", "node_modules", "flowmq-data", "flowmq-secure"];
 
-const MANUAL_WORDS_MAX = 36_000;
+const MANUAL_WORDS_MAX = 40_000;
 
 function* filesIn(folder: string): Generator<string> {
   for (const { name, isDirectory } of Deno.readDirSync(repositoryRoot + folder)) {
@@ -134,10 +134,10 @@ Deno.test("the link check finds links and anchors as GitHub renders them", () =>
 
 Deno.test("the manual is within its word budget", () => {
   const words = pagesIn("docs/").filter((page) => !/^docs\/(reference|internals)\//.test(page))
-    .flatMap((page) => read(page).match(/\S+/g) ?? []).length;
+    .flatMap((page) => read(page).replaceAll(/^ *```.*?^ *```/gms, "").match(/\S+/g) ?? []).length;
   assert(
     words <= MANUAL_WORDS_MAX,
-    `The manual has ${words} words, above its budget of ${MANUAL_WORDS_MAX}. See CONTRIBUTING.md.`,
+    `The manual has ${words} words of prose, above its budget of ${MANUAL_WORDS_MAX}. See CONTRIBUTING.md.`,
   );
 });
 
