@@ -216,7 +216,8 @@ Deno.test("a move that has closed its partition finishes below the floor", async
   }
   // Checkpoints are copied after the partition has closed. Another program then fills the disk.
   const disk = cluster.disk(1);
-  const fullAtBytes = disk.usedBytes + 200 * KIB;
+  // Before that, each shard may preallocate a segment.
+  const fullAtBytes = disk.usedBytes + 2 * SETTINGS.storage.segmentBytesMax + 50 * KIB;
   disk.freeBytes = () => disk.usedBytes < fullAtBytes ? 4 * MIB : 0.2 * MIB;
   await cluster.advance(500);
   await cluster.advanceDuring(
