@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { type Client, FlowMQError, type Queue } from "../../mod.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const [KIB, MIB] = [1 << 10, 1 << 20];
@@ -71,12 +72,16 @@ Deno.test("a burst of checkpoints waits at the allowance, until jobs that have o
   const queue = await backlog(cluster, client, 100);
   const ids = (await queue.receive({ max: 100 })).map(({ leaseId }) => leaseId);
   const save = (id: string, bytes = 50_000) =>
-    queue.saveCheckpoint(id, "c".repeat(bytes), { timeoutMs: 500 });
-  const results = await cluster.advanceDuring(Promise.allSettled(ids.map((id) => save(id))));
+    queue.saveCheckpoint(id, "c".repeat(bytes), { timeoutMs: 5_000 });
+  let savedCount = 0;
+  const burst = Promise.allSettled(ids.map((id) => save(id).then(() => savedCount++)));
+  // If the clock moved during the writes, the admitted checkpoints would time out too.
+  await until("the admitted checkpoints are saved", () => savedCount > 35);
+  const results = await cluster.fastForward(burst);
   const saved = ids.filter((_, at) => results[at]!.status === "fulfilled");
   assert(saved.length > 35 && saved.length < 46, `${saved.length}`);
   const waiting = ids.find((id) => !saved.includes(id))!;
-  const error = await assertRejects(() => cluster.advanceDuring(save(waiting)), FlowMQError);
+  const error = await assertRejects(() => cluster.fastForward(save(waiting)), FlowMQError);
   assertStringIncludes(error.message, 'raise --max-disk of policy "shop"');
   assertEquals(await save(saved[0]!, 60_000), "ok");
   await queue.settle(saved.slice(0, 5).map((leaseId) => ({ leaseId, operation: "ack" })));
@@ -95,7 +100,10 @@ Deno.test("acks that publish wait near a maximum of disk space, and their pipeli
       timeoutMs,
     })
   );
-  const results = await cluster.advanceDuring(Promise.allSettled(acks.map((ack) => ack(1_500))));
+  let ackedCount = 0;
+  const burst = Promise.allSettled(acks.map((ack) => ack(5_000).then(() => ackedCount++)));
+  await until("the admitted acks are confirmed", () => ackedCount >= 10);
+  const results = await cluster.fastForward(burst);
   const waiting = acks.filter((_, at) => results[at]!.status === "rejected");
   // Ten fit the maximum. Eight more may be in transit, and eight in queues that were empty.
   assert(waiting.length >= 120 - 30 && waiting.length <= 110, `${waiting.length}`);
