@@ -152,6 +152,8 @@ Deno.test("flowmq log dump prints each reply once, before and after a snapshot",
   const sent: [body: string, index: number][] = [];
   const work = async (cluster: TestCluster, directory: string) => {
     await using client = await cluster.connect();
+    const hasSnapshot = () =>
+      [...Deno.readDirSync(`${directory}/shard-0`)].some(({ name }) => name.endsWith(".snap"));
     await client.createQueue(queue);
     const jobs = client.queue("jobs");
     await jobs.publishBatch(Array.from({ length: 20 }, () => ({ body: "job" })));
@@ -159,6 +161,8 @@ Deno.test("flowmq log dump prints each reply once, before and after a snapshot",
       const bodies = ["a", "b"].map((name) => `${name}${delivery.offset}`.padEnd(500));
       const { index } = await delivery.ack({ publish: bodies.map((body) => ({ queue, body })) });
       for (const body of bodies) sent.push([body, index]);
+      // Without this wait, a late snapshot could cover every reply.
+      if (sent.length === 36) await until("a snapshot is stored", hasSnapshot);
       if (sent.length === 40) break;
     }
     // A reply with a key goes through the outbox.
@@ -169,8 +173,6 @@ Deno.test("flowmq log dump prints each reply once, before and after a snapshot",
     }
     const count = async () => (await Array.fromAsync(client.queue(queue).peek())).length;
     await until("it is stored", async () => await count() === 41);
-    const files = () => [...Deno.readDirSync(`${directory}/shard-0`)];
-    await until("a snapshot is stored", () => files().some(({ name }) => name.endsWith(".snap")));
   };
   await withData(work, async (directory) => {
     const { objects: [{ snapshot }] } = await jsonOf("log", "inspect", directory);
