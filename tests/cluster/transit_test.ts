@@ -1,6 +1,6 @@
 /** End-to-end tests of the limits on messages in transit, and of how they are reported. */
 
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { InternalClient } from "../../server/broker/cluster/internal_client.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
@@ -161,7 +161,7 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
     Error,
     "--max-pending-bytes",
   );
-  assertMatch(message, /unsubscribe them/);
+  assertMatch(message, /purge or unsubscribe/);
   // The new leader measures again, and its estimate can be lower by a message.
   await client.topics.edit("events", { maxPendingBytes: 3 << 18 });
   await cluster.stopNode(await cluster.leader());
@@ -173,6 +173,51 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
   await cluster.advanceDuring(waiting);
 });
 
+for (const path of ["directly", "through a topic", "as a fallback"]) {
+  Deno.test(`a topic continues once a stalled queue that it reached ${path} is unsubscribed`, async () => {
+    await using cluster = await TestCluster.start(1, { ...SMALL, shards: 1 });
+    await using client = await cluster.connect();
+    for (const name of ["bank", "shop"]) await client.policies.set(name, { pattern: `${name}.*` });
+    await client.createQueue("shop.feed", { maxMessages: 1 });
+    await client.topics.create("bank.events", { maxPendingBytes: 500_000 });
+    const [topic, feed] = [client.topic("bank.events"), client.queue("shop.feed")];
+    const target = path === "directly" ? "shop.feed" : "topic:shop.in";
+    await client.topics.create(
+      "shop.in",
+      path === "as a fallback" ? { fallback: "shop.feed" } : {},
+    );
+    if (path === "through a topic") await client.topic("shop.in").subscribe("shop.feed");
+    await topic.subscribe(target);
+    const body = "x".repeat(20_000);
+    const backpressure = async () => (await topic.info()).backpressure;
+    await topic.publish(body);
+    await until("it has arrived", async () => (await topic.info()).pendingCopies === 0);
+    // More copies wait than the outbox admits.
+    await topic.publishBatch(batchOf(30, body));
+    await cluster.advance(3_000);
+    await until("it is measured", async () => /another tenant's/.test(await backpressure() ?? ""));
+    assertNotMatch((await backpressure())!, /shop|max-pending-bytes/);
+
+    await topic.unsubscribe(target);
+    await cluster.advance(3_000);
+    await until("it continues", async () => await backpressure() === undefined);
+    for (let at = 0; at < 20; at++) await cluster.advanceDuring(topic.publish(body));
+
+    // Leaving one queue after another keeps no more than twice the limit.
+    await client.createQueue("shop.next", { maxMessages: 1 });
+    await topic.subscribe("shop.next");
+    await cluster.advanceDuring(topic.publishBatch(batchOf(30, body)));
+    await topic.unsubscribe("shop.next");
+    for (let turn = 0; turn < 3; turn++) {
+      await cluster.advance(3_000);
+      assertMatch(await backpressure() ?? "", /is full/);
+    }
+    await client.editQueue("shop.feed", { maxMessages: 0 });
+    const isComplete = async () => (await feed.info()).ready === 31;
+    await cluster.advanceDuring(until("the confirmed copies have arrived", isComplete));
+  });
+}
+
 Deno.test("a topic with too many waiting copies is reported as blocked", async () => {
   const limits = { machine: { outboxTransfers: 1_000, topicCopies: 20 } };
   await using cluster = await TestCluster.start(1, { shards: 1, limits });
@@ -180,7 +225,8 @@ Deno.test("a topic with too many waiting copies is reported as blocked", async (
   const slow = await subscribe(client, "slow", 1);
   const topic = client.topic("events");
   await topic.publishBatch(batchOf(100));
-  await assertRejects(() => cluster.advanceDuring(topic.publish("x", { timeoutMs: 500 })));
+  const publish = () => cluster.advanceDuring(topic.publish("x", { timeoutMs: 500 }));
+  await assertRejects(publish, Error, "flowmq explain topic:events");
   const owners = async () =>
     (await client.cluster.nodeStatus()).shards[0]!.blocked?.map(({ owner }) => owner.name);
   assertEquals(await owners(), ["topic:events"]);

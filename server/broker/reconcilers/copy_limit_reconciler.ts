@@ -6,6 +6,9 @@
  * machine does not know the sizes of entries, so the leader measures them in the background, and adds
  * what was published since. It measures again when that sum is halfway to the limit, or above it.
  *
+ * The copies for a queue that a topic no longer reaches cannot grow, and have a higher limit. So
+ * unsubscribing a stalled queue lets the publishers continue, and loses no confirmed copy.
+ *
  * @module
  */
 
@@ -14,10 +17,11 @@ import { topicNameOf } from "../../../format/topic.ts";
 import type { Verdict } from "../../../format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { lowestByteLimit } from "../../queue/policies/policies.ts";
-import { estimateLiveBytes } from "../../../storage/mod.ts";
+import { Counts } from "../../queue/structures/counts.ts";
+import type { Topics } from "../../queue/topics/topics.ts";
 import { formatBytes } from "../../../lib/text/sizes.ts";
 import { Slices } from "../common/slices.ts";
-import { gatherLiveSet } from "../snapshots/live_set.ts";
+import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";
 
 /**
@@ -30,6 +34,15 @@ const DEFAULT_BYTES_MIN = 4 << 20;
 /** Measuring one partition takes at most a tenth of the time. */
 const PAUSE_FACTOR = 10;
 
+/**
+ * With the copies for unsubscribed queues, a topic may keep this multiple of its limit. Without a
+ * bound, a subscriber could take the topic's whole quota by leaving one queue after another.
+ */
+const UNSUBSCRIBED_FACTOR = 2;
+
+/** A full source is measured again after this, because its subscriptions may have changed. */
+const FULL_PAUSE = { factor: 100, msMin: 1_000 };
+
 /** How often the policies of a queue with `feeds` are fetched while it gets messages. */
 const POLICY_REFRESH_MS = 5_000;
 
@@ -40,6 +53,9 @@ interface Measurement {
   readonly bytesPublished: number;
   /** When the next one may start, in monotonic time. */
   readonly nextAtMs: number;
+  readonly staleAtMs?: number;
+  /** Set if the topic has a tenant, and a queue outside that tenant has the most copies. */
+  readonly isForeign?: boolean;
 }
 
 /** A task is the id of a partition to measure. */
@@ -95,14 +111,19 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const { queueName, isTopic } = identity;
     const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;
     const used = Math.round(bytes);
+    const { isForeign } = this.#measurements.get(partitionId)!;
+    const queues = isForeign ? "another tenant's queues" : "full or slow queues";
+    const fix = `${isTopic ? "Consume, purge or unsubscribe" : "Consume or purge"} the queues ` +
+      `that flowmq explain ${queueName} names`;
     return {
       used,
       limit: bytesMax,
-      problem: `${subject} is full: copies that wait for full or slow queues keep ` +
+      problem: `${subject} is full: copies that wait for ${queues} keep ` +
         `${formatBytes(used)} on disk, and the limit is ${formatBytes(bytesMax)}`,
-      fix: `Consume or purge the queues that flowmq explain ${queueName} names` +
-        `${isTopic ? " (unsubscribe them to prevent this)" : ""}, or ` +
-        fixOf(identity, bytesMax < ownMax ? policy : undefined),
+      // A higher limit would only give the subscriber more of this tenant's quota.
+      fix: isForeign
+        ? `${fix} to an admin. An unsubscribed queue still gets the copies that wait`
+        : `${fix}, or ${fixOf(identity, bytesMax < ownMax ? policy : undefined)}`,
     };
   }
 
@@ -118,7 +139,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
 
   protected override async execute(partitionId: number, term: AbortSignal): Promise<void> {
     this.#due.delete(partitionId);
-    const { machine, store: { segments } } = this.shard;
+    const { machine } = this.shard;
     const partition = machine.partition(partitionId);
     if (partition === undefined) return;
     const { identity } = partition;
@@ -127,18 +148,42 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const copies = this.#countOf(identity);
     const { bytesPublished } = machine.stats(partitionId)!;
     const transfers = this.#transfersOf(identity);
-    const parts = partsWithCopies(partition.capture(), transfers);
-    const slices = new Slices(clock);
-    const live = await gatherLiveSet(parts, slices);
-    let bytes = 0;
-    for (const segment of segments) {
-      bytes += estimateLiveBytes(segment, live);
-      await slices.step();
+    const backlogs = new Counts<string>();
+    for (const { target } of transfers) backlogs.add(target.queue, 1);
+    for (const { source, target, count } of identity.isTopic ? machine.pendingCopies() : []) {
+      if (source.id === partitionId) backlogs.add(target.queue, count);
+    }
+    const reached = identity.isTopic && targetsOf(machine.catalog!.topics, identity.queueName);
+    const isReached = (queue: string): boolean => !reached || reached.has(queue);
+    const isForeign = !!reached && this.#isForeign(identity.queueName, backlogs);
+    const [all, growing] = [
+      partition.capture(),
+      !backlogs.keys().every(isReached) && partition.capture(),
+    ];
+    let bytes = await this.#bytesOf(partsWithCopies(all, transfers, () => true));
+    if (growing) {
+      const growingBytes = await this.#bytesOf(partsWithCopies(growing, transfers, isReached));
+      bytes = Math.max(growingBytes, bytes / UNSUBSCRIBED_FACTOR);
     }
     if (term.aborted) return;
-    const nextAtMs = startMs + PAUSE_FACTOR * (clock.monotonic() - startMs);
+    const durationMs = clock.monotonic() - startMs;
+    const nextAtMs = startMs + PAUSE_FACTOR * durationMs;
+    const staleAtMs = startMs + Math.max(FULL_PAUSE.msMin, FULL_PAUSE.factor * durationMs);
     this.#due.delete(partitionId);
-    this.#measurements.set(partitionId, { bytes, copies, bytesPublished, nextAtMs });
+    const measurement = { bytes, copies, bytesPublished, nextAtMs, staleAtMs, isForeign };
+    this.#measurements.set(partitionId, measurement);
+  }
+
+  async #bytesOf(parts: Iterable<SnapshotPart>): Promise<number> {
+    const slices = new Slices(this.host.clock);
+    return await liveBytesIn(this.shard.store.segments, await gatherLiveSet(parts, slices), slices);
+  }
+
+  #isForeign(topic: string, backlogs: Counts<string>): boolean {
+    const { tenants } = this.host.memory;
+    const [largest] = [...backlogs.keys()].sort((a, b) => backlogs.of(b) - backlogs.of(a));
+    const own = tenants.of(topic);
+    return own !== undefined && largest !== undefined && tenants.of(largest) !== own;
   }
 
   /** Only shard 0 has the policies, so they are fetched in the background, while copies are pending. */
@@ -169,7 +214,12 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const added = bytesPublished - last.bytesPublished;
     const isUnmeasured = added === 0 && copies > last.copies;
     const isNearLimit = 2 * added >= bytesMax - last.bytes && (added > 0 || copies !== last.copies);
-    if ((isUnmeasured || isNearLimit) && this.host.clock.monotonic() >= last.nextAtMs) {
+    const dueAtMs = isUnmeasured || isNearLimit
+      ? last.nextAtMs
+      : last.bytes >= bytesMax
+      ? last.staleAtMs
+      : undefined;
+    if (dueAtMs !== undefined && this.host.clock.monotonic() >= dueAtMs) {
       this.#due.add(identity.id);
       this.check();
     }
@@ -214,12 +264,27 @@ export class CopyLimitReconciler extends Reconciler<number> {
 function* partsWithCopies(
   parts: Iterable<SnapshotPart>,
   transfers: readonly Transfer[],
+  isCounted: (queue: string) => boolean,
 ): Generator<SnapshotPart> {
-  yield { kind: "transfers", transfers };
+  yield { kind: "transfers", transfers: transfers.filter(({ target }) => isCounted(target.queue)) };
   for (const part of parts) {
     if (part.kind === "partition") yield { ...part, freshOffset: part.nextOffset };
-    else if (part.kind === "batches" || part.kind === "copies") yield part;
+    else if (part.kind === "batches" || part.kind === "copies" && isCounted(part.queue)) yield part;
   }
+}
+
+/** The topics and queues that a topic's messages can reach, whatever the filters. */
+function targetsOf(topics: Topics, topic: string): ReadonlySet<string> {
+  const targets = new Set([topic]);
+  // The iterator also yields the targets that are added meanwhile.
+  for (const name of targets) {
+    const node = topics.topicNode(name);
+    if (node === undefined) continue;
+    if (node.fallback !== undefined) targets.add(node.fallback);
+    const subscriptions = topics.subscriptions.ofTopic(topicNameOf(name)!);
+    for (const { target } of subscriptions.values()) targets.add(target);
+  }
+  return targets;
 }
 
 /** A policy's limit on `maxBytes` caps the copies. The partitions of a queue divide it. */

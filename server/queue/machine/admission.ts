@@ -141,8 +141,9 @@ export function queueFull({ queueName, settings, isTopic }: PartitionIdentity): 
   if (isTopic) {
     return refused(
       "queueFull",
-      `Topic "${topicNameOf(queueName)}" is full: too many copies wait for slow or full queues. ` +
-        "Consume, purge or delete those queues",
+      `Topic "${topicNameOf(queueName)}" is full: too many copies wait for their queues. ` +
+        `Consume, purge or delete the queues that flowmq explain ${queueName} names to an admin. ` +
+        "If it names none, publishers are faster than the copying: publish more slowly",
     );
   }
   const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
