@@ -264,6 +264,8 @@ export const FEATURES = {
   trimmedWindows: 6,
   /** The leader drops finished job batches to free memory (`dropFinishedBatches`). */
   evictedBatches: 6,
+  /** Partitions share the slices while due work is left over (`ShardTables.advanceTime`). */
+  deadlineTurns: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

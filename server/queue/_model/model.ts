@@ -31,6 +31,7 @@ import { isLive, isWaiting, type ModelConsumer, type ModelMessage } from "./mess
 import { type ModelReply, refused } from "./model_reply.ts";
 import { type ModelEffects, type ModelLimits, type ModelShard, noEffects } from "./model_shard.ts";
 import { OutboxModel } from "./outbox_model.ts";
+import { firstTurn } from "../structures/work.ts";
 import { type Arrived, byId, PartitionModel } from "./partition_model.ts";
 import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
@@ -83,12 +84,13 @@ export class Model implements ModelShard {
       for (const { consumers } of this.partitions) consumers.renewAll();
       for (const { cancellations } of this.partitions) cancellations.renew(this.nowMs);
     }
+    const wasBehind = this.#sinceSlice < Infinity;
     if (command.kind === "tick") this.#sinceSlice = Infinity;
     if (command.kind === "publish" || command.kind === "transfer") {
       this.#sinceSlice += command.count;
     }
     const isDeferred = this.#sinceSlice < this.limits.dueAtOnce;
-    if (!isDeferred) this.#sinceSlice = this.#advanceTime() ? 0 : Infinity;
+    if (!isDeferred) this.#sinceSlice = this.#advanceTime(wasBehind) ? 0 : Infinity;
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     const acking = "results" in command ? this.#partition(command.partitionId)?.jobs : undefined;
     if (acking !== undefined) acking.hasResults = true;
@@ -200,8 +202,16 @@ export class Model implements ModelShard {
   }
 
   /** Returns whether it did as much as one command may. */
-  #advanceTime(): boolean {
+  #advanceTime(wasBehind: boolean): boolean {
     let left = this.limits.dueAtOnce;
+    if (wasBehind && this.level >= 6) {
+      const due = byId(this.partitions).filter((one) => one.firstDeadlineMs <= this.nowMs);
+      const share = Math.ceil(left / due.length);
+      const first = firstTurn(this.index, due.length);
+      for (const partition of [...due.slice(first), ...due.slice(0, first)]) {
+        if (left > 0) left -= partition.advanceTime(Math.min(share, left));
+      }
+    }
     while (left > 0) {
       const partition = this.partitions
         .filter(({ firstDeadlineMs }) => firstDeadlineMs <= this.nowMs)

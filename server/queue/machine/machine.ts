@@ -837,7 +837,6 @@ export class ShardMachine {
 
   /** Does a slice of the due work, and returns whether it was a full one. */
   #processDue(): boolean {
-    this.#tables.sinceSlice = undefined;
     const isFull = this.#tables.advanceTime();
     return expireSessions(this.#tables) || isFull;
   }

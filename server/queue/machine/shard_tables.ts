@@ -31,7 +31,7 @@ import {
 } from "../../../format/machine_snapshot.ts";
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
-import { sliceOf } from "../structures/work.ts";
+import { firstTurn, sliceOf } from "../structures/work.ts";
 import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
@@ -400,14 +400,43 @@ export class ShardTables {
 
   /** Processes due partition deadlines, and returns whether it reached the limit per command. */
   advanceTime(): boolean {
-    for (let left = this.dueAtOnce; left > 0;) {
+    const takesTurns = this.sinceSlice !== undefined && hasFeature(this.level, "deadlineTurns");
+    this.sinceSlice = undefined;
+    for (let left = takesTurns ? this.#advanceInTurns() : this.dueAtOnce; left > 0;) {
       const partition = this.#watch.due(this.nowMs);
       if (partition === undefined) return false;
-      this.activePartitionId = partition.identity.id;
-      left -= partition.advanceTime(this.nowMs, left, hasFeature(this.level, "boundedExpiry"));
-      this.touch(partition);
+      left -= this.#advance(partition, left);
     }
     return true;
+  }
+
+  /**
+   * Divides a slice equally among the due partitions, and returns what is left of it. In the order
+   * of their deadlines, all would wait for the oldest backlog.
+   */
+  #advanceInTurns(): number {
+    const { nowMs } = this;
+    const due = this.partitions.busy.values()
+      .filter((one) => one.watchedMs <= nowMs && (one.firstDeadlineMs ?? Infinity) <= nowMs)
+      .toArray().sort((a, b) => a.identity.id - b.identity.id);
+    let left = this.dueAtOnce;
+    const share = Math.ceil(left / due.length);
+    const first = firstTurn(this.appliedIndex, due.length);
+    for (let at = 0; at < due.length && left > 0; at++) {
+      left -= this.#advance(due[(first + at) % due.length]!, Math.min(share, left));
+    }
+    return left;
+  }
+
+  #advance(partition: Partition, countMax: number): number {
+    this.activePartitionId = partition.identity.id;
+    const count = partition.advanceTime(
+      this.nowMs,
+      countMax,
+      hasFeature(this.level, "boundedExpiry"),
+    );
+    this.touch(partition);
+    return count;
   }
 
   /** See {@linkcode ShardMachine.nextDeadlineMs}. */

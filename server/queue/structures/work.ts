@@ -22,6 +22,15 @@ export function sliceOf({ level, limits }: SlicedShard): number {
   return hasFeature(level, "bulkChanges") ? Math.min(limits.dueAtOnce, SLICE_MAX) : Infinity;
 }
 
+/**
+ * Which of `count` partitions starts a shared slice. It must vary, because a range of expired
+ * messages can use the whole slice. Fibonacci hashing of the log index needs no state, and unlike a
+ * remainder it reaches every partition when the slices are a fixed number of entries apart.
+ */
+export function firstTurn(index: number, count: number): number {
+  return Math.floor((Math.imul(index, 0x9e37_79b9) >>> 0) * count / 2 ** 32);
+}
+
 /** Keeps the count a small integer, which V8 stores without allocating. */
 const STEPS_MASK = 0x3fff_ffff;
 
