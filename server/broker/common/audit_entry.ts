@@ -26,7 +26,7 @@ export const AUDIT_MESSAGE = "audit";
 
 /** Writes one audit line. Text from callers is only ever a field value, which the logger escapes. */
 export function logAudit(
-  log: Logger,
+  log: Pick<Logger, "info">,
   { user, client, action, target, outcome }: AuditEntry,
   ...details: LogFields[]
 ): void {

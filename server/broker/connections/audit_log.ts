@@ -6,9 +6,12 @@
  * the correlation ID, which a client could reuse to forge the outcome. The reply also reaches the
  * log if the client disconnects.
  *
+ * The routine requests of applications are sampled and counted, so that the log does not grow with their work.
+ *
  * @module
  */
 
+import { isReplyQueue } from "../../../format/reply_queue.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import { soon } from "../../../lib/runtime/soon.ts";
 import {
@@ -31,18 +34,22 @@ import {
   targetOf,
 } from "../clients/audited_request.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
-import { logAudit } from "../common/audit_entry.ts";
+import { type AuditOutcome, logAudit } from "../common/audit_entry.ts";
 import type { Logger } from "../common/logger.ts";
 
 export interface AuditHost {
   /** The requests to log. */
   readonly kinds: readonly ClientRequest["kind"][];
+  /** Those that are routine for any target. */
+  readonly routineKinds: ReadonlySet<ClientRequest["kind"]>;
   readonly router: RequestRouter;
   readonly clock: Clock;
   readonly log: Logger;
   userOf(tokenHash: string | undefined): string | undefined;
   /** The queue of a partition, if this thread has its shard or the catalog. */
   queueOf(shard: number, partitionId: number): string | undefined;
+  /** Whether a queue belongs to a session; `false` if this thread does not have the catalog. */
+  isTemporary(queue: string): boolean;
 }
 
 /** How long to wait for the outcome of a request after its client has disconnected. */
@@ -50,6 +57,9 @@ export const ORPHAN_MS_MAX = 5_000;
 
 /** The rate limit of denied and failed requests. Callers beyond `callersMax` share one budget. */
 export const REJECTIONS = { windowMs: 60_000, perCaller: 10, callersMax: 100 } as const;
+
+/** The rate limit of the routine requests that succeed, for each kind. */
+export const ROUTINE = { windowMs: 3_600_000, perCaller: 10, callersMax: 100 } as const;
 
 /** The link of one audited request. */
 class AuditedLink implements ClientLink {
@@ -65,6 +75,7 @@ class AuditedLink implements ClientLink {
     readonly client: ClientLink,
     readonly user: string | null,
     readonly request: ClientRequest,
+    readonly isRoutine: boolean,
     readonly shard: number,
     readonly correlationId: number,
     private readonly onReply: (link: AuditedLink, reply: ServerReply) => void,
@@ -98,11 +109,49 @@ class AuditedLink implements ClientLink {
   }
 }
 
-/** The rejected requests of one user from one host in the current window. */
-interface Rejections {
+/** The requests of one user from one host in the current window. */
+interface Caller {
   readonly user: string | null;
   readonly client: string;
+  readonly request: string | undefined;
   count: number;
+}
+
+/** Limits the lines of each caller in a window, and logs the number of the others at its end. */
+class LineLimiter {
+  readonly #callers = new Map<string, Caller>();
+  #timer: TimerId | undefined;
+
+  constructor(
+    private readonly host: Pick<AuditHost, "clock" | "log">,
+    private readonly limit: Readonly<Record<keyof typeof REJECTIONS, number>>,
+    private readonly outcome: AuditOutcome,
+  ) {}
+
+  /** Counts a request, and returns whether it gets a line. Each `request` has its own budget. */
+  allows({ user, name }: AuditedLink, request?: string): boolean {
+    const all = this.#callers;
+    this.#timer ??= this.host.clock.setTimeout(() => this.endWindow(), this.limit.windowMs);
+    const client = name.replace(/:\d+$/, "");
+    const own = `${request ?? ""} ${user ?? ""} ${client}`;
+    const key = all.has(own) || all.size < this.limit.callersMax ? own : request ?? "";
+    const caller = all.get(key) ??
+      { ...key === own ? { user, client } : { user: null, client: "others" }, request, count: 0 };
+    all.set(key, caller);
+    return ++caller.count <= this.limit.perCaller;
+  }
+
+  endWindow(): void {
+    const { host: { clock, log }, limit: { perCaller }, outcome } = this;
+    if (this.#timer !== undefined) clock.clearTimeout(this.#timer);
+    this.#timer = undefined;
+    for (const { user, client, request, count } of this.#callers.values()) {
+      if (count <= perCaller) continue;
+      const entry = { user, client, action: "suppressed", target: "cluster", outcome };
+      logAudit(log, entry, { request, count: count - perCaller });
+    }
+    this.#callers.clear();
+  }
 }
 
 /** A router for client connections that logs audited requests and passes all others through. */
@@ -112,11 +161,14 @@ export class AuditLog implements RequestRouter {
   readonly #isAudited = new Uint8Array(256);
   /** The open links of each client. */
   readonly #links = new Map<ClientLink, Set<AuditedLink>>();
-  readonly #rejections = new Map<string, Rejections>();
-  #windowTimer: TimerId | undefined;
+  readonly #rejections: LineLimiter;
+  readonly #routine: LineLimiter;
+  readonly #debugLog: Pick<Logger, "info"> = { info: (...line) => this.#host.log.debug(...line) };
 
   constructor(host: AuditHost) {
     this.#host = host;
+    this.#rejections = new LineLimiter(host, REJECTIONS, "failed");
+    this.#routine = new LineLimiter(host, ROUTINE, "success");
     for (const kind of host.kinds) this.#isAudited[RequestType[kind]] = 1;
   }
 
@@ -130,6 +182,7 @@ export class AuditLog implements RequestRouter {
       client,
       user,
       request,
+      this.#isRoutine(request),
       frame.shard,
       frame.correlationId,
       this.#onReply,
@@ -150,7 +203,19 @@ export class AuditLog implements RequestRouter {
   /** Logs the requests in flight as `unknown`, and the counts of suppressed lines. */
   close(): void {
     for (const links of this.#links.values()) for (const link of links) this.#end(link);
-    this.#endWindow();
+    this.#rejections.endWindow();
+    this.#routine.endWindow();
+  }
+
+  /** Decided on arrival, because a deleted queue is no longer in the catalog. */
+  #isRoutine(request: ClientRequest): boolean {
+    if (this.#host.routineKinds.has(request.kind)) return true;
+    if (request.kind === "createTemporaryQueue") return true;
+    if (request.kind === "createQueue") {
+      return isReplyQueue(request.name) || request.settings.autoDelete === true;
+    }
+    return request.kind === "deleteQueue" &&
+      (isReplyQueue(request.name) || this.#host.isTemporary(request.name));
   }
 
   readonly #onReply = (link: AuditedLink, reply: ServerReply): void => {
@@ -193,36 +258,13 @@ export class AuditLog implements RequestRouter {
     const { user, name: client, request, shard } = link;
     if (reply !== undefined && isNoAction(request, reply)) return;
     const outcome = reply === undefined ? "unknown" : outcomeOf(reply);
-    if ((outcome === "denied" || outcome === "failed") && !this.#allowsRejection(link)) return;
+    if ((outcome === "denied" || outcome === "failed") && !this.#rejections.allows(link)) return;
+    const isCounted = link.isRoutine && outcome === "success" &&
+      !this.#routine.allows(link, request.kind);
+    const log = isCounted ? this.#debugLog : this.#host.log;
     const target = targetOf(request, shard, (id) => this.#host.queueOf(shard, id));
     const entry = { user, client, action: request.kind, target, outcome };
-    logAudit(this.#host.log, entry, requestDetails(request), reply ? replyDetails(reply) : {});
-  }
-
-  /** Counts a rejected request, and returns whether it is within the rate limit. */
-  #allowsRejection({ user, name }: AuditedLink): boolean {
-    const all = this.#rejections;
-    this.#windowTimer ??= this.#host.clock.setTimeout(() => this.#endWindow(), REJECTIONS.windowMs);
-    const client = name.replace(/:\d+$/, "");
-    const own = `${user ?? ""} ${client}`;
-    const key = all.has(own) || all.size < REJECTIONS.callersMax ? own : "";
-    const caller = all.get(key) ??
-      (key === own ? { user, client, count: 0 } : { user: null, client: "others", count: 0 });
-    all.set(key, caller);
-    return ++caller.count <= REJECTIONS.perCaller;
-  }
-
-  #endWindow(): void {
-    const { clock, log } = this.#host;
-    if (this.#windowTimer !== undefined) clock.clearTimeout(this.#windowTimer);
-    this.#windowTimer = undefined;
-    for (const { user, client, count } of this.#rejections.values()) {
-      if (count <= REJECTIONS.perCaller) continue;
-      logAudit(log, { user, client, action: "suppressed", target: "cluster", outcome: "failed" }, {
-        count: count - REJECTIONS.perCaller,
-      });
-    }
-    this.#rejections.clear();
+    logAudit(log, entry, requestDetails(request), reply ? replyDetails(reply) : {});
   }
 }
 

@@ -7,11 +7,12 @@ import {
   encodeRequest,
   type Frame,
 } from "../../../lib/wire/mod.ts";
+import { replyQueueOf } from "../../../format/reply_queue.ts";
 import { rejectNotLeader, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
-import { AUDITED_KINDS } from "../dispatch/request_table.ts";
-import { AuditLog, ORPHAN_MS_MAX, REJECTIONS } from "./audit_log.ts";
+import { AUDITED_KINDS, ROUTINE_KINDS } from "../dispatch/request_table.ts";
+import { AuditLog, ORPHAN_MS_MAX, REJECTIONS, ROUTINE } from "./audit_log.ts";
 
 const DELETE = { kind: "deleteQueue", name: "jobs" } as const;
 const DONE = { kind: "done", term: 1, index: 1 } as const;
@@ -19,14 +20,21 @@ const DONE = { kind: "done", term: 1, index: 1 } as const;
 function setUp() {
   const clock = new ManualClock();
   const lines: LogFields[] = [];
+  const debugLines: LogFields[] = [];
   const closed: ClientLink[] = [];
   const replies: Uint8Array[] = [];
   let routed: [ClientLink, Frame];
   const audit = new AuditLog({
     kinds: AUDITED_KINDS,
+    routineKinds: ROUTINE_KINDS,
+    isTemporary: (queue) => queue === "mine",
     router: { request: (...call) => routed = call, closed: (link) => closed.push(link) },
     clock,
-    log: { ...silentLogger, info: (_, fields) => lines.push(fields!) },
+    log: {
+      ...silentLogger,
+      info: (_, fields) => lines.push(fields!),
+      debug: (_, fields) => debugLines.push(fields!),
+    },
     userOf: () => "ann",
     queueOf: (_, partitionId) => partitionId === 7 ? "jobs" : undefined,
   });
@@ -46,7 +54,7 @@ function setUp() {
     return routed;
   };
   const outcomes = () => lines.map(({ outcome }) => outcome);
-  return { audit, clock, lines, closed, replies, client, connect, send, outcomes };
+  return { audit, clock, lines, debugLines, closed, replies, client, connect, send, outcomes };
 }
 
 Deno.test("an action is logged with its reply, and its link is released", async () => {
@@ -106,7 +114,7 @@ Deno.test("an action is logged after its client has disconnected, and at shutdow
   assertEquals(clock.timerCount, 0);
 });
 
-Deno.test("rejections are rate-limited per caller and counted; successes never are", async () => {
+Deno.test("rejections are rate-limited per caller and counted; administration never is", async () => {
   const { send, connect, clock, lines, outcomes } = setUp();
   const deny = (from: string) =>
     rejectRequest(...send(DELETE, connect(from)), "permissionDenied", "");
@@ -119,6 +127,43 @@ Deno.test("rejections are rate-limited per caller and counted; successes never a
   assertEquals([action, client, count], ["suppressed", "10.0.0.1", 15]);
   for (let host = 0; host < 1_000; host++) deny(`host-${host}:1`);
   assertEquals(lines.length, REJECTIONS.callersMax + REJECTIONS.perCaller);
+});
+
+Deno.test("routine requests are sampled and counted, and the log level debug has them all", async () => {
+  const replies = replyQueueOf("a".repeat(32), "ann");
+  const requests: readonly ClientRequest[] = [
+    { kind: "cancelJob", partitionId: 7, offset: 1, token: 1 },
+    { kind: "subscribe", subscription: { topic: "events", target: "jobs" } },
+    { kind: "createTemporaryQueue", name: "mine", settings: {}, sessionId: 1 },
+    { kind: "createQueue", name: replies, settings: {}, acceptExisting: true },
+    { kind: "createQueue", name: "calls", settings: { autoDelete: true }, acceptExisting: true },
+    { kind: "deleteQueue", name: replies },
+    { kind: "deleteQueue", name: "mine" },
+  ];
+  for (const request of requests) {
+    const { send, connect, clock, lines, debugLines } = setUp();
+    for (let port = 1; port <= 25; port++) respond(...send(request, connect(`a:${port}`)), DONE);
+    assertEquals([lines.splice(0).length, debugLines.length], [ROUTINE.perCaller, 15]);
+    await clock.advance(ROUTINE.windowMs);
+    const summary = { action: "suppressed", target: "cluster", outcome: "success", count: 15 };
+    assertEquals(lines, [{ user: "ann", client: "a", request: request.kind, ...summary }]);
+    assertEquals(clock.timerCount, 0);
+  }
+});
+
+Deno.test("deletions, administration and unknown outcomes get a line each, however many", () => {
+  const { send, lines } = setUp();
+  const cancel = { kind: "cancelJob", partitionId: 7, offset: 1, token: 1 } as const;
+  for (let at = 0; at < 25; at++) {
+    respond(...send(DELETE), DONE);
+    respond(
+      ...send({ kind: "createQueue", name: "jobs", settings: {}, acceptExisting: true }),
+      DONE,
+    );
+    respond(...send({ kind: "removeMessage", partitionId: 7, offset: 1 }), DONE);
+    rejectRequest(...send(cancel), "leadershipLost", "", true);
+  }
+  assertEquals(lines.length, 100);
 });
 
 Deno.test("a line has no secret, and long values are truncated", () => {

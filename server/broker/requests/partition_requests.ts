@@ -61,6 +61,7 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
   removeMessage: {
     permission: ["partition", "cancel", "manage"],
     isAudited: true,
+    deletesData: true,
     serve: (call, request) => call.propose(request),
   },
   promoteMessage: {

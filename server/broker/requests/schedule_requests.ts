@@ -49,6 +49,7 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
   removeSchedule: {
     permission: ["partition", "publish", "manage"],
     isAudited: true,
+    deletesData: true,
     serve: proposeSchedule,
   },
   pauseSchedule: {
