@@ -220,6 +220,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
 
   async #list(): Promise<void> {
     this.#mustList = false;
+    this.#shortener.tables.sweep(this.core.nowMs);
     const list = () => this.#table.heads(LISTED_MAX + this.#skipped.size);
     const heads = await this.#execute(list, this.#stopping.signal);
     this.#listedAtMs = this.core.nowMs;

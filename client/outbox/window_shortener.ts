@@ -6,14 +6,12 @@
  */
 
 import { shortenedKeysMax } from "../../lib/wire/mod.ts";
+import { QueueTables } from "../cluster/queue_tables.ts";
 import type { StoredRows } from "./outbox_round.ts";
 import { BATCH_SIZE_MAX } from "./relay_options.ts";
 
 /** Fewer tokens are not worth a log entry. */
 const TOKENS_MIN = 250;
-
-/** The most queues that are tracked. The others count as contested. */
-const QUEUES_MAX = 1_024;
 
 type Partition = StoredRows["partition"];
 
@@ -26,8 +24,10 @@ interface QueueState {
 
 export class WindowShortener {
   readonly #send: (partition: Partition, keys: string[]) => Promise<unknown>;
-  /** Least recently used first. */
-  readonly #queues = new Map<string, QueueState>();
+  /** Not those of the client, which would keep a table for every relay that has ended. */
+  readonly tables: QueueTables = new QueueTables();
+  /** A queue without a row counts as contested. */
+  readonly #queues = this.tables.create<QueueState>();
   readonly #requests = new Set<Promise<unknown>>();
 
   constructor(send: (partition: Partition, keys: string[]) => Promise<unknown>) {
@@ -42,9 +42,7 @@ export class WindowShortener {
   /** Records the rows of an uncontested round, after their `DELETE` has committed. */
   deleted(queue: string, stored: readonly StoredRows[]): void {
     const state: QueueState = this.#queues.get(queue) ?? { deletedCount: 0, pending: new Map() };
-    this.#queues.delete(queue);
     this.#queues.set(queue, state);
-    if (this.#queues.size > QUEUES_MAX) this.#queues.delete(this.#queues.keys().next().value!);
     // The other round may have read more rows than the one that took over from it.
     const isSafe = state.deletedCount >= BATCH_SIZE_MAX;
     for (const { partition, tokens } of stored) {

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { clientLimits } from "../common/options.ts";
 import { WindowShortener } from "./window_shortener.ts";
 
 function rig(outcome: () => Promise<void> = () => Promise.resolve()) {
@@ -32,4 +33,13 @@ Deno.test("a rejected request is not repeated in every round", async () => {
   await shortener.settled();
   round(1_000);
   assertEquals(sent, [1_000]);
+});
+
+Deno.test("a queue without further rows is forgotten, and then counts as contested", () => {
+  const { sent, shortener, round } = rig();
+  round(10_000);
+  for (const turn of [1, 2]) shortener.tables.sweep(turn * clientLimits.queueRowIdleMs);
+  assertEquals(shortener.tables.rowCount, 0);
+  round(1_000);
+  assertEquals(sent, []);
 });

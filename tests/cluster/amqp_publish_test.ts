@@ -6,6 +6,7 @@ import { CopySender } from "../../server/ports/amqp/publish/copy_sender.ts";
 import { QueueCache } from "../../client/cluster/queue_cache.ts";
 import type { Client } from "../../mod.ts";
 import { until, within } from "../waiting.ts";
+import { type QueueTable, QueueTables } from "../../client/cluster/queue_tables.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 
 type Channel = Awaited<ReturnType<AmqpCluster["channel"]>>;
@@ -403,4 +404,26 @@ Deno.test("AMQP publishes are confirmed across a failover, and stored once and i
   assertEquals(new Set(await Promise.all(confirms)), new Set(["ack"]));
   await using client = await amqp.cluster.connect(survivor);
   assertEquals(await take(client, "a"), [...confirms.keys()].join(" "));
+});
+
+Deno.test("what a connection remembers about exchanges is in tables that expire", async () => {
+  const { create } = QueueTables.prototype;
+  const tables: QueueTable<unknown>[] = [];
+  QueueTables.prototype.create = function <Value>(removed?: (value: Value) => void) {
+    const table = create.call(this, removed as never);
+    tables.push(table);
+    return table as QueueTable<Value>;
+  };
+  using _ = { [Symbol.dispose]: () => void (QueueTables.prototype.create = create) };
+  await using amqp = await AmqpCluster.start();
+  const channel = await amqp.channel();
+  const rows = () => tables.filter((table) => table.get("events") !== undefined).length;
+  await channel.assertQueue("jobs");
+  await channel.assertExchange("events", "headers", { autoDelete: true });
+  await channel.bindQueue("jobs", "events", "", { region: "eu" });
+  channel.publish("events", "", Buffer.from("x"), { headers: { region: "eu" } });
+  await channel.waitForConfirms();
+  assertEquals(rows(), 1, "It routes by headers");
+  await channel.assertExchange("events", "headers", { autoDelete: true });
+  assertEquals(rows(), 2, "It was declared while it had bindings");
 });

@@ -9,11 +9,11 @@
  * @module
  */
 
-import { coreOf, ifQueueExists } from "../../../../client/internal.ts";
+import { coreOf, ifQueueExists, type QueueTable } from "../../../../client/internal.ts";
 import { type QueueInfo, type Route, TopicNotFoundError } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";
 import { forEachConcurrently } from "../../../../lib/runtime/waiting.ts";
-import type { ChannelContext, PortContext } from "../common/context.ts";
+import type { ChannelContext, ConnectionContext, PortContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { PROPERTIES_HEADER } from "../messages/mod.ts";
@@ -31,7 +31,7 @@ export type Routed = readonly Target[] | Error;
 
 const WAIT = { timeoutMs: PUBLISH_TIMEOUT_MS };
 
-/** How many exchanges a channel remembers as routing by headers, and as using their topics. */
+/** How many exchanges a channel remembers as using their topics. */
 const HINTS_MAX = 256;
 
 /** A lookup takes far more memory than a small message. Beyond this, a channel gets only one. */
@@ -67,11 +67,21 @@ function withMapping(target: Target, { settings: { keyHeader, uniqueHeader } }: 
   return keyHeader || uniqueHeader ? { ...target, keyHeader, uniqueHeader } : target;
 }
 
+/** The exchanges that needed headers the last time. It saves a request, and may be wrong. */
+class HeaderHints {
+  readonly topics: QueueTable<true>;
+
+  constructor({ core }: ConnectionContext) {
+    this.topics = core.tables.create();
+  }
+}
+
 export class Routing {
   readonly #channel: ChannelContext;
-  /** The exchanges that needed headers the last time. It saves a request, and may be wrong. */
-  readonly #usingHeaders = new Set<string>();
-  /** The exchanges whose messages go to their topics. Once it is full, all do. */
+  /**
+   * The exchanges whose messages go to their topics. Once it is full, all do. A row never expires,
+   * because a direct copy could overtake one that still waits in the topic.
+   */
   readonly #usingTopic = new Set<string>();
   readonly #copiesStored: () => Promise<void>;
   /** A channel never uses settings from before its time, which other channels may have cached. */
@@ -159,9 +169,10 @@ export class Routing {
   }
 
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
-    const { client, virtualHost } = this.#channel;
+    const { client, connection, virtualHost } = this.#channel;
     const topic = virtualHost.toNative(exchange);
-    const sendsHeaders = this.#usingHeaders.has(exchange);
+    const hints = connection.part(HeaderHints).topics;
+    const sendsHeaders = hints.get(topic) ?? false;
     const { questions, answersOf } = questionsOf(group, sendsHeaders);
     let reply;
     try {
@@ -177,10 +188,9 @@ export class Routing {
     if (isInternal(reply.topic)) {
       throw new AmqpError("ACCESS_REFUSED", `cannot publish to internal ${described}`);
     }
-    if (!reply.usesHeaders) this.#usingHeaders.delete(exchange);
+    if (!reply.usesHeaders) hints.delete(topic);
     else if (!sendsHeaders) {
-      if (this.#usingHeaders.size >= HINTS_MAX) this.#usingHeaders.clear();
-      this.#usingHeaders.add(exchange);
+      hints.set(topic, true);
       return await this.#byBindings(exchange, group);
     }
     const routes = reply.routes.map(targetsOf);

@@ -4,13 +4,19 @@
  * @module
  */
 
-import { coreOf, hasCode, topicRequest, withPermission } from "../../../../client/internal.ts";
+import {
+  coreOf,
+  hasCode,
+  type QueueTable,
+  topicRequest,
+  withPermission,
+} from "../../../../client/internal.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../../../client/mod.ts";
 import { sleep } from "../../../../lib/runtime/waiting.ts";
 import { amqpField } from "../../../../format/rules/reserved_tags.ts";
 import { type SubscriptionFilter, subscriptionKey, topicTarget } from "../../../../format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
-import type { ChannelContext } from "../common/context.ts";
+import type { ChannelContext, ConnectionContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 import { bindingFilter } from "./binding_filter.ts";
 import {
@@ -35,12 +41,17 @@ const DELETE_RETRY_MS = 100;
 
 const NATIVE_TYPES_MAX = 1_024;
 
-/** A native topic accepts any declaration, so a connection's bindings follow the type that it declared. */
+/**
+ * A native topic accepts any declaration, so a connection's bindings follow the type that it declared.
+ * Its meaning must not change with time, so a row never expires, and is kept only if the topic stores another type.
+ */
 class NativeTypes {
   readonly #types = new Map<string, ExchangeType>();
 
-  set(topic: string, type: ExchangeType): void {
+  set(info: TopicInfo, type: ExchangeType): void {
+    const { name: topic } = info;
     this.#types.delete(topic);
+    if (type === bindingTypeOf(info)) return;
     if (this.#types.size >= NATIVE_TYPES_MAX) this.#types.delete(this.#types.keys().next().value!);
     this.#types.set(topic, type);
   }
@@ -50,18 +61,19 @@ class NativeTypes {
   }
 }
 
-const UNBOUND_MAX = 1_024;
-
 /**
  * The auto-delete exchanges that a connection has declared while they had bindings, and has not bound
  * yet. After a reconnect, those bindings are of its old session, and the exchange is deleted with it.
  */
 class UnboundExchanges {
-  readonly #declarations = new Map<string, ExchangeDeclaration>();
+  readonly #declarations: QueueTable<ExchangeDeclaration>;
+
+  constructor({ core }: ConnectionContext) {
+    this.#declarations = core.tables.create();
+  }
 
   add(topic: string, declaration: ExchangeDeclaration): void {
     this.#declarations.set(topic, declaration);
-    if (this.#declarations.size > UNBOUND_MAX) this.take(this.#declarations.keys().next().value!);
   }
 
   take(topic: string): ExchangeDeclaration | undefined {
@@ -111,7 +123,7 @@ async function declare(
   const current = declarationIn(topic);
   if (current !== undefined) checkEquivalent(described, declaration, current);
   else if (declaration.delayed) checkCanDelay(channel, described, topic);
-  else channel.connection.part(NativeTypes).set(topic.name, declaration.type);
+  else channel.connection.part(NativeTypes).set(topic, declaration.type);
   if (current?.auto_delete && topic.subscriptions > 0) {
     channel.connection.part(UnboundExchanges).add(topic.name, declaration);
   }

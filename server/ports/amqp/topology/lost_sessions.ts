@@ -8,16 +8,13 @@
  * @module
  */
 
-import { requestEachShard } from "../../../../client/internal.ts";
+import { type QueueTable, requestEachShard } from "../../../../client/internal.ts";
 import { Backoff } from "../../../../lib/runtime/waiting.ts";
 import type { QueueInfo } from "../../../../lib/wire/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";
 
 /** Short at first, because a live session is attached again soon after a failover. */
 const POLL = { msMin: 25, msMax: 500, factor: 1.5 };
-
-/** The most queues that a connection remembers as abandoned. */
-const ABANDONED_MAX = 1_000;
 
 /** The messages and consumers of a queue. */
 export interface QueueUsage {
@@ -94,18 +91,17 @@ export async function consumersExpired(
  */
 export class AbandonedQueues {
   readonly #connection: ConnectionContext;
-  /** By AMQP name, oldest first: until when a deletion is attributed to the old session. */
-  readonly #untilMs = new Map<string, number>();
+  /** By AMQP name: until when a deletion is attributed to the old session. */
+  readonly #untilMs: QueueTable<number>;
 
   constructor(connection: ConnectionContext) {
     this.#connection = connection;
+    this.#untilMs = connection.core.tables.create();
   }
 
   add(name: string): void {
     const { nowMs, settings } = this.#connection.core;
-    this.#untilMs.delete(name);
     this.#untilMs.set(name, nowMs + settings.requestTimeoutMs);
-    if (this.#untilMs.size > ABANDONED_MAX) this.delete(this.#untilMs.keys().next().value!);
   }
 
   delete(name: string): void {
