@@ -12,7 +12,7 @@ import {
   certificateForKey,
   certificateRejectionReason,
 } from "../../lib/runtime/platforms/deno_certificate_check.ts";
-import { overdueAtMs } from "../../lib/health/expiry.ts";
+import { firstToExpire, overdueAtMs, type Validity } from "../../lib/health/expiry.ts";
 import { certificatesIn } from "../../lib/runtime/pem.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import type { ServerTls } from "../../lib/runtime/runtime.ts";
@@ -49,9 +49,13 @@ interface PemContents {
 interface Identity extends ServerTls {
   readonly cas: readonly string[];
   readonly startsAtMs: number;
+  readonly expiry: Expiry;
+}
+
+/** The times of the certificate that expires first: the node's own, or a CA that it depends on. */
+interface Expiry extends Required<Pick<ServerTls, "endsAtMs" | "overdueAtMs" | "isCaExpiry">> {
   /** When to start warning about the expiry. */
   readonly warnAtMs: number;
-  readonly overdueAtMs: number;
 }
 
 /** A certificate that is reloaded when its files change. */
@@ -81,7 +85,7 @@ export class CertificateFiles<T extends ServerTls> {
     this.#use = use;
     this.#used = used;
     this.#identity = first;
-    this.#warnAtMs = first.warnAtMs;
+    this.#warnAtMs = first.expiry.warnAtMs;
     this.current = new Renewable(use(first));
   }
 
@@ -149,7 +153,7 @@ export class CertificateFiles<T extends ServerTls> {
     }
     this.#used = texts;
     this.#identity = next;
-    this.#warnAtMs = next.warnAtMs;
+    this.#warnAtMs = next.expiry.warnAtMs;
     this.current.renew(this.#use(next));
     const until = new Date(next.endsAtMs).toISOString();
     this.#log.info("Loaded a new certificate", { file, until });
@@ -165,12 +169,10 @@ export class CertificateFiles<T extends ServerTls> {
   #warnIfExpiring(): void {
     if (Date.now() < this.#warnAtMs) return;
     this.#warnAtMs = Date.now() + dayMs;
-    const until = new Date(this.#identity.endsAtMs).toISOString();
-    const file = this.#source.cert;
-    this.#log.warn("A certificate expires soon or has expired: replace it", {
-      file,
-      until,
-    });
+    const { endsAtMs, isCaExpiry } = this.#identity.expiry;
+    const subject = isCaExpiry ? "A CA certificate" : "A certificate";
+    const fields = { file: this.#source.cert, until: new Date(endsAtMs).toISOString() };
+    this.#log.warn(`${subject} expires soon or has expired: replace it`, fields);
   }
 }
 
@@ -186,21 +188,32 @@ async function identityOf({ certs, key, cas }: PemContents, source: Source): Pro
     const cert = [own, ...certs.filter((one) => one !== own)].join("");
     // Imported lazily: it is slow to load, and only nodes with a certificate need it.
     const { X509Certificate } = await import("node:crypto");
-    const { validFrom, validTo } = new X509Certificate(own);
-    const [startsAtMs, endsAtMs] = [Date.parse(validFrom), Date.parse(validTo)];
-    const warnAtMs = endsAtMs - Math.min(warningMs, (endsAtMs - startsAtMs) / 4);
-    const times = {
-      startsAtMs,
-      endsAtMs,
-      warnAtMs,
-      overdueAtMs: overdueAtMs(startsAtMs, endsAtMs),
+    const parse = (pem: string): Validity[] => {
+      try {
+        const { subject, issuer, validFrom, validTo } = new X509Certificate(pem);
+        const [startsAtMs, endsAtMs] = [Date.parse(validFrom), Date.parse(validTo)];
+        return [{ subject, issuer, startsAtMs, endsAtMs }];
+      } catch (error) {
+        // A CA that only this parser rejects must not keep the node from starting.
+        if (pem === own) throw error;
+        return [];
+      }
     };
-    return { cert, key, cas, ...times };
+    const leaf = parse(own)[0]!;
+    const issuers = [...certs, ...cas].filter((one) => one !== own).flatMap(parse);
+    const first = firstToExpire(leaf, issuers, source.isSignedByCa ? [] : cas.flatMap(parse));
+    const expiry = expiryOf(first, first !== leaf);
+    return { cert, key, cas, startsAtMs: leaf.startsAtMs, endsAtMs: leaf.endsAtMs, expiry };
   } catch (error) {
     throw new UsageError(
       `cannot use the certificate ${source.cert} with ${source.key}: ${messageOf(error)}`,
     );
   }
+}
+
+function expiryOf({ startsAtMs, endsAtMs }: Validity, isCaExpiry: boolean): Expiry {
+  const warnAtMs = endsAtMs - Math.min(warningMs, (endsAtMs - startsAtMs) / 4);
+  return { endsAtMs, warnAtMs, overdueAtMs: overdueAtMs(startsAtMs, endsAtMs), isCaExpiry };
 }
 
 /** The first host that a certificate names, if any. A wildcard is replaced by a name that it matches. */

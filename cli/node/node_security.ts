@@ -103,20 +103,14 @@ export async function nodeSecurity(
       hosts: isSame ? [...forNodes, ...forClients] : forNodes,
     },
     log,
-    ({ cert, key, endsAtMs, overdueAtMs, cas }) => ({
-      cert,
-      key,
-      endsAtMs,
-      overdueAtMs,
-      caCerts: cas,
-    }),
+    ({ cert, key, expiry, cas }) => ({ cert, key, ...expiry, caCerts: cas }),
   );
   const tls = isSame ? peerTls : cert === undefined ? undefined : await CertificateFiles.open(
     { cert, key: key!, ca: clientCa, isSignedByCa: false, hosts: forClients },
     log,
-    ({ cert, key, endsAtMs, overdueAtMs, cas }) => {
+    ({ cert, key, expiry, cas }) => {
       const mutual = clientCa === undefined ? {} : { clientCa: cas.join("") };
-      return { cert, key, endsAtMs, overdueAtMs, ...mutual };
+      return { cert, key, ...expiry, ...mutual };
     },
   );
   const peerSecret = secretIn(peerSecretFile ?? inFolder(SecureFile.peerSecret));

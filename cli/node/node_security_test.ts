@@ -1,4 +1,5 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { certificateTimes, type NodeConfig } from "../../server/broker/common/config.ts";
 import { silentLogger } from "../../server/broker/common/logger.ts";
 import { until } from "../../tests/waiting.ts";
 import { type Certificate, createAuthority, createCertificate } from "./certificates.ts";
@@ -57,6 +58,27 @@ Deno.test("a node loads its secure folder, and reloads a renewed certificate imm
   node.reload();
   await until("the node has the new certificate", () => security.tls!.current !== first);
   assertEquals(security.tls!.current.cert, stranger.cert);
+});
+
+Deno.test("a node reports the expiry of a CA that ends before its certificate", async () => {
+  using node = await setUp();
+  const secure = `${node.path}/data/secure`;
+  // A CA of the same name, with two days left.
+  const { now } = Date;
+  Date.now = () => now() - 3_648 * 86_400_000;
+  const old = await createAuthority().finally(() => Date.now = now);
+  Deno.writeTextFileSync(`${node.path}/old.pem`, old.cert);
+  const files = { tlsCert: `${secure}/node.pem`, tlsKey: `${secure}/node.key` };
+  const timesOf = async (flags: Parameters<typeof node.start>[0]) => {
+    using security = await node.start(flags);
+    const times = certificateTimes(security as unknown as NodeConfig)!;
+    return [times.certificateOverdueAtMs! < Date.now(), times.isCaExpiry ?? false];
+  };
+  assertEquals(await timesOf({}), [false, false]);
+  assertEquals(await timesOf({ ...files, tlsClientCa: `${node.path}/old.pem` }), [true, true]);
+  assertMatch(node.told.at(-1)!, /^A CA certificate expires soon/);
+  writeSecret(`${secure}/ca.pem`, old.cert);
+  assertEquals(await timesOf({}), [true, true]);
 });
 
 Deno.test("a node does not start with incomplete TLS flags, or with a key that other users can read", async () => {

@@ -402,7 +402,7 @@ tests:
           - exp_labels: { severity: warning, job: flowmq, instance: a }
             exp_annotations:
               summary: A certificate of a expires in 10 days
-              description: Renew it with flowmq secure renew.
+              description: Renew it with flowmq secure renew. If flowmq cluster status names a CA, replace the CA.
 
   - name: a tenant is blocked
     interval: 1m

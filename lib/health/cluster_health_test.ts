@@ -1,7 +1,7 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
 import { type ClusterHealth, healthOf, type NodeView } from "./cluster_health.ts";
-import { overdueAtMs } from "./expiry.ts";
+import { firstToExpire, overdueAtMs } from "./expiry.ts";
 import { findingsOf, findingsOfMap } from "./findings.ts";
 import { localFaultTolerance } from "./quorum.ts";
 
@@ -206,6 +206,28 @@ Deno.test("a renewal is overdue in the last week, or in the last eighth of a sho
   const status = { certificateEndsAtMs: NOW_MS + dayMs, certificateOverdueAtMs: NOW_MS };
   const severityAt = (nowMs: number) => findingsOf(assess({ status }, {}, {}), nowMs)[0]!.severity;
   assertEquals([severityAt(NOW_MS - 1), severityAt(NOW_MS)], ["warning", "critical"]);
+});
+
+Deno.test("a CA that a node depends on counts as its expiry, and a renewal is not advised", () => {
+  const cert = (subject: string, issuer: string, endsAtMs: number) => ({
+    subject,
+    issuer,
+    startsAtMs: 0,
+    endsAtMs,
+  });
+  const leaf = cert("node", "middle", 50);
+  const first = (middle: number, root: number, ...clients: number[]) =>
+    firstToExpire(leaf, [
+      ...[1, middle].map((endsAtMs) => cert("middle", "root", endsAtMs)),
+      cert("root", "root", root),
+      cert("unrelated", "unrelated", 1),
+    ], clients.map((endsAtMs) => cert("clients", "clients", endsAtMs))).subject;
+  assertEquals(
+    [first(60, 70), first(40, 70), first(60, 50), first(60, 70, 1, 40), first(60, 70, 1, 60)],
+    ["node", "middle", "root", "clients", "node"],
+  );
+  const status = { certificateEndsAtMs: NOW_MS + 1, isCaExpiry: true };
+  assertMatch(findingsOf(assess({ status }, {}, {}), NOW_MS)[0]!.message, /^A CA .* secure init/);
 });
 
 Deno.test("the cluster map alone shows unreachable nodes and shards without a leader", () => {

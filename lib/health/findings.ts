@@ -259,8 +259,10 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
     );
   }
   const leftMs = certificateEndsAtMs - nowMs;
-  const certificate = `The certificate of node ${id}`;
-  const fix = "Renew it with: flowmq secure renew";
+  const certificate = `${status?.isCaExpiry ? "A CA" : "The"} certificate of node ${id}`;
+  const fix = status?.isCaExpiry
+    ? "Install a new one from your own CA, or create a new CA with: flowmq secure init --nodes HOSTS --out NEW_FOLDER"
+    : "Renew it with: flowmq secure renew";
   const isOverdue = nowMs >= (status?.certificateOverdueAtMs ?? Infinity);
   if (leftMs < 0) found.push(critical("certificate", `${certificate} has expired. ${fix}`));
   else if (leftMs < CERTIFICATE_WARNING_MS) {

@@ -132,10 +132,12 @@ export interface ListenOptions {
 export interface ServerTls {
   readonly cert: string;
   readonly key: string;
-  /** When the certificate expires, in milliseconds since the epoch. */
+  /** When the certificate or one of its CAs expires, in milliseconds since the epoch. */
   readonly endsAtMs: number;
   /** When its renewal becomes overdue. @default {when it expires} */
   readonly overdueAtMs?: number;
+  /** Whether these times are those of a CA. @default {false} */
+  readonly isCaExpiry?: boolean;
   /**
    * Requires client certificates issued by this CA. @default {no client certificate is required}
    */

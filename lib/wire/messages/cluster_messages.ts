@@ -285,6 +285,8 @@ export interface NodeStatus {
   readonly certificateEndsAtMs?: number;
   /** When the renewal of a certificate becomes overdue. Not reported before version 0.7.0. */
   readonly certificateOverdueAtMs?: number;
+  /** Set if a CA's certificate is the first to expire. Not reported before version 0.7.0. */
+  readonly isCaExpiry?: boolean;
   /**
    * During startup, the nodes that this node is waiting for before it serves requests. A new
    * cluster starts once all its nodes are up.
@@ -456,6 +458,7 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "clockAheadMs?": integer,
   "certificateEndsAtMs?": uint,
   "certificateOverdueAtMs?": uint,
+  "isCaExpiry?": boolean,
   "isExposed?": boolean,
   "failedLogins?": uint,
   "limitedLogins?": uint,

@@ -10,6 +10,7 @@ import type { SegmentedLogOptions } from "../../../storage/mod.ts";
 import type { Renewable } from "../../../lib/runtime/renewable.ts";
 import type { Address, NodeRuntime, ServerTls } from "../../../lib/runtime/runtime.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
+import type { NodeStatus } from "../../../lib/wire/mod.ts";
 import { NODE_ID_MAX } from "./replica_id.ts";
 import type { Logger } from "./logger.ts";
 import type { ShardObserver } from "./observer.ts";
@@ -392,11 +393,13 @@ function fnv1a(text: string, basis: number): string {
 /** The earliest times of the node's certificates, for its status; `undefined` if it has none. */
 export function certificateTimes(
   { tls, peerTls }: NodeConfig,
-): { readonly certificateEndsAtMs: number; readonly certificateOverdueAtMs: number } | undefined {
+): Pick<NodeStatus, "certificateEndsAtMs" | "certificateOverdueAtMs" | "isCaExpiry"> | undefined {
   const all = [tls, peerTls].flatMap((one) => one?.current ?? []);
-  if (all.length === 0) return undefined;
+  const [first] = all.sort((a, b) => a.endsAtMs - b.endsAtMs);
+  if (first === undefined) return undefined;
   return {
-    certificateEndsAtMs: Math.min(...all.map(({ endsAtMs }) => endsAtMs)),
+    certificateEndsAtMs: first.endsAtMs,
+    ...first.isCaExpiry && { isCaExpiry: true },
     certificateOverdueAtMs: Math.min(...all.map((one) => one.overdueAtMs ?? one.endsAtMs)),
   };
 }

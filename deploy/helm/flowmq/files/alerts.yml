@@ -315,7 +315,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanize }} days"
-          description: "Renew it with flowmq secure renew."
+          description: "Renew it with flowmq secure renew. If flowmq cluster status names a CA, replace the CA."
 
       - alert: FlowMQClockWrong
         expr: abs(flowmq_clock_ahead_seconds) > 1
