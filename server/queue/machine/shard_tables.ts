@@ -423,7 +423,11 @@ export class ShardTables {
     const share = Math.ceil(left / due.length);
     const first = firstTurn(this.appliedIndex, due.length);
     for (let at = 0; at < due.length && left > 0; at++) {
-      left -= this.#advance(due[(first + at) % due.length]!, Math.min(share, left));
+      const partition = due[(first + at) % due.length]!;
+      left -= this.#advance(partition, Math.min(share, left));
+      // A turn can uncover an earlier deadline. Replicas differ in their check times, so the order
+      // of the rest of the slice must not depend on when the watch notices it.
+      this.#watch.watch(partition);
     }
     return left;
   }

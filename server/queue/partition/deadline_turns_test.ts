@@ -5,6 +5,7 @@ import { SettleOperation } from "../../../format/commands.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
+import { Partition } from "./partition.ts";
 
 const SLICE = 8;
 const BATCH = 10;
@@ -89,3 +90,23 @@ for (const [name, timer] of Object.entries(TIMERS)) {
     assert(ticksAt(FEATURE_LEVEL) <= 8);
   });
 }
+
+Deno.test("the rest of a slice follows a deadline that a turn has uncovered", () => {
+  const timer = TIMERS["delayed messages"]!;
+  const shard = setUp(FEATURE_LEVEL, timer, [BACKLOG, BACKLOG, 1]);
+  shard.pass(0);
+  // A postponed expiry appears like this, once few enough messages are delayed.
+  const { prototype } = Partition;
+  const real = Object.getOwnPropertyDescriptor(prototype, "firstDeadlineMs")!;
+  const define = (descriptor: PropertyDescriptor): void =>
+    void Object.defineProperty(prototype, "firstDeadlineMs", descriptor);
+  using _ = { [Symbol.dispose]: () => define(real) };
+  define({
+    get(this: Partition) {
+      return this.identity.id === 2 && this.stats().delayed < BACKLOG ? 0 : real.get!.call(this);
+    },
+  });
+  shard.pass(0);
+  // The shares are 3, and the third partition leaves 1 of the slice.
+  assertEquals([1, 2].map((id) => BACKLOG - timer.left(shard, id)), [SLICE + 3, 3 + 1]);
+});
