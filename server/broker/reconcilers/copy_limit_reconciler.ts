@@ -53,7 +53,8 @@ interface Measurement {
   readonly bytesPublished: number;
   /** When the next one may start, in monotonic time. */
   readonly nextAtMs: number;
-  readonly staleAtMs?: number;
+  /** When a full source is measured again, even if its copies have not changed. */
+  readonly staleAtMs: number;
   /** Set if the topic has a tenant, and a queue outside that tenant has the most copies. */
   readonly isForeign?: boolean;
 }
@@ -148,22 +149,18 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const copies = this.#countOf(identity);
     const { bytesPublished } = machine.stats(partitionId)!;
     const transfers = this.#transfersOf(identity);
-    const backlogs = new Counts<string>();
-    for (const { target } of transfers) backlogs.add(target.queue, 1);
-    for (const { source, target, count } of identity.isTopic ? machine.pendingCopies() : []) {
-      if (source.id === partitionId) backlogs.add(target.queue, count);
-    }
-    const reached = identity.isTopic && targetsOf(machine.catalog!.topics, identity.queueName);
-    const isReached = (queue: string): boolean => !reached || reached.has(queue);
-    const isForeign = !!reached && this.#isForeign(identity.queueName, backlogs);
-    const [all, growing] = [
-      partition.capture(),
-      !backlogs.keys().every(isReached) && partition.capture(),
-    ];
-    let bytes = await this.#bytesOf(partsWithCopies(all, transfers, () => true));
-    if (growing) {
-      const growingBytes = await this.#bytesOf(partsWithCopies(growing, transfers, isReached));
-      bytes = Math.max(growingBytes, bytes / UNSUBSCRIBED_FACTOR);
+    const backlogs = this.#backlogsOf(identity, transfers);
+    const unsubscribed = new Set(backlogs.keys())
+      .difference(targetsOf(machine.catalog?.topics, identity.queueName));
+    const isForeign = this.#isForeign(identity.queueName, backlogs);
+    // Both captures precede the first `await`, so that they show the same state.
+    const all = partsWithCopies(partition.capture(), transfers);
+    const growing = unsubscribed.size > 0
+      ? partsWithCopies(partition.capture(), transfers, unsubscribed)
+      : undefined;
+    let bytes = await this.#bytesOf(all);
+    if (growing !== undefined) {
+      bytes = Math.max(await this.#bytesOf(growing), bytes / UNSUBSCRIBED_FACTOR);
     }
     if (term.aborted) return;
     const durationMs = clock.monotonic() - startMs;
@@ -177,6 +174,17 @@ export class CopyLimitReconciler extends Reconciler<number> {
   async #bytesOf(parts: Iterable<SnapshotPart>): Promise<number> {
     const slices = new Slices(this.host.clock);
     return await liveBytesIn(this.shard.store.segments, await gatherLiveSet(parts, slices), slices);
+  }
+
+  /** A topic's pending copies by queue. A queue with `feeds` has no subscriptions, so it gets none. */
+  #backlogsOf({ id, isTopic }: PartitionIdentity, transfers: readonly Transfer[]): Counts<string> {
+    const backlogs = new Counts<string>();
+    if (!isTopic) return backlogs;
+    for (const { target } of transfers) backlogs.add(target.queue, 1);
+    for (const { source, target, count } of this.shard.machine.pendingCopies()) {
+      if (source.id === id) backlogs.add(target.queue, count);
+    }
+    return backlogs;
   }
 
   #isForeign(topic: string, backlogs: Counts<string>): boolean {
@@ -208,18 +216,16 @@ export class CopyLimitReconciler extends Reconciler<number> {
     let last = this.#measurements.get(identity.id);
     if (last === undefined && this.#measurements.size >= this.#pruneAt) this.#prune();
     if (last === undefined || copies === 0) {
-      last = { bytes: 0, copies: 0, bytesPublished, nextAtMs: 0 };
+      last = { bytes: 0, copies: 0, bytesPublished, nextAtMs: 0, staleAtMs: 0 };
       this.#measurements.set(identity.id, last);
     }
     const added = bytesPublished - last.bytesPublished;
     const isUnmeasured = added === 0 && copies > last.copies;
     const isNearLimit = 2 * added >= bytesMax - last.bytes && (added > 0 || copies !== last.copies);
-    const dueAtMs = isUnmeasured || isNearLimit
-      ? last.nextAtMs
-      : last.bytes >= bytesMax
-      ? last.staleAtMs
-      : undefined;
-    if (dueAtMs !== undefined && this.host.clock.monotonic() >= dueAtMs) {
+    const { clock } = this.host;
+    const hasChanged = (isUnmeasured || isNearLimit) && clock.monotonic() >= last.nextAtMs;
+    const isStale = last.bytes >= bytesMax && clock.monotonic() >= last.staleAtMs;
+    if (hasChanged || isStale) {
       this.#due.add(identity.id);
       this.check();
     }
@@ -264,18 +270,20 @@ export class CopyLimitReconciler extends Reconciler<number> {
 function* partsWithCopies(
   parts: Iterable<SnapshotPart>,
   transfers: readonly Transfer[],
-  isCounted: (queue: string) => boolean,
+  omitted: ReadonlySet<string> = new Set(),
 ): Generator<SnapshotPart> {
-  yield { kind: "transfers", transfers: transfers.filter(({ target }) => isCounted(target.queue)) };
+  yield { kind: "transfers", transfers: transfers.filter((one) => !omitted.has(one.target.queue)) };
   for (const part of parts) {
     if (part.kind === "partition") yield { ...part, freshOffset: part.nextOffset };
-    else if (part.kind === "batches" || part.kind === "copies" && isCounted(part.queue)) yield part;
+    else if (part.kind === "batches") yield part;
+    else if (part.kind === "copies" && !omitted.has(part.queue)) yield part;
   }
 }
 
 /** The topics and queues that a topic's messages can reach, whatever the filters. */
-function targetsOf(topics: Topics, topic: string): ReadonlySet<string> {
+function targetsOf(topics: Topics | undefined, topic: string): ReadonlySet<string> {
   const targets = new Set([topic]);
+  if (topics === undefined) return targets;
   // The iterator also yields the targets that are added meanwhile.
   for (const name of targets) {
     const node = topics.topicNode(name);
