@@ -200,8 +200,10 @@ async function identityOf({ certs, key, cas }: PemContents, source: Source): Pro
       }
     };
     const leaf = parse(own)[0]!;
-    const issuers = [...certs, ...cas].filter((one) => one !== own).flatMap(parse);
-    const first = firstToExpire(leaf, issuers, source.isSignedByCa ? [] : cas.flatMap(parse));
+    const intermediates = certs.filter((one) => one !== own).flatMap(parse);
+    const first = source.isSignedByCa
+      ? firstToExpire(leaf, intermediates, cas.flatMap(parse), [])
+      : firstToExpire(leaf, intermediates, [], cas.flatMap(parse));
     const expiry = expiryOf(first, first !== leaf);
     return { cert, key, cas, startsAtMs: leaf.startsAtMs, endsAtMs: leaf.endsAtMs, expiry };
   } catch (error) {

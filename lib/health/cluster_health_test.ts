@@ -217,8 +217,7 @@ Deno.test("a CA that a node depends on counts as its expiry, and a renewal is no
   });
   const leaf = cert("node", "middle", 50);
   const first = (middle: number, root: number, ...clients: number[]) =>
-    firstToExpire(leaf, [
-      ...[1, middle].map((endsAtMs) => cert("middle", "root", endsAtMs)),
+    firstToExpire(leaf, [1, middle].map((endsAtMs) => cert("middle", "root", endsAtMs)), [
       cert("root", "root", root),
       cert("unrelated", "unrelated", 1),
     ], clients.map((endsAtMs) => cert("clients", "clients", endsAtMs))).subject;
@@ -226,6 +225,11 @@ Deno.test("a CA that a node depends on counts as its expiry, and a renewal is no
     [first(60, 70), first(40, 70), first(60, 50), first(60, 70, 1, 40), first(60, 70, 1, 60)],
     ["node", "middle", "root", "clients", "node"],
   );
+  const crossSigned = [cert("middle", "root", 60), cert("root", "old root", 1)];
+  assertEquals(firstToExpire(leaf, crossSigned, [], []), leaf, "Clients may trust the root itself");
+  assertEquals(firstToExpire(leaf, [cert("middle", "root", 40)], [], []).subject, "middle");
+  const own = cert("node", "node", 50);
+  assertEquals(firstToExpire(own, [], [cert("node", "node", 1)], []), own, "It is self-signed");
   const status = { certificateEndsAtMs: NOW_MS + 1, isCaExpiry: true };
   assertMatch(findingsOf(assess({ status }, {}, {}), NOW_MS)[0]!.message, /^A CA .* secure init/);
 });

@@ -26,17 +26,24 @@ export interface Validity {
  * The certificate whose expiry ends a server's connections. Files also hold unrelated and replaced
  * CAs, so only the last to expire counts for each issuer's name, and among the CAs of clients. A CA
  * wins a tie, because a renewal cannot outlast it.
+ *
+ * @param roots The CAs that verify the leaf. If they are unknown, only its direct issuer counts: a
+ *   public CA's chain may continue with an expired cross-signature that clients do not need.
  */
 export function firstToExpire(
   leaf: Validity,
-  issuers: readonly Validity[],
+  intermediates: readonly Validity[],
+  roots: readonly Validity[],
   clientCas: readonly Validity[],
 ): Validity {
   const latest = (all: readonly Validity[]): Validity[] =>
     all.toSorted((a, b) => b.endsAtMs - a.endsAtMs).slice(0, 1);
+  const issuers = [...intermediates, ...roots];
   const chain = new Set([leaf]);
-  for (const { issuer } of chain) {
-    for (const one of latest(issuers.filter(({ subject }) => subject === issuer))) chain.add(one);
+  for (const { subject, issuer } of chain) {
+    if (subject === issuer) break;
+    for (const one of latest(issuers.filter((one) => one.subject === issuer))) chain.add(one);
+    if (roots.length === 0) break;
   }
   return [...chain, ...latest(clientCas)].reduce((a, b) => b.endsAtMs <= a.endsAtMs ? b : a);
 }
