@@ -6,7 +6,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { AUDITED_KINDS, REQUESTS, ROUTINE_KINDS } from "../server/broker/dispatch/request_table.ts";
+import { AUDITED_KINDS, REQUESTS } from "../server/broker/dispatch/request_table.ts";
 import { commands } from "../cli/commands/mod.ts";
 import { type CommandDeclaration, COMMANDS } from "../format/command_table.ts";
 import { LEVEL_VERSIONS } from "../format/feature_level.ts";
@@ -49,13 +49,6 @@ Deno.test("docs/reference/protocol.md has the permission of every request", () =
       : verbs.map((verb) => `\`${verb}\``).join(" or ") || "–";
     assertEquals(documented.get(kind), expected, kind);
   }
-});
-
-Deno.test("docs/reference/fields.md lists exactly the routine requests", () => {
-  const page = Deno.readTextFileSync(new URL("../docs/reference/fields.md", import.meta.url));
-  const [, list] = page.match(/^These actions are always routine:([^]*?)\./m)!;
-  const names = Array.from(list!.matchAll(/`(\w+)`/g), ([, name]) => name);
-  assertEquals(new Set(names), new Set(ROUTINE_KINDS));
 });
 
 Deno.test("docs/reference/fields.md lists exactly the audited requests", () => {

@@ -6,7 +6,7 @@
  * the correlation ID, which a client could reuse to forge the outcome. The reply also reaches the
  * log if the client disconnects.
  *
- * The routine requests of applications are sampled and counted, so that the log does not grow with their work.
+ * Routine requests are sampled and counted, so that the log does not grow with an application's work.
  *
  * @module
  */
@@ -40,8 +40,6 @@ import type { Logger } from "../common/logger.ts";
 export interface AuditHost {
   /** The requests to log. */
   readonly kinds: readonly ClientRequest["kind"][];
-  /** Those that are routine for any target. */
-  readonly routineKinds: ReadonlySet<ClientRequest["kind"]>;
   readonly router: RequestRouter;
   readonly clock: Clock;
   readonly log: Logger;
@@ -207,15 +205,25 @@ export class AuditLog implements RequestRouter {
     this.#routine.endWindow();
   }
 
-  /** Decided on arrival, because a deleted queue is no longer in the catalog. */
+  /**
+   * Whether an application sends a request for each job or channel. Anything that affects a lasting
+   * queue as a whole is never routine. Decided on arrival, because a deleted queue leaves the catalog.
+   */
   #isRoutine(request: ClientRequest): boolean {
-    if (this.#host.routineKinds.has(request.kind)) return true;
-    if (request.kind === "createTemporaryQueue") return true;
-    if (request.kind === "createQueue") {
-      return isReplyQueue(request.name) || request.settings.autoDelete === true;
+    switch (request.kind) {
+      case "cancelJob":
+      case "createTemporaryQueue":
+        return true;
+      case "createQueue":
+        return isReplyQueue(request.name) || request.settings.autoDelete === true;
+      case "deleteQueue":
+        return isReplyQueue(request.name) || this.#host.isTemporary(request.name);
+      case "subscribe":
+      case "unsubscribe":
+        return this.#host.isTemporary(request.subscription.target);
+      default:
+        return false;
     }
-    return request.kind === "deleteQueue" &&
-      (isReplyQueue(request.name) || this.#host.isTemporary(request.name));
   }
 
   readonly #onReply = (link: AuditedLink, reply: ServerReply): void => {

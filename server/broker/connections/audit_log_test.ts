@@ -11,7 +11,7 @@ import { replyQueueOf } from "../../../format/reply_queue.ts";
 import { rejectNotLeader, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
-import { AUDITED_KINDS, ROUTINE_KINDS } from "../dispatch/request_table.ts";
+import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { AuditLog, ORPHAN_MS_MAX, REJECTIONS, ROUTINE } from "./audit_log.ts";
 
 const DELETE = { kind: "deleteQueue", name: "jobs" } as const;
@@ -26,7 +26,6 @@ function setUp() {
   let routed: [ClientLink, Frame];
   const audit = new AuditLog({
     kinds: AUDITED_KINDS,
-    routineKinds: ROUTINE_KINDS,
     isTemporary: (queue) => queue === "mine",
     router: { request: (...call) => routed = call, closed: (link) => closed.push(link) },
     clock,
@@ -133,7 +132,8 @@ Deno.test("routine requests are sampled and counted, and the log level debug has
   const replies = replyQueueOf("a".repeat(32), "ann");
   const requests: readonly ClientRequest[] = [
     { kind: "cancelJob", partitionId: 7, offset: 1, token: 1 },
-    { kind: "subscribe", subscription: { topic: "events", target: "jobs" } },
+    { kind: "subscribe", subscription: { topic: "events", target: "mine" } },
+    { kind: "unsubscribe", subscription: { topic: "events", target: "mine" } },
     { kind: "createTemporaryQueue", name: "mine", settings: {}, sessionId: 1 },
     { kind: "createQueue", name: replies, settings: {}, acceptExisting: true },
     { kind: "createQueue", name: "calls", settings: { autoDelete: true }, acceptExisting: true },
@@ -164,6 +164,34 @@ Deno.test("deletions, administration and unknown outcomes get a line each, howev
     rejectRequest(...send(cancel), "leadershipLost", "", true);
   }
   assertEquals(lines.length, 100);
+});
+
+Deno.test("only single jobs and short-lived queues are routine", () => {
+  const subscription = { topic: "events", target: "jobs" };
+  const requests: readonly ClientRequest[] = [
+    { kind: "subscribe", subscription },
+    { kind: "unsubscribe", subscription },
+    { kind: "cancelBatch", partitionId: 7, offset: 1 },
+    { kind: "pauseSchedule", partitionId: 7, id: "nightly" },
+  ];
+  for (const request of requests) {
+    const { send, lines } = setUp();
+    for (let at = 0; at < 25; at++) respond(...send(request), DONE);
+    assertEquals(lines.length, 25, request.kind);
+  }
+});
+
+Deno.test("the counts of routine requests are bounded, and logged at shutdown", () => {
+  const { audit, send, connect, clock, lines } = setUp();
+  const cancel = { kind: "cancelJob", partitionId: 7, offset: 1, token: 1 } as const;
+  const logged = ROUTINE.callersMax + ROUTINE.perCaller;
+  for (let host = 0; host < logged + 5; host++) {
+    respond(...send(cancel, connect(`${host}:1`)), DONE);
+  }
+  assertEquals(lines.splice(0).length, logged);
+  audit.close();
+  assertEquals(lines.map(({ client, count }) => [client, count]), [["others", 5]]);
+  assertEquals(clock.timerCount, 0);
 });
 
 Deno.test("a line has no secret, and long values are truncated", () => {

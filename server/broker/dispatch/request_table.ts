@@ -56,17 +56,6 @@ const KINDS = Object.keys(REQUESTS) as Kind[];
 /** The requests in the audit log. */
 export const AUDITED_KINDS: readonly Kind[] = KINDS.filter((kind) => REQUESTS[kind].isAudited);
 
-const APPLICATION_VERBS: readonly string[] = ["publish", "consume", "cancel"];
-
-/**
- * The audited requests that an application may send as often as it has jobs: those that need no
- * permission to administer, and delete no data.
- */
-export const ROUTINE_KINDS: ReadonlySet<Kind> = new Set(AUDITED_KINDS.filter((kind) => {
-  const { permission, deletesData } = REQUESTS[kind];
-  return !deletesData && permission.some((verb) => APPLICATION_VERBS.includes(verb));
-}));
-
 /** The requests that the receiving node serves, whether or not it leads their shard. */
 export const LOCAL_KINDS: readonly Kind[] = KINDS.filter((kind) =>
   REQUESTS[kind].servedBy === "node" || REQUESTS[kind].serveReplica !== undefined

@@ -51,8 +51,6 @@ export interface Members<Request = ClientRequest> {
   readonly permission: Permission<Request>;
   /** For a write: whether it is an administrative action, which the audit log records. */
   readonly isAudited: boolean;
-  /** For a write that needs no `manage`: the audit log has every line, as for a purge. */
-  readonly deletesData?: true;
   readonly belowLevel: BelowLevel;
   /** For a read of one partition: it is served in a quarantine too, which rejects all others. */
   readonly readsQuarantined?: true;
@@ -79,7 +77,7 @@ type OnLeader<K extends Kind> =
 
 export type Declaration<K extends Kind> =
   & With<K, "permission">
-  & ("reads" extends Note<K> ? unknown : With<K, "isAudited" | "deletesData">)
+  & ("reads" extends Note<K> ? unknown : With<K, "isAudited">)
   & (K extends NodeKind ? With<K, "servedBy">
     : K extends PackedKind ? With<K, "serveFrame">
     : OnLeader<K> | With<K, "serveReplica">);

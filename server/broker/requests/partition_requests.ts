@@ -61,7 +61,6 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
   removeMessage: {
     permission: ["partition", "cancel", "manage"],
     isAudited: true,
-    deletesData: true,
     serve: (call, request) => call.propose(request),
   },
   promoteMessage: {

@@ -49,7 +49,6 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
   removeSchedule: {
     permission: ["partition", "publish", "manage"],
     isAudited: true,
-    deletesData: true,
     serve: proposeSchedule,
   },
   pauseSchedule: {

@@ -44,7 +44,7 @@ import { Logins } from "../connections/logins.ts";
 import { Relays } from "../connections/relay.ts";
 import type { RelayEnds, RelayHost } from "../connections/relay_host.ts";
 import { RequestHandler, type RequestHost } from "../dispatch/request_handler.ts";
-import { AUDITED_KINDS, ROUTINE_KINDS } from "../dispatch/request_table.ts";
+import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { PING_INTERVAL_MS } from "../peers/outgoing_stream.ts";
 import { type LocalNodeState, NodeStateAnnouncer } from "../peers/node_state_announcer.ts";
 import type { PeerConnections } from "../peers/peer_network.ts";
@@ -291,7 +291,6 @@ export class NodeThread {
     });
     const audit = new AuditLog({
       kinds: AUDITED_KINDS,
-      routineKinds: ROUTINE_KINDS,
       router,
       clock,
       log,
