@@ -71,6 +71,9 @@ export interface CommandDeclaration {
   readonly fields?: { readonly [name: string]: keyof FieldTypes | `${keyof FieldTypes}?` };
 }
 
+/** The first byte of an entry that compaction has trimmed. No command may have this code. */
+export const TRIMMED_ENTRY_CODE = 250;
+
 export const COMMANDS = {
   // Client messages.
 

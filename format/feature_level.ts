@@ -266,6 +266,8 @@ export const FEATURES = {
   evictedBatches: 6,
   /** Partitions share the slices while due work is left over (`ShardTables.advanceTime`). */
   deadlineTurns: 6,
+  /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */
+  trimmedEntries: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -91,7 +91,8 @@ export {
 } from "./check/inspect.ts";
 export type { DamagedLog, SurveyedSegment } from "./log/damaged_log.ts";
 export type { RepairState } from "./shard/repair_state.ts";
-export { IndexSet } from "./segments/index_set.ts";
+export { IndexSet, type PartlyLive } from "./segments/index_set.ts";
+export { lastAtMost } from "./files/search.ts";
 export { Journal } from "./log/journal.ts";
 export type { RepairWork, RewriteSummary } from "./log/log_compactor.ts";
 export type { DiskFullHandler, SegmentedLogOptions } from "./segments/log_options.ts";

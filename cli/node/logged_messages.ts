@@ -20,12 +20,15 @@ import {
 import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import { findFatalDamage } from "../../storage/mod.ts";
 import {
+  commandPartitionId,
   commandTimestampMs,
   decodeMessage,
+  isTrimmed,
   type Message,
   type MessageBounds,
   messageBoundsIn,
   publishCount,
+  trimmedPositions,
 } from "../../lib/wire/mod.ts";
 
 /**
@@ -63,6 +66,7 @@ export interface LoggedMessage extends Message {
 /** The messages that an entry carries for a partition. */
 interface Addition extends Placement {
   readonly partitionId: number;
+  /** The number of messages. A trimmed entry lists their positions. */
   readonly count: number;
 }
 
@@ -164,6 +168,10 @@ function additionOf(
   before: SnapshotBatches,
 ): Addition | undefined {
   const { command, entry } = replayed;
+  if (isTrimmed(entry.data)) {
+    const [partitionId, count] = [commandPartitionId(entry.data), publishCount(entry.data)];
+    return { partitionId, count, ...placementOf(replayed, partitionId, before) };
+  }
   switch (command?.kind) {
     case "publish":
     case "transfer":
@@ -248,7 +256,7 @@ function* messagesOf(
     return state === undefined ? "acked" : isLost ? "unapplied" : state;
   };
   const bounds: MessageBounds = { start: 0, end: 0 };
-  for (let position = 0; position < count; position++) {
+  for (const position of isTrimmed(data) ? trimmedPositions(data) : Array(count).keys()) {
     messageBoundsIn(data, position, bounds);
     const offset = firstOffset === undefined ? null : firstOffset + position;
     yield {

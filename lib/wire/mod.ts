@@ -57,6 +57,7 @@ export * from "./peers/repair_messages.ts";
 export * from "./peers/snapshot_messages.ts";
 export * from "./format/token_hash.ts";
 export * from "./commands/transfer_codec.ts";
+export * from "./commands/trimmed_entry.ts";
 export type { DedupWindowOptions } from "./commands/dedup_window_codec.ts";
 export {
   type PublishCommand,

@@ -346,6 +346,7 @@ function* walkSparse(
     lastIndex,
     lastTerm,
     records: header.records,
+    ...(header.weight !== undefined && { weight: header.weight }),
     bytes: size,
     sparse: true,
     salt: 0,

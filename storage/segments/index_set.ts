@@ -25,6 +25,14 @@ interface Order {
   readonly size: number;
 }
 
+/** The entries of a live set that are needed only in part. The store cannot interpret their data. */
+export interface PartlyLive {
+  /** The sum of the dead fractions of the entries `low <= index < high`, as they were appended. */
+  deadIn(low: number, high: number): number;
+  /** A shorter replacement for an entry's data; `undefined` to keep the data. */
+  trim(index: number, data: Uint8Array): Uint8Array | undefined;
+}
+
 /**
  * Log indexes, in ascending order.
  *
@@ -40,6 +48,8 @@ interface Order {
  * ```
  */
 export class IndexSet {
+  /** Set if compaction may trim some of the entries. */
+  partly: PartlyLive | undefined;
   readonly #chunks = new Map<number, Chunk>();
   /** Rebuilt lazily after a change. */
   #order: Order | undefined;
@@ -64,16 +74,18 @@ export class IndexSet {
     return this.#ordered.size;
   }
 
-  add(index: number): void {
+  /** Returns whether the index is new. */
+  add(index: number): boolean {
     const number = Math.floor(index / CHUNK_BITS);
     const chunk = number === this.#lastNumber ? this.#lastChunk! : this.#chunk(number);
     const bit = index - number * CHUNK_BITS;
     const word = bit >>> 5;
     const mask = 1 << (bit & 31);
-    if ((chunk.words[word]! & mask) !== 0) return;
+    if ((chunk.words[word]! & mask) !== 0) return false;
     chunk.words[word]! |= mask;
     chunk.count++;
     this.#order = undefined;
+    return true;
   }
 
   has(index: number): boolean {
@@ -86,6 +98,11 @@ export class IndexSet {
   /** Counts the indexes `low <= index < high`. */
   countIn(low: number, high: number): number {
     return low >= high ? 0 : this.#countBelow(high) - this.#countBelow(low);
+  }
+
+  /** Like {@linkcode countIn}, but an entry that is needed only in part counts as that fraction. */
+  weightIn(low: number, high: number): number {
+    return this.countIn(low, high) - (this.partly?.deadIn(low, high) ?? 0);
   }
 
   /** The n-th smallest index, counting from 0. */

@@ -9,8 +9,9 @@
  * While disk space is short, a smaller share of dead bytes suffices, if such segments together free
  * enough, and copies that fit on the disk go first.
  *
- * Live bytes are estimated by assuming equal record sizes within each 64 KiB. A wrong estimate
- * costs one copy, after which the segment holds exactly the live records.
+ * Live bytes are estimated by assuming equal record sizes within each 64 KiB, and equal message
+ * sizes within a record that can be trimmed. A wrong estimate costs one copy, after which the
+ * segment holds exactly the live records.
  *
  * @module
  */
@@ -144,13 +145,15 @@ export function estimateLiveBytes(segment: ArchivedSegment, live: IndexSet): num
   const { firstIndex, lastIndex, records, bytes, sparse, places } = segment;
   const count = live.countIn(firstIndex, lastIndex + 1);
   if (count === 0) return 0;
-  if (count === records) return bytes;
-  if (sparse) return bytes * count / records;
+  const weight = live.weightIn(firstIndex, lastIndex + 1);
+  if (weight === records) return bytes;
+  // Comparing with the weight at the last rewrite keeps a segment from being trimmed repeatedly.
+  if (sparse) return bytes * Math.min(count / records, weight / (segment.weight ?? records));
   let liveBytes = 0;
   for (const { nextIndex, position, endIndex, endPosition } of places.ranges(lastIndex, bytes)) {
     // The newest segment may have grown since it was described.
     if (nextIndex > lastIndex) break;
-    const share = live.countIn(nextIndex, endIndex) / (endIndex - nextIndex);
+    const share = live.weightIn(nextIndex, endIndex) / (endIndex - nextIndex);
     liveBytes += share * (endPosition - position);
   }
   return liveBytes;

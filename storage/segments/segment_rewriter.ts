@@ -1,5 +1,6 @@
 /**
- * Copies the live records of several segments into one sparse segment.
+ * Copies the live records of several segments into one sparse segment, and trims those that are
+ * needed only in part.
  *
  * It works in small steps paced by the caller, and reads only the ranges that contain live records.
  * It also repairs a corrupt segment: live records that cannot be read come from another replica.
@@ -11,7 +12,7 @@ import { CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { attempt, isUnreadable } from "../files/failures.ts";
 import type { FileHandle, FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "./index_set.ts";
-import { encodeRecords, readU32, readU64, recordBytes, type RecordEntry } from "../files/record.ts";
+import { encodeRecords, readU32, readU64, recordBytes, RecordEntry } from "../files/record.ts";
 import type { RecordRange } from "./record_index.ts";
 import { readSegment, type SegmentChunk } from "./segment_reader.ts";
 import { type ArchivedSegment, SparseSegmentWriter } from "./sparse_segment.ts";
@@ -74,10 +75,12 @@ export async function rewriteSegments(
       done.push(source);
     }
     const { lastIndex, lastTerm } = done.at(-1)!;
-    result = await writer.finish(lastIndex, lastTerm, async () => {
+    const pause = async (): Promise<void> => {
       await pace(chunkBytes);
       if (cancellation.isStopped()) writer?.abandon();
-    });
+    };
+    const weight = live.weightIn(sources[0]!.firstIndex, lastIndex + 1);
+    result = await writer.finish(lastIndex, lastTerm, pause, weight);
     return result && { sources: done, result, writer };
   } catch (error) {
     // The rewrite can wait for free space. Appends will report the full disk.
@@ -135,7 +138,7 @@ async function copy(
               "no intact copy was found",
             );
           }
-          writer.write(encodeRecords(entries));
+          for (const entry of entries) writer.write(trimmed(entry, live) ?? encodeRecords([entry]));
           found += entries.length;
           lost = lost.slice(entries.length);
         }
@@ -188,9 +191,18 @@ function compact(bytes: Uint8Array, offsets: readonly number[], live: IndexSet):
   let end = 0;
   for (const offset of offsets) {
     if (!live.has(readU64(bytes, offset + 16))) continue;
-    const size = recordBytes(readU32(bytes, offset + 4));
-    if (offset !== end) bytes.copyWithin(end, offset, offset + size);
+    const shorter = live.partly && trimmed(new RecordEntry(bytes, offset), live);
+    const size = shorter?.length ?? recordBytes(readU32(bytes, offset + 4));
+    if (shorter !== undefined) bytes.set(shorter, end);
+    else if (offset !== end) bytes.copyWithin(end, offset, offset + size);
     end += size;
   }
   return bytes.subarray(0, end);
+}
+
+/** A new record with the needed part of an entry; `undefined` if the entry stays as it is. */
+function trimmed(entry: RecordEntry, { partly }: IndexSet): Uint8Array | undefined {
+  const { index, term, kind } = entry;
+  const data = partly?.trim(index, entry.data);
+  return data && encodeRecords([{ index, term, kind, data }]);
 }

@@ -10,7 +10,8 @@
  * 32  u64  term of the entry at the last index
  * 40  u32  record count
  * 44  u32  CRC-32C of all bytes from 64 on
- * 48  u8×12 reserved, 0
+ * 48  f64  weight, or 0 if it equals the record count
+ * 56  u8×4 reserved, 0
  * 60  u32  CRC-32C of bytes 0 to 59
  * 64  records (`record.ts`), in ascending index order; no marks
  * ```
@@ -49,13 +50,15 @@ export interface SparseHeader {
   readonly lastTerm: number;
   readonly records: number;
   readonly crc: number;
+  /** `IndexSet.weightIn()` of its range when it was written. Absent if that is the record count. */
+  readonly weight?: number;
 }
 
 /**
  * Describes a segment for compaction. Usually it precedes the log: a sparse one, or a full one
  * before a sparse one.
  */
-export interface ArchivedSegment {
+export interface ArchivedSegment extends Pick<SparseHeader, "weight"> {
   readonly path: string;
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -84,6 +87,7 @@ function encodeSparseHeader(header: SparseHeader): Uint8Array {
     writeU64(bytes, 32, header.lastTerm);
     writeU32(bytes, 40, header.records);
     writeU32(bytes, 44, header.crc);
+    new DataView(bytes.buffer, bytes.byteOffset).setFloat64(48, header.weight ?? 0, true);
   });
 }
 
@@ -94,6 +98,7 @@ function encodeSparseHeader(header: SparseHeader): Uint8Array {
  */
 export function decodeSparseHeader(bytes: Uint8Array, path: string): SparseHeader | undefined {
   if (segmentVersionOf(bytes, path) !== sparseVersion) return undefined;
+  const weight = new DataView(bytes.buffer, bytes.byteOffset).getFloat64(48, true);
   return {
     shard: readU32(bytes, 12),
     firstIndex: readU64(bytes, 16),
@@ -101,6 +106,7 @@ export function decodeSparseHeader(bytes: Uint8Array, path: string): SparseHeade
     lastTerm: readU64(bytes, 32),
     records: readU32(bytes, 40),
     crc: readU32(bytes, 44),
+    ...(weight > 0 && { weight }),
   };
 }
 
@@ -167,18 +173,20 @@ export class SparseSegmentWriter {
     lastIndex: number,
     lastTerm: number,
     pause: Pause,
+    weight: number = this.#records,
   ): Promise<ArchivedSegment | undefined> {
     const file = this.#file;
     if (file.isClosed) return undefined;
     const firstIndex = this.#firstIndex;
     const records = this.#records;
-    const header = { shard: this.#shard, firstIndex, lastIndex, lastTerm, records, crc: file.crc };
+    const range = { firstIndex, lastIndex, lastTerm, records, ...(weight < records && { weight }) };
+    const header = { shard: this.#shard, ...range, crc: file.crc };
     if (!await file.finish(encodeSparseHeader(header), chunkBytes, pause)) return undefined;
     file.close();
     const { path } = file;
     const { bytes } = this;
     const places = this.#places;
-    return { path, firstIndex, lastIndex, lastTerm, records, bytes, sparse: true, salt: 0, places };
+    return { path, ...range, bytes, sparse: true, salt: 0, places };
   }
 
   /** Renames the file into place, replacing any existing file. The caller syncs the directory. */

@@ -193,8 +193,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     breaks: "a segment that is rewritten keeps every entry with a message that is not acked",
     edits: [{
       file: "server/queue/partition/live_entries.ts",
-      find: "(isFresh || known.next(lastOffset, offset) < offset)",
-      replace: "(isFresh)",
+      find: "= isFresh || known.next(lastOffset, offset) < offset",
+      replace: "= isFresh",
     }],
     foundBy: "cluster",
     needs: ["shortLog"],

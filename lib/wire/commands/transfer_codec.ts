@@ -72,6 +72,7 @@ import {
   publishDetails,
   publishTableOffset,
 } from "./publish_batch.ts";
+import { isTrimmed, trimmedBounds } from "./trimmed_entry.ts";
 import { encodeResultList, readResultList, resultTableBytes } from "./job_results.ts";
 
 const sequenceOffset = commandHeaderBytes + 8;
@@ -216,6 +217,7 @@ export function messageBoundsIn(
   position: number,
   bounds: MessageBounds,
 ): void {
+  if (isTrimmed(command)) return trimmedBounds(command, position, bounds);
   if (command[0] !== COMMANDS.settleAndPublish.code) {
     return messageBounds(command, position, bounds);
   }

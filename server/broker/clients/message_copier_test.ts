@@ -4,9 +4,11 @@ import { PagedEntry } from "../../../storage/mod.ts";
 import {
   DeliverBuilder,
   encodeArriveMessages,
+  isTrimmed,
   PublishArena,
   PublishBatch,
   stampCommand,
+  trimEntry,
 } from "../../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { MessageCopier } from "./message_copier.ts";
@@ -45,5 +47,32 @@ Deno.test("messages that are read in pages equal those from whole entries", asyn
   const log = await rig.open();
   const whole = { borrowEntry: (index: number) => entries[index - 1] };
   assertEquals(copyScattered(log), copyScattered(whole));
+  assert(log.borrowEntry(1) instanceof PagedEntry);
+});
+
+Deno.test("the messages of trimmed entries are read in pages too", async () => {
+  const entries = [1, 2, 3, 4, 5, 6].map((index) => {
+    return { index, term: index, kind: 0, data: commandAt(index) } as const;
+  });
+  // Each entry stays large enough for a block of its own.
+  const read = new Set(Array.from({ length: 60 }, (_, i) => i * 233 % COUNT));
+  const positions = [...Array(COUNT).keys()].filter((at) => read.has(at) || at % 8 > 0);
+  const trimmed = entries.map((one) => ({
+    ...one,
+    data: trimEntry(one.data, positions, 6) ?? one.data,
+  }));
+  const rig = new LogRig({ recentBytesMax: 0, loadedBytesMax: 20_000, readAheadBytes: 4_096 });
+  await rig.append(await rig.open(), trimmed);
+  const log = await rig.open();
+  const expected = copyScattered({ borrowEntry: (index: number) => entries[index - 1] });
+  assertEquals(copyScattered(log), expected);
+  const paged = {
+    borrowEntry: (index: number) => log.borrowEntry(index),
+    entry(index: number) {
+      assert(!isTrimmed(log.entry(index).data), "A trimmed entry was read whole");
+      return log.entry(index);
+    },
+  };
+  assertEquals(copyScattered(paged), expected);
   assert(log.borrowEntry(1) instanceof PagedEntry);
 });

@@ -16,9 +16,11 @@ import { PagedEntry } from "../../../storage/mod.ts";
 import {
   checkpointIn,
   commandHeaderBytes,
+  isTrimmed,
   type MessageBounds,
   messageBoundsIn,
   publishTableOffset,
+  trimmedHeadBytes,
 } from "../../../lib/wire/mod.ts";
 import type { RunningShard } from "./running_shard.ts";
 import { TimeShare } from "./slices.ts";
@@ -90,8 +92,11 @@ export class MessageReader {
 
   /** Returns `undefined` for commands that have their offset table or publish times elsewhere. */
   #readExcerpt(entry: PagedEntry, position: number): Uint8Array | undefined {
-    const head = entry.read(0, Math.min(publishTableOffset + 4 * (position + 1), entry.length));
-    if (head[0] !== COMMANDS.publish.code && head[0] !== COMMANDS.transfer.code) return undefined;
+    let head = entry.read(0, Math.min(publishTableOffset + 4 * (position + 1), entry.length));
+    if (isTrimmed(head)) head = entry.read(0, trimmedHeadBytes(head));
+    else if (head[0] !== COMMANDS.publish.code && head[0] !== COMMANDS.transfer.code) {
+      return undefined;
+    }
     const { bounds } = this;
     messageBoundsIn(head, position, bounds);
     const length = commandHeaderBytes + bounds.end - bounds.start;

@@ -7,7 +7,12 @@
 import { ShardMachine } from "../../queue/mod.ts";
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import { findFatalDamage, findLogEnd, IndexSet } from "../../../storage/mod.ts";
-import type { FailedEntry } from "../../../lib/wire/mod.ts";
+import {
+  commandPartitionId,
+  type FailedEntry,
+  isTrimmed,
+  publishCount,
+} from "../../../lib/wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { messageRuns } from "./later_entries.ts";
 
@@ -90,6 +95,8 @@ export function replayShard(
     if (command?.kind === "createPartition") names.set(command.partitionId, command.queueName);
     if (replay.lostIndex === undefined) {
       if (entry.index > index) ({ index, term } = entry);
+    } else if (isTrimmed(entry.data)) {
+      add(counts, commandPartitionId(entry.data), publishCount(entry.data));
     } else if (command !== undefined) {
       const runs = messageRuns(entry.index, command, entry.data, () => undefined);
       for (const { target, count } of runs) add(counts, target, count);

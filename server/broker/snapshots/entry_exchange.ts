@@ -1,6 +1,7 @@
 /**
  * Exchanges single log entries between the replicas of a shard, to repair corrupt segments. A
  * committed entry has the same bytes on every replica, so any peer that has applied it can send it.
+ * The exception is a trimmed entry, which serves only the states from its snapshot on.
  * A replica that was set aside (`replica_repair.ts`) requests any entry, and proves its identity.
  *
  * @module
@@ -19,6 +20,7 @@ import {
   encodeEntriesResponse,
   type EntriesResponse,
   requestedEntriesMax,
+  trimmedAtIndex,
 } from "../../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -40,6 +42,12 @@ interface Request {
 }
 
 type Filter = (entries: readonly RecordEntry[]) => readonly RecordEntry[];
+
+/** The prefix of the entries that has all messages that the state at `index` needs. */
+export function usableAt(index: number, entries: readonly RecordEntry[]): readonly RecordEntry[] {
+  const end = entries.findIndex(({ data }) => trimmedAtIndex(data) > index);
+  return end < 0 ? entries : entries.slice(0, end);
+}
 
 export class EntryExchange {
   readonly #shard: RunningShard;
@@ -68,7 +76,7 @@ export class EntryExchange {
 
   /** Like `fetch()`, for entries that may be uncommitted. `proven` returns those to accept. */
   fetchAny(indexes: readonly number[], proven: Filter): Promise<readonly RecordEntry[]> {
-    return this.#fetch(indexes, true, proven);
+    return this.#fetch(indexes, true, (entries) => proven(usableAt(0, entries)));
   }
 
   async #fetch(

@@ -14,6 +14,7 @@ import {
 } from "../../../storage/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { Slices } from "../common/slices.ts";
+import { PartlyLiveEntries } from "./partly_live_entries.ts";
 
 /** The live set of a larger snapshot would delay startup noticeably. */
 const AT_ONCE_BYTES_MAX = 1 << 20;
@@ -21,11 +22,19 @@ const AT_ONCE_BYTES_MAX = 1 << 20;
 /** Builds the live set from the parts of a snapshot while they are written. */
 export class LiveSetBuilder {
   readonly set: IndexSet = new IndexSet();
-  readonly #entries = new LiveEntries((index) => this.set.add(index));
+  readonly #partly = new PartlyLiveEntries();
+  readonly #entries = new LiveEntries(
+    (index) => this.set.add(index) || this.#partly.shared.add(index),
+    (index, positions, count) => {
+      this.#partly.add(index, positions, count);
+      this.set.partly = this.#partly;
+    },
+  );
 
   /** Yields the parts unchanged, and records the entries that they reference. */
   *watch(parts: Iterable<SnapshotPart>): Generator<SnapshotPart> {
     for (const part of parts) {
+      if (part.kind === "shard") this.#partly.snapshotIndex = part.appliedIndex;
       this.#entries.take(part);
       yield part;
     }

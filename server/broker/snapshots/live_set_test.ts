@@ -1,7 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { queueSettings, ShardMachine } from "../../queue/mod.ts";
-import { liveSetOf } from "./live_set.ts";
+import { FEATURE_LEVEL, FEATURES } from "../../../format/feature_level.ts";
+import { PublishArena, PublishBatch } from "../../../lib/wire/mod.ts";
+import type { IndexSet } from "../../../storage/mod.ts";
+import { LiveSetBuilder, liveSetOf } from "./live_set.ts";
 
 const settings = queueSettings({ backoffFirstMs: 0 });
 const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
@@ -15,9 +18,9 @@ class Rig {
   #sequence = 0;
 
   constructor(prefetch: number) {
-    this.#apply({ kind: "createPartition", partitionId: 5, ...identity });
-    this.#apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
-    this.#apply({
+    this.apply({ kind: "createPartition", partitionId: 5, ...identity });
+    this.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
+    this.apply({
       kind: "attachConsumer",
       sessionId: 2,
       consumerId: 1,
@@ -30,7 +33,7 @@ class Rig {
   publish(count: number): void {
     const baseSequence = this.#sequence;
     this.#sequence += count;
-    this.#apply({ kind: "publish", sessionId: 2, partitionId: 5, baseSequence, count, bytes: 1 });
+    this.apply({ kind: "publish", sessionId: 2, partitionId: 5, baseSequence, count, bytes: 1 });
     for (let i = 0; i < count; i++) this.messages.push({ entryIndex: this.#index, acked: false });
   }
 
@@ -40,7 +43,7 @@ class Rig {
     const chosen = [...new Set(picks.map((pick) => held[pick % held.length]))]
       .filter((one) => one !== undefined);
     if (chosen.length === 0) return;
-    this.#apply({
+    this.apply({
       kind: "settle",
       sessionId: 2,
       consumerId: 1,
@@ -52,7 +55,7 @@ class Rig {
     if (operation === 0) { for (const { offset } of chosen) this.messages[offset]!.acked = true; }
   }
 
-  #apply(command: Parameters<ShardMachine["apply"]>[1]): void {
+  apply(command: Parameters<ShardMachine["apply"]>[1]): void {
     const index = ++this.#index;
     const reply = this.machine.apply({ index, term: 1, timestampMs: 1_000 + index }, command);
     assert(reply.kind !== "refused");
@@ -80,4 +83,45 @@ Deno.test("liveSetOf() has the entries of all unacked messages", () => {
     }
     assertEquals([...liveSetOf(rig.machine).from(0)], [...live]);
   }));
+});
+
+/** The first 40 messages of a batch are leased, and those up to `acked` are then acked. */
+function liveSetAfterAcks(count: number, acked: number, level: number = FEATURE_LEVEL): IndexSet {
+  const rig = new Rig(40);
+  rig.apply({ kind: "raiseLevel", level });
+  rig.publish(count);
+  rig.apply({ kind: "updatePartition", partitionId: 5, settings, paused: true, revision: 1 });
+  rig.settle(0, Array.from({ length: acked }, (_, at) => at));
+  return liveSetOf(rig.machine);
+}
+
+Deno.test("an entry counts as a fraction once at most a quarter of its messages is needed", () => {
+  assertEquals(liveSetAfterAcks(40, 29).weightIn(0, 100), 1);
+  assertEquals(liveSetAfterAcks(40, 30).weightIn(0, 100), 1 / 4);
+  assertEquals(liveSetAfterAcks(40, 30, FEATURES.trimmedEntries - 1).partly, undefined);
+});
+
+Deno.test("a batch that consumers have not finished stays whole", () => {
+  assertEquals(liveSetAfterAcks(41, 39).partly, undefined);
+});
+
+Deno.test("an entry that a transfer needs too stays whole, in either order of the parts", () => {
+  const rig = new Rig(40);
+  rig.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  rig.publish(40);
+  rig.settle(0, Array.from({ length: 39 }, (_, at) => at));
+  const { entryIndex } = rig.messages[0]!;
+  const transfer = { id: 1, target: { queue: "other", partition: 0 }, entryIndex, position: 3 };
+  const parts = [...rig.machine.capture().parts()];
+  for (const at of [1, parts.length]) {
+    const builder = new LiveSetBuilder();
+    const all = parts.toSpliced(at, 0, { kind: "transfers", transfers: [transfer] });
+    for (const _ of builder.watch(all)) while (builder.step());
+    const batch = new PublishBatch(new PublishArena());
+    for (let i = 0; i < 40; i++) batch.add("body");
+    const data = batch.encodeCommand({ shard: 0, partitionId: 5, sessionId: 2, baseSequence: 0 });
+    assert(liveSetOf(rig.machine).partly!.trim(entryIndex, data) !== undefined);
+    assertEquals(builder.set.partly!.trim(entryIndex, data), undefined);
+    assertEquals(builder.set.weightIn(0, 100), 1);
+  }
 });

@@ -20,7 +20,7 @@ import {
   type StoredSnapshot,
 } from "../../../storage/mod.ts";
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
-import { commandTimestampMs } from "../../../lib/wire/mod.ts";
+import { commandTimestampMs, isTrimmed } from "../../../lib/wire/mod.ts";
 import { applyCommand, ApplyError, decodeEntry } from "./apply_failure.ts";
 import { openMachine } from "./machine_codec.ts";
 
@@ -143,6 +143,7 @@ export class LogReplay {
       const isDoubtful = corrupt !== undefined && located.path === corrupt.path &&
         located.offset !== corrupt.offset + MARK_BYTES;
       if (skipsCorruption && (index > nextIndex || isDoubtful)) this.#lose(nextIndex);
+      if (skipsCorruption && index > known && isTrimmed(data)) this.#lose(index);
       corrupt = undefined;
       nextIndex = Math.max(nextIndex, index + 1);
       const isDue = index > known && index < this.#stopIndex;

@@ -28,7 +28,7 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { findCorruptData, isOutdated } from "./corrupt_data.ts";
-import { EntryExchange } from "./entry_exchange.ts";
+import { EntryExchange, usableAt } from "./entry_exchange.ts";
 
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 60_000;
@@ -45,6 +45,8 @@ interface Damage {
   segment: ArchivedSegment;
   /** The live entry at which the last attempt failed. */
   lostIndex: number | undefined;
+  /** Whether a peer has that entry, trimmed for a newer snapshot. It is not lost then. */
+  awaitsSnapshot?: boolean;
   /** The entries of which no intact copy was found, starting with `lostIndex`. */
   lost: readonly number[];
   /** What needs them; `undefined` while a prompt repair is still possible. */
@@ -228,7 +230,13 @@ export class SegmentRepair {
   async #attempt(damage: Damage, work: Omit<RepairWork, "fetch">): Promise<void> {
     const { id: shard, store } = this.#shard;
     const { segment, lostIndex } = damage;
-    const fetch = (indexes: readonly number[]) => this.#fetch(segment, indexes);
+    const snapshotIndex = store.storedSnapshot!.index;
+    const fetch = async (indexes: readonly number[]): Promise<readonly RecordEntry[]> => {
+      const entries = await this.#fetch(segment, indexes);
+      const usable = usableAt(snapshotIndex, entries);
+      damage.awaitsSnapshot = usable.length < entries.length;
+      return usable;
+    };
     // Do not copy the segment again only to fail at the same entry.
     const isNeeded = lostIndex !== undefined && store.isLive(lostIndex);
     if (isNeeded && (await fetch([lostIndex])).length === 0) return;
@@ -239,6 +247,7 @@ export class SegmentRepair {
     } catch (error) {
       if (!(error instanceof CorruptRecordError)) throw error;
       damage.lostIndex = error.index;
+      if (damage.awaitsSnapshot) return;
       this.#host.log.error("Cannot repair a corrupt segment yet: no other node sent the entry", {
         shard,
         path: segment.path,
@@ -277,7 +286,9 @@ export class SegmentRepair {
     const { segment, lostIndex, foundAtMs } = damage;
     const isEarly = members.others.length > 0 && clock.monotonic() - foundAtMs < CONNECT_MS;
     damage.transfer = undefined;
-    if (lostIndex === undefined || isEarly) return void (damage.data = undefined);
+    if (lostIndex === undefined || isEarly || damage.awaitsSnapshot) {
+      return void (damage.data = undefined);
+    }
     // An older version may have a copy, but cannot send it. Do not advise removing the messages.
     const isOlder = (node: number): boolean =>
       !hasFeature(this.#host.levels.of(node) ?? Infinity, "segmentIndexes");

@@ -19,7 +19,17 @@ import type {
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
 import { entriesOf } from "../../../format/transfer.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { isFeaturePart, logEntriesIn, rulesOf } from "./features.ts";
+
+/** An entry is partly needed if at most this fraction of its messages is, and none is fresh. */
+const PARTLY_SHARE_MAX = 1 / 4;
+
+/**
+ * Receives the ascending positions that a partition needs in an entry. `count` is the number of
+ * offsets up to the next batch that the snapshot lists, so it may exceed the entry's messages.
+ */
+type FoundPartly = (entryIndex: number, positions: readonly number[], count: number) => void;
 
 /** The state collected so far from one partition's snapshot parts. */
 interface PartialPartition {
@@ -37,12 +47,16 @@ interface PartialPartition {
 /** Finds the needed entries. Pass all parts to `take`, and call `step` until it returns `false`. */
 export class LiveEntries {
   readonly #found: (entryIndex: number) => void;
+  readonly #foundPartly: FoundPartly | undefined;
+  /** Set only by the parts of a whole shard, because others do not show all uses of an entry. */
+  #findsPartly = false;
   #current: PartialPartition | undefined;
   /** The pending scans of completely read partitions. */
   #work: Generator<void>[] = [];
 
   /**
    * `found` is called with the index of each needed entry, unordered and possibly more than once.
+   * `foundPartly` follows such a call if only a few of the entry's messages caused it.
    *
    * @example
    * ```ts
@@ -56,8 +70,9 @@ export class LiveEntries {
    * assertEquals(found, []);
    * ```
    */
-  constructor(found: (entryIndex: number) => void) {
+  constructor(found: (entryIndex: number) => void, foundPartly?: FoundPartly) {
     this.#found = found;
+    this.#foundPartly = foundPartly;
   }
 
   take(part: SnapshotPart): void {
@@ -68,6 +83,10 @@ export class LiveEntries {
       return;
     }
     switch (part.kind) {
+      case "shard":
+        this.#findsPartly = this.#foundPartly !== undefined &&
+          hasFeature(part.level ?? 0, "trimmedEntries");
+        return;
       case "partition":
         this.#endPartition();
         this.#current = {
@@ -131,7 +150,7 @@ export class LiveEntries {
   }
 
   /**
-   * Reports each entry of a partition that has a needed message. Yields after every 1,024 batches.
+   * Reports each entry of a partition that has a needed message. Yields after about 1,024 lookups.
    */
   *#search(
     { partition, runs, known, passed }: PartialPartition,
@@ -139,21 +158,35 @@ export class LiveEntries {
     const { freshOffset, nextOffset, gaps = NO_GAPS } = partition;
     let lastOffset = -1;
     let lastIndex = 0;
+    let lookups = 0;
+    const reportPartly = (end: number): void => {
+      const count = end - lastOffset;
+      if (PARTLY_SHARE_MAX * count < 1) return;
+      const positions: number[] = [];
+      for (let at = known.next(lastOffset, end); at < end; at = known.next(at + 1, end)) {
+        lookups++;
+        if (positions.push(at - lastOffset) > PARTLY_SHARE_MAX * count) return;
+      }
+      this.#foundPartly!(lastIndex, positions, count);
+    };
     /** Reports the previous batch if it is needed, and starts the next one at `offset`. */
     const pass = (offset: number, entryIndex: number) => {
       if (lastOffset >= 0) {
         const isFresh =
           nextOutside(gaps, passed, Math.max(lastOffset, freshOffset), offset) < offset;
-        if (isFresh || known.next(lastOffset, offset) < offset) this.#found(lastIndex);
+        const isNeeded = isFresh || known.next(lastOffset, offset) < offset;
+        if (isNeeded) this.#found(lastIndex);
+        if (isNeeded && !isFresh && this.#findsPartly) reportPartly(offset);
       }
       lastOffset = offset;
       lastIndex = entryIndex;
     };
-    let count = 0;
     for (const run of runs) {
       for (const { firstOffset, entryIndex } of batchesIn(run)) {
         pass(firstOffset, entryIndex);
-        if (++count % 1_024 === 0) yield;
+        if (++lookups < 1_024) continue;
+        lookups = 0;
+        yield;
       }
     }
     pass(nextOffset, 0);

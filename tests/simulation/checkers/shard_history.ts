@@ -5,10 +5,25 @@
  * @module
  */
 
-import type { Configuration, Entry, Message, Ready } from "../../../raft/mod.ts";
+import {
+  type Configuration,
+  type Entry,
+  EntryKind,
+  type Message,
+  type Ready,
+} from "../../../raft/mod.ts";
 import { liveSetOf } from "../../../server/broker/snapshots/live_set.ts";
 import { NODE_ID_MAX, nodeOf } from "../../../server/broker/mod.ts";
 import type { Shard } from "../../../server/broker/shard/shard.ts";
+import { COMMANDS } from "../../../format/command_table.ts";
+import {
+  commandHeaderBytes,
+  isTrimmed,
+  messageBoundsIn,
+  publishCount,
+  trimmedAtIndex,
+  trimmedPositions,
+} from "../../../lib/wire/mod.ts";
 import { digestOf } from "../world/digest.ts";
 import type { World } from "../world/world.ts";
 
@@ -26,6 +41,25 @@ interface Applied {
    * term must have the entry.
    */
   readonly committedInTerm: number;
+  /** For a batch that compaction may trim: the digests of its messages. */
+  readonly messages?: readonly number[];
+}
+
+/** Covers a message, and the partition and time in its command's header. */
+function messageDigest(data: Uint8Array, position: number): number {
+  const bounds = { start: 0, end: 0 };
+  messageBoundsIn(data, position, bounds);
+  return digestOf(data.subarray(1, commandHeaderBytes)) +
+    digestOf(data.subarray(bounds.start, bounds.end));
+}
+
+function messageDigests({ kind, data }: Entry): number[] {
+  const isBatch = kind === EntryKind.command &&
+    (data[0] === COMMANDS.publish.code || data[0] === COMMANDS.transfer.code);
+  return Array.from(
+    { length: isBatch ? publishCount(data) : 0 },
+    (_, at) => messageDigest(data, at),
+  );
 }
 
 /** The faults that a node's disk has had. */
@@ -213,18 +247,41 @@ export class ShardHistory {
     }
   }
 
-  /** Checks that every entry with a live message is readable, wherever its record has moved. */
+  /**
+   * Checks that every entry with a live message is readable, wherever its record has moved, and that
+   * a trimmed one has all needed messages, unchanged.
+   */
   checkLiveEntries(node: number, { machine, store }: Shard): void {
+    const trimmed = new Map<number, readonly number[]>();
     for (const index of liveSetOf(machine).from(0)) {
       const { term, data, kind } = store.entry(index);
       const known = this.applied[index];
       if (known?.term === term && known.digest === digestOf(data) + kind) continue;
+      if (known?.term === term && isTrimmed(data)) {
+        const positions = trimmedPositions(data);
+        trimmed.set(index, positions);
+        const isIntact = positions.every((at) => known.messages?.[at] === messageDigest(data, at));
+        if (isIntact && trimmedAtIndex(data) <= store.storedSnapshot!.index) continue;
+      }
       this.#violated(
         "a rewrite preserves entries",
         `node ${node} has another entry ${index} than was applied`,
       );
     }
     this.#world.counters.add("log: live entries checked");
+    if (trimmed.size === 0) return;
+    this.#world.counters.add("log: trimmed entries checked", trimmed.size);
+    const places = [
+      ...machine.readablePartitions().flatMap((partition) => partition.needed(0, Infinity)),
+      ...machine.outbox.lanes.flatMap(({ transfers }) => transfers.values()),
+    ];
+    for (const { entryIndex, position } of places) {
+      if (trimmed.get(entryIndex)?.includes(position) ?? true) continue;
+      this.#violated(
+        "a trimmed entry has every needed message",
+        `node ${node} lacks message ${position} of entry ${entryIndex}`,
+      );
+    }
   }
 
   /** Called when a node restores another node's snapshot. */
@@ -365,7 +422,8 @@ export class ShardHistory {
     log.appliedIndex = index;
     const before = this.applied[index];
     if (before === undefined) {
-      this.applied[index] = { term, digest, committedInTerm: this.#highestTerm };
+      const messages = messageDigests(entry);
+      this.applied[index] = { term, digest, committedInTerm: this.#highestTerm, messages };
       this.#checkDurable(index, term, shard.configuration);
     } else if (before.term !== term || before.digest !== digest) {
       this.#violated(
