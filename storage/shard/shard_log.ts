@@ -249,6 +249,10 @@ export class ShardLog {
     return this.#live;
   }
 
+  get live(): IndexSet | undefined {
+    return this.#live;
+  }
+
   /** Whether the newest snapshot may need an entry. */
   isLive(index: number): boolean {
     return this.#live?.has(index) ?? true;

@@ -599,6 +599,11 @@ export class ShardStore implements LogStorage {
     return this.#current.has(segment);
   }
 
+  /** The entries that the newest snapshot needs, once they are known. */
+  get live(): IndexSet | undefined {
+    return this.#current.live;
+  }
+
   /** Whether the newest snapshot may need an entry. */
   isLive(index: number): boolean {
     return this.#current.isLive(index);

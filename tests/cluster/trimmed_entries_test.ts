@@ -1,4 +1,4 @@
-/** End-to-end tests of a few delayed messages whose batches were otherwise acked. */
+/** End-to-end tests of the disk space of acked messages, and of a few delayed ones among them. */
 
 import { assert, assertEquals } from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
@@ -9,6 +9,7 @@ import type { NodeConfig } from "../../server/broker/common/config.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
 import { liveSetOf } from "../../server/broker/snapshots/live_set.ts";
 import { CorruptRecordError, estimateLiveBytes, readShardRecords } from "../../storage/mod.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const SHARD = "/data/shard-0";
@@ -26,6 +27,7 @@ class Rig implements AsyncDisposable {
   cluster!: TestCluster;
   readonly #shards: Shard[] = [];
   hasInstalledSnapshot = false;
+  snapshots = 0;
 
   static async start(nodes: number, settings: Partial<NodeConfig> = {}): Promise<Rig> {
     const rig = new Rig();
@@ -38,6 +40,7 @@ class Rig implements AsyncDisposable {
         ready() {},
         durable() {},
         applied() {},
+        snapshotTaken: () => void rig.snapshots++,
         restored: () => void (rig.hasInstalledSnapshot = true),
       },
       ...settings,
@@ -250,4 +253,62 @@ Deno.test("a repair takes a peer's trimmed entry only once its own snapshot is a
   const { data } = replica.store.entry(index);
   assert(isTrimmed(data) && trimmedAtIndex(data) <= replica.store.storedSnapshot!.index);
   assertEquals(trimmedPositions(data), [4]);
+});
+
+/** Publishes 15 snapshot intervals. The first `delayedPerBatch` messages of each batch are delayed. */
+async function publishBacklog(client: Client, delayedPerBatch: number): Promise<Job[]> {
+  const delayed: Job[] = [];
+  for (let batch = 0; batch < 30; batch++) {
+    const messages = Array.from({ length: 10 }, (_, at) => ({
+      body: `${batch}/${at}`.padEnd(at < delayedPerBatch ? 10 : 5_000, "."),
+      ...(at < delayedPerBatch && { delayMs: 86_400_000 }),
+    }));
+    const receipts = await client.queue("jobs").publishBatch(messages);
+    for (const [at, { body, delayMs }] of messages.entries()) {
+      if (delayMs) delayed.push({ id: receipts[at]!.id, text: body });
+    }
+  }
+  return delayed;
+}
+
+const BACKLOG_LIMITS = { limits: { snapshotBytes: 100_000 } };
+
+for (const delayedPerBatch of [0, 1]) {
+  Deno.test(`idle nodes free a drained backlog within a minute (${delayedPerBatch} delayed per batch)`, async () => {
+    await using rig = await Rig.start(3, BACKLOG_LIMITS);
+    await using client = await rig.cluster.connect(await rig.cluster.leader());
+    const jobs = await publishBacklog(client, delayedPerBatch);
+    await drain(client);
+    await client.close();
+    await rig.cluster.advance(60_000);
+    const logBytes = () => rig.shards.map(({ store }) => store.logBytes);
+    await until("the space is freed", () => logBytes().every((bytes) => bytes < 200_000));
+    await using after = await rig.cluster.connect(await rig.cluster.leader());
+    await assertDelivers(after, jobs);
+  });
+}
+
+Deno.test("a steady backlog causes no extra snapshot, and a purge frees it even across a restart", async () => {
+  await using rig = await Rig.start(1, BACKLOG_LIMITS);
+  const { cluster } = rig;
+  const change = async (work: (client: Client) => Promise<unknown>): Promise<void> => {
+    await using client = await cluster.connect();
+    await work(client);
+  };
+  await change((client) => publishBacklog(client, 0));
+  await change((client) => client.queue("jobs").publish(new Uint8Array(100_000)));
+  await cluster.advance(1_000);
+  const { snapshots } = rig;
+  for (let round = 0; round < 3; round++) {
+    await change((client) => client.queue("jobs").publish("one more"));
+    await cluster.advance(31_000);
+  }
+  assertEquals(rig.snapshots, snapshots);
+
+  await change((client) => client.queue("jobs").purge());
+  await cluster.stopNode(1);
+  await cluster.startNode(1);
+  await cluster.advance(60_000);
+  await until("the space is freed", () => rig.shards[0]!.store.logBytes < 200_000);
+  assertEquals(rig.snapshots, snapshots + 1);
 });

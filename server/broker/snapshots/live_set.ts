@@ -19,6 +19,12 @@ import { PartlyLiveEntries } from "./partly_live_entries.ts";
 /** The live set of a larger snapshot would delay startup noticeably. */
 const AT_ONCE_BYTES_MAX = 1 << 20;
 
+/** The minimum time from a snapshot, or from a measurement of a backlog, to the next measurement. */
+const BACKLOG_CHECK_MS = 30_000;
+
+/** Measurements of a backlog take at most this fraction of the time. */
+const BACKLOG_TIME_FRACTION_MAX = 1 / 50;
+
 /** Builds the live set from the parts of a snapshot while they are written. */
 export class LiveSetBuilder {
   readonly set: IndexSet = new IndexSet();
@@ -112,4 +118,53 @@ export async function liveBytesIn(
     if (liveBytes > 0) await slices.step();
   }
   return bytes;
+}
+
+/**
+ * Detects that half of the bytes that the snapshot keeps, and at least `bytesMin`, are no longer
+ * needed. Acks and purges add so little to the log that no snapshot might ever free that space.
+ */
+export class EndedBacklog {
+  readonly #store: ShardStore;
+  readonly #clock: Clock;
+  readonly #bytesMin: number;
+  /** The index of the last snapshot whose backlog has ended. */
+  #endedIndex = -1;
+  #measuredIndex = 0;
+  #measureAtMs = 0;
+
+  constructor(store: ShardStore, clock: Clock, bytesMin: number) {
+    this.#store = store;
+    this.#clock = clock;
+    this.#bytesMin = bytesMin;
+  }
+
+  get hasEnded(): boolean {
+    return this.#endedIndex === this.#store.storedSnapshot?.index;
+  }
+
+  /** Starts a measurement if one is due. `snapshotMs` is when the last snapshot began. */
+  check(machine: ShardMachine, snapshotMs: number): Promise<void> | undefined {
+    const { live, storedSnapshot } = this.#store;
+    if (!live?.size || this.#store.logBytes < this.#bytesMin) return;
+    if (machine.appliedIndex <= Math.max(storedSnapshot!.index, this.#measuredIndex)) return;
+    if (this.#clock.monotonic() < Math.max(this.#measureAtMs, snapshotMs + BACKLOG_CHECK_MS)) {
+      return;
+    }
+    [this.#measuredIndex, this.#measureAtMs] = [machine.appliedIndex, Infinity];
+    return this.#measure(storedSnapshot!.index, live, machine.capture().parts());
+  }
+
+  async #measure(index: number, kept: IndexSet, parts: Iterable<SnapshotPart>): Promise<void> {
+    const [startMs, slices] = [this.#clock.monotonic(), new Slices(this.#clock)];
+    const { segments } = this.#store;
+    const keptBytes = await liveBytesIn(segments, kept, slices);
+    const leftBytesMax = Math.min(keptBytes / 2, keptBytes - this.#bytesMin);
+    if (leftBytesMax >= 0) {
+      const leftBytes = await liveBytesIn(segments, await gatherLiveSet(parts, slices), slices);
+      if (leftBytes <= leftBytesMax) this.#endedIndex = index;
+    }
+    const spentMs = this.#clock.monotonic() - startMs;
+    this.#measureAtMs = startMs + Math.max(BACKLOG_CHECK_MS, spentMs / BACKLOG_TIME_FRACTION_MAX);
+  }
 }

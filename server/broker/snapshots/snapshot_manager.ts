@@ -36,7 +36,7 @@ import {
 } from "../../../storage/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { concatBytes } from "../../../lib/wire/mod.ts";
-import { LiveSetBuilder } from "./live_set.ts";
+import { EndedBacklog, LiveSetBuilder } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";
 import type { SegmentRepair } from "./segment_repair.ts";
 import type { SnapshotSpace } from "./snapshot_space.ts";
@@ -130,6 +130,7 @@ export class SnapshotManager {
   readonly #events: SnapshotEvents;
   readonly #space: SnapshotSpace;
   readonly #repair: SegmentRepair | undefined;
+  readonly #backlog: EndedBacklog;
   /** The snapshot at the last update of the index files; `undefined` if segments changed since. */
   #indexedAt: StoredSnapshot | undefined;
   /** The snapshot at the last attempt to write its second copy. */
@@ -185,6 +186,7 @@ export class SnapshotManager {
     this.#clock = clock;
     this.#intervalBytes = intervalBytes;
     this.#events = events;
+    this.#backlog = new EndedBacklog(store, clock, intervalBytes);
   }
 
   /** Counts applied entries toward the next snapshot. */
@@ -229,6 +231,7 @@ export class SnapshotManager {
     const usesTime = isLowOnSpace ||
       isDiskTight && this.#clock.monotonic() - this.#begunMs >= PAUSE_WHEN_LOW_MS;
     const index = this.#raft.appliedIndex;
+    this.#backlog.check(machine, this.#begunMs)?.catch((error) => this.#events.failed(error));
     const repairs = this.#repair?.needsSnapshot(index) ?? false;
     if (!repairs && !this.#isDue(isDiskLow, usesTime) && !this.#raft.lacksSnapshot) return;
     if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
@@ -303,6 +306,7 @@ export class SnapshotManager {
       ? LOG_PER_STATE_WHEN_LOW * stateBytes
       : Math.max(this.#interval, this.#intervalForParts);
     if (this.#bytesApplied >= intervalBytes || this.#isReplayLong) return true;
+    if (this.#backlog.hasEnded) return true;
     if (!usesTime) return this.#space.isEstimateLarge && this.#clock.monotonic() >= this.#extraAtMs;
     const nowMs = this.#clock.monotonic();
     return nowMs - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW ||
