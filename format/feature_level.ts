@@ -268,6 +268,8 @@ export const FEATURES = {
   deadlineTurns: 6,
   /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */
   trimmedEntries: 6,
+  /** No full table or throttle rejects the progress or the checkpoint of a running job (`job_commands.ts`). */
+  reservedSteps: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

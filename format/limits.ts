@@ -87,7 +87,10 @@ export interface MachineLimits {
   readonly topicCopyPages: number;
   /** Cooldowns of one partition. @default {10_000} */
   readonly cooldownsPerPartition: number;
-  /** Jobs with a checkpoint in one partition. @default {1_000_000} */
+  /**
+   * Jobs with a checkpoint in one partition. From feature level 6, the leader paces deliveries near
+   * this number, and only `partitionRows` rejects a checkpoint. @default {1_000_000}
+   */
   readonly checkpointsPerPartition: number;
   /** Schedules of one partition. @default {1_000} */
   readonly schedulesPerPartition: number;

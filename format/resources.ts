@@ -20,6 +20,7 @@ export type Resource =
   | "subscriptions"
   | "jobBatches"
   | "cooldowns"
+  | "checkpoints"
   | "waits"
   | "connections"
   | "channels"

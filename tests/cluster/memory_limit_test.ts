@@ -134,6 +134,12 @@ Deno.test("a consumer gets a lower prefetch if its leases would not fit", async 
   const queue = client.queue("jobs");
   for (let i = 0; i < 20; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
   for await (const _ of queue.consume({ prefetch: 20_000 })) {
+    assertEquals((await queue.info()).leased, 5_000);
+    break;
+  }
+  cluster.residentBytes = 0.95 * memoryLimitBytes;
+  await cluster.advance(500);
+  for await (const _ of queue.consume({ prefetch: 20_000 })) {
     assertEquals((await queue.info()).leased, 1_024);
     break;
   }

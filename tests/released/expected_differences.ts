@@ -19,6 +19,11 @@ export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [{
   test: "results survive a recovery, and a cluster at level 3 rejects their backup",
   error: /the log has feature level 6, and this version supports up to 5/,
   reason: "The test recovers the node's data with the code of 0.6.0, which cannot read level 6",
+}, {
+  file: "tests/cluster/memory_limit_test.ts",
+  test: "a consumer gets a lower prefetch if its leases would not fit",
+  error: /5000[^]*1024/,
+  reason: "The prefetch is now halved until it fits, and 0.6.0 lowered it to the minimum at once",
 }];
 
 /** The line that a test process prints when a difference occurs. */

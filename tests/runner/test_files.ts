@@ -50,6 +50,7 @@ export const SLOW_TESTS: readonly string[] = [
   "server/ports/http/transport/transport_test.ts",
   "tests/cluster/admission_test.ts",
   "tests/cluster/disk_shares_test.ts",
+  "tests/cluster/job_steps_test.ts",
   "tests/cluster/memory_limit_test.ts",
   "tests/cluster/port_buffers_test.ts",
   "tests/cluster/quota_rule_test.ts",

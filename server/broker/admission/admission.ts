@@ -20,8 +20,8 @@ import { type Context, queueOf } from "./context.ts";
 import { pendingBytesOf } from "./memory.ts";
 import { CHECKS, RULES } from "./rules.ts";
 
-/** A partition may always have this many leases, and a consumer this prefetch, so that it drains. */
-const LEASES_MIN = 1_024;
+/** A partition may always have this much in leases, and a consumer this prefetch, so that it drains. */
+const LEASES_BYTES_MIN = 1_024 * ROW_BYTES.lease;
 const PREFETCH_MIN = 16;
 
 /** Reports name owners that use this much, or a thousandth of the budget. */
@@ -199,10 +199,20 @@ export class Admission implements Context {
   /** How many of `count` more messages may be leased. A lease takes more memory than a waiting message. */
   leasesAllowed(partitionId: number, count: number): number {
     const { ready = 0, leased = 0 } = this.shard.machine.stats(partitionId) ?? {};
-    const added = Math.min(count, ready);
-    const isAllowed = leased + added <= LEASES_MIN ||
-      !this.preview({ source: "lease", partitionId, memoryBytes: added * ROW_BYTES.lease });
-    return isAllowed ? count : Math.max(0, LEASES_MIN - leased);
+    const leaseBytes = this.leaseBytes(partitionId);
+    const countMin = Math.max(0, Math.floor(LEASES_BYTES_MIN / leaseBytes) - leased);
+    const fits = (added: number): boolean =>
+      added <= countMin ||
+      !this.preview({ source: "lease", partitionId, memoryBytes: added * leaseBytes });
+    let added = Math.min(count, ready);
+    if (fits(added)) return count;
+    do added >>= 1; while (!fits(added));
+    return Math.max(countMin, added);
+  }
+
+  /** The memory of one lease, with what its job may add. */
+  leaseBytes(partitionId: number): number {
+    return ROW_BYTES.lease + (this.shard.machine.activityOf(partitionId)?.leaseReserveBytes ?? 0);
   }
 
   prefetchAllowed(partitionId: number, prefetch: number): number {

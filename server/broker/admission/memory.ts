@@ -5,7 +5,7 @@
  */
 
 import { batchBytes, ROW_BYTES } from "../../queue/mod.ts";
-import { admitsWhileLow, decideMemory } from "../cluster/decisions.ts";
+import { admitsWhileLow, decideMemory, type Growth } from "../cluster/decisions.ts";
 import type { Demand } from "../common/demand.ts";
 import { headroom, limitOf } from "../common/shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
@@ -70,20 +70,21 @@ export const memory: Check<MemoryMode> = (context, demand, { of, shares }) => {
     return userShortage(context, demand.user ?? "", of, added, shares);
   }
   if (of === "transit") return transitShortage(context, demand, added, shares);
-  const { partitionId } = demand;
+  const { partitionId, source } = demand;
+  const growth = { addedBytes: added, shares, isDivisible: source === "lease" };
   const name = queueOf(context, demand);
   // The state machine rejects a command for a missing partition.
   if (name === "") return undefined;
   if (partitionId === undefined) {
     const { tenants } = host.memory;
     const own = machine.memory.definitionBytesOf(tenants.of(name), tenants);
-    return queueShortage(context, name, own, added, shares, 0, { kind: "definitions" });
+    return queueShortage(context, name, own, growth, 0, { kind: "definitions" });
   }
   // A new partition holds back its messages until all windows have arrived, so they do not count.
   const own = of === "windows"
     ? machine.partition(partitionId)?.dedupBytes ?? 0
     : machine.memory.bytesOf(partitionId);
-  return queueShortage(context, name, own, added, shares, partitionId);
+  return queueShortage(context, name, own, growth, partitionId);
 };
 
 /** @param partitionId 0 if `part` says what grows instead. */
@@ -91,8 +92,7 @@ function queueShortage(
   context: Context,
   name: string,
   own: number,
-  addedBytes: number,
-  shares: number,
+  { addedBytes, shares, isDivisible = false }: Omit<Growth, "usage">,
   partitionId: number,
   part?: Excess["part"],
 ): Shortage | undefined {
@@ -103,7 +103,7 @@ function queueShortage(
   const siblings = tenant === undefined
     ? 0
     : machine.memory.byTenant(memory.tenants)!.useOf(tenant).busyPartitions * shardCount();
-  const decision = decideMemory({ usage, addedBytes, shares }, siblings);
+  const decision = decideMemory({ usage, addedBytes, shares, isDivisible }, siblings);
   if (decision === "admitted") return undefined;
   if (decision === "small" && memory.lendMargin(stateBytesMax, addedBytes)) return undefined;
   const overhead = machine.memory.overheadBytesOf(tenant, memory.tenants, shardCount());
@@ -127,7 +127,7 @@ function transitShortage(
     const waiting = outbox.lanesTo(name).reduce((sum, { transfers }) => sum + transfers.size, 0);
     const own = waiting * ROW_BYTES.transfer;
     const part = { kind: "incoming", count: waiting } as const;
-    const shortage = queueShortage(context, name, own, added, shares, 0, part);
+    const shortage = queueShortage(context, name, own, { addedBytes: added, shares }, 0, part);
     if (shortage === undefined) continue;
     // An ack cannot be divided, so the first one counts as small.
     if (waiting > 0 || !memory.lendMargin(capacity.smallestMemory.stateBytesMax, added)) {

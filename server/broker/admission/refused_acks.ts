@@ -3,7 +3,8 @@
  *
  * A client retries a refused ack only until its timeout. It then nacks the job, or lets the lease
  * expire. Both count as a failure, although the job has succeeded. The leader therefore remembers
- * the leases whose acks it has refused, and ends them with a release instead.
+ * the leases whose acks it has refused, and ends them with a release instead. The same holds for a
+ * refused checkpoint, and for the progress of a sessionless lease.
  *
  * @module
  */
@@ -25,7 +26,11 @@ type Leases = Pick<
   "sessionId" | "consumerId" | "partitionId" | "offsets" | "deliveryCounts"
 >;
 
+type Step = "ack" | "saveCheckpoint" | "reportProgress";
+
 interface RefusedAck {
+  /** The first step that was refused, and has not been admitted since. */
+  readonly step: Step;
   /** Exactly one lease. */
   readonly lease: Leases;
   /** In log time. */
@@ -57,7 +62,7 @@ export class RefusedAcks {
     return [this.#byLease.size, LEASES_MAX];
   }
 
-  add(ack: Leases): void {
+  add(ack: Leases, step: Step = "ack"): void {
     // Older nodes have no release.
     if (!hasFeature(this.#shard.machine.level, "sessionlessLeases")) return;
     const { sessionId, consumerId, partitionId } = ack;
@@ -65,13 +70,15 @@ export class RefusedAcks {
       if (this.#byLease.has(key) || this.#byLease.size >= LEASES_MAX) continue;
       const [offsets, deliveryCounts] = [[ack.offsets[at]!], [ack.deliveryCounts[at]!]];
       const lease = { sessionId, consumerId, partitionId, offsets, deliveryCounts };
-      this.#byLease.set(key, { lease, checkAtMs: 0 });
+      this.#byLease.set(key, { step, lease, checkAtMs: 0 });
     }
   }
 
-  /** Call when an ack that publishes is admitted. If it fails after all, the cause is no shortage. */
-  delete(ack: Leases): void {
-    for (const key of keysOf(ack)) this.#byLease.delete(key);
+  /** Call when a step is admitted. If its job fails after all, the cause is no shortage. */
+  delete(ack: Leases, step: Step = "ack"): void {
+    for (const key of keysOf(ack)) {
+      if (this.#byLease.get(key)?.step === step) this.#byLease.delete(key);
+    }
   }
 
   /** Turns a nack into a release if the acks of all its jobs were refused. Returns other settles unchanged. */

@@ -125,7 +125,8 @@ export const rows: Check = (context, demand) => {
   const { shard: { machine }, host: { memory: { tenants } }, waitsByTenant } = context;
   const name = queueOf(context, demand);
   const tenant = tenants.of(name);
-  const ofTenant = tenant === undefined || resource === "sessions" || resource === "cooldowns"
+  const ofTenant = tenant === undefined || resource === "sessions" || resource === "cooldowns" ||
+      resource === "checkpoints"
     ? undefined
     : resource === "waits"
     ? Math.min(table.used, waitsByTenant.of(tenant))
@@ -133,7 +134,7 @@ export const rows: Check = (context, demand) => {
   const owner = ofTenant === undefined ? undefined : { used: ofTenant, quota: 0, max: Infinity };
   const usage = { capacity, used: table.used, reserved: 0, owner, own };
   // The state machine reports a table of its own that is full.
-  if (table.used >= capacity && resource !== "waits") return undefined;
+  if (table.used >= capacity && resource !== "waits" && source !== "delivery") return undefined;
   if (headroom(usage) > 0) return undefined;
   const limit = Math.floor(limitOf(usage));
   const state: UserState = source === "producer" ? "producers" : "sessions";

@@ -209,7 +209,11 @@ export function describeRowExcess(
     : `it has ${own}, and ${used} of ${capacity} are in use`;
   return {
     problem: `${subject} has reached its share of the shard's ${rows}: ${use}`,
-    fix: resource === "sessions" ? sessionFix(user, state) : `Retry with fewer ${rows}`,
+    fix: resource === "sessions"
+      ? sessionFix(user, state)
+      : resource === "checkpoints"
+      ? "Its deliveries are slow until jobs with a checkpoint have finished, or are purged"
+      : `Retry with fewer ${rows}`,
   };
 }
 

@@ -28,6 +28,8 @@ export interface Growth {
   readonly addedBytes: number;
   /** How many fair shares the partition may fill. A higher number waits later. */
   readonly shares: number;
+  /** Set if the request can be granted in part, as leases can. */
+  readonly isDivisible?: boolean;
 }
 
 /** `small`: the partition is above its share, and is admitted only if the node's margin lasts. */
@@ -35,13 +37,13 @@ export type MemoryDecision = "admitted" | "small" | "refused";
 
 /** @param siblings The number of the tenant's partitions that have messages, in all shards. */
 export function decideMemory(
-  { usage, addedBytes, shares }: Growth,
+  { usage, addedBytes, shares, isDivisible }: Growth,
   siblings: number,
 ): MemoryDecision {
   const { capacity, owner, own } = usage;
   if (addedBytes <= headroom(usage, shares)) return "admitted";
   // Otherwise a batch that is estimated above a small quota would wait forever.
-  if (owner && owner.used < owner.quota / 2) return "admitted";
+  if (owner && !isDivisible && owner.used < owner.quota / 2) return "admitted";
   // Small queues continue beside one that has overshot, so that a pipeline can drain it.
   const isSmall = owner === undefined
     ? own + addedBytes <= SMALL_FRACTION * capacity

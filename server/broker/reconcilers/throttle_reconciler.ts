@@ -185,7 +185,10 @@ export class ThrottleReconciler extends Reconciler<Change> {
   #pace(partitionId: number, allowance: number): number {
     const { machine } = this.shard;
     const activity = machine.activityOf(partitionId);
-    const refusal = activity && this.#admission.admit({ source: "delivery", partitionId });
+    const table = activity?.leaseReserveBytes
+      ? () => machine.memory.rows.checkpoints(partitionId)
+      : undefined;
+    const refusal = activity && this.#admission.admit({ source: "delivery", partitionId, table });
     if (activity === undefined || refusal === undefined) {
       this.#paces.delete(partitionId);
       return Infinity;

@@ -6,6 +6,7 @@
 
 import {
   type FoundJob,
+  hasFeature,
   isPendingJob,
   type LocatedJob,
   type PartitionView,
@@ -16,10 +17,13 @@ import {
   decodeUtf8,
   keyBytesMax,
   type RequestOf,
+  type SettleCommand,
   utf8Length,
 } from "../../../lib/wire/mod.ts";
 import type { jobRequests } from "../../../lib/wire/messages/job_messages.ts";
 import type { Entry } from "../../../raft/mod.ts";
+import { demandOf } from "../admission/commands.ts";
+import type { Demand } from "../common/demand.ts";
 import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import type { Applied } from "../clients/responses.ts";
@@ -194,15 +198,33 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
     return call.reject("invalidArgument", message);
   }
   const { machine, reconcilers: { throttles } } = call.shard;
-  const { partitionId } = request;
-  const demand = machine.throttles.has(partitionId) && throttles.recordDemand(partitionId);
-  if (demand && !call.admit(demand)) return;
-  call.propose(request, (applied) => respondWithStatuses(call, applied));
+  const { partitionId, sessionId } = request;
+  const isOptional = machine.throttles.has(partitionId) &&
+    !hasFeature(machine.level, "reservedSteps");
+  const demand = isOptional ? throttles.recordDemand(partitionId) : undefined;
+  // A consumer resends progress in the background, so a refusal does not fail its job.
+  proposeStep(call, request, sessionId ? { offsets: [], deliveryCounts: [] } : request, demand);
 }
 
 function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
   if (rejectCheckpoint(call, request.value)) return;
-  call.propose(request, (applied) => respondWithStatuses(call, applied));
+  const { offset, deliveryCount } = request;
+  proposeStep(call, request, { offsets: [offset], deliveryCounts: [deliveryCount] });
+}
+
+/** Proposes a step of running jobs. If it is refused, the `jobs` that wait for it lose no attempt. */
+function proposeStep(
+  call: ShardCall,
+  step: RequestOf<"reportProgress" | "saveCheckpoint">,
+  jobs: Pick<SettleCommand, "offsets" | "deliveryCounts">,
+  demand: Demand = demandOf(step, call.shard.machine)!,
+): void {
+  const { refusedAcks } = call.shard;
+  const { kind, sessionId = 0, consumerId, partitionId } = step;
+  const leases = { ...jobs, sessionId, consumerId, partitionId };
+  if (!call.admit(demand)) return refusedAcks.add(leases, kind);
+  if (!refusedAcks.isEmpty) refusedAcks.delete(leases, kind);
+  call.propose(step, (applied) => respondWithStatuses(call, applied));
 }
 
 /** Rejects a request whose checkpoint is invalid, and returns whether it did. */

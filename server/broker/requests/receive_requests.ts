@@ -12,7 +12,6 @@ import {
   jobSettingsOf,
   type PartitionIdentity,
   type Reply,
-  ROW_BYTES,
   SettleOperation,
 } from "../../queue/mod.ts";
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../../lib/wire/mod.ts";
@@ -96,7 +95,7 @@ function leaseNow(
     const refusal = shard.admission.admit({
       source: "lease",
       partitionId,
-      memoryBytes: wanted * ROW_BYTES.lease,
+      memoryBytes: wanted * shard.admission.leaseBytes(partitionId),
     });
     const fix = `Settle received messages first. ${refusal?.fix}`;
     if (refusal !== undefined) {

@@ -126,12 +126,24 @@ export class JobsModel {
     const before = this.#jobs.get(offset)?.status;
     const sizeOf = ({ error = "", progress = "" }) => error.length + progress.length;
     const grows = before === undefined || sizeOf({ ...before, ...change }) > sizeOf(before);
-    if (this.isThrottled && grows && !isFailedDelivery(change.reason)) this.hasSkipped = true;
+    const isRequired = isFailedDelivery(change.reason) ||
+      change.progress !== undefined && this.#shard.level >= 6;
+    if (this.isThrottled && grows && !isRequired) this.hasSkipped = true;
     else this.set(offset, change);
+  }
+
+  #dropProgress(offset: number): void {
+    const job = this.#jobs.get(offset);
+    if (job?.status.progress === undefined) return;
+    delete job.status.progress;
+    if (Object.keys(job.status).length === 0 && job.origin === undefined) this.#jobs.delete(offset);
   }
 
   observe(kind: HistoryEventKind, { offset, detail, deliveryCount }: PartialEvent): void {
     const { nacked, rejected, leaseExpired, sessionTimedOut, purged, dead } = HistoryEventKind;
+    const endsLease = [nacked, rejected, leaseExpired, sessionTimedOut, HistoryEventKind.returned]
+      .some((one) => one === kind);
+    if (endsLease && this.isThrottled && this.#shard.level >= 6) this.#dropProgress(offset);
     if (kind === leaseExpired) this.annotate(offset, { error: "leaseExpired" });
     else if (kind === sessionTimedOut) this.annotate(offset, { error: "sessionTimedOut" });
     else if (kind === nacked || kind === rejected) {

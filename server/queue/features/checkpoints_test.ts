@@ -4,9 +4,9 @@ import type { MachineLimits } from "../../../format/limits.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 
-function withLeases(limits: Partial<MachineLimits> = {}) {
+function withLeases(limits: Partial<MachineLimits> = {}, level = FEATURE_LEVEL) {
   const shard = new JobsShard(limits);
-  shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  shard.apply({ kind: "raiseLevel", level });
   shard.partition(1);
   const sessionId = shard.session();
   shard.attach(sessionId);
@@ -38,9 +38,14 @@ Deno.test("an expired lease saves no checkpoint, and an ack deletes it", () => {
   assertEquals(shard.machine.partition(1)!.checkpoints, undefined);
 });
 
-Deno.test("at checkpointsPerPartition, only the first checkpoint of a job is rejected", () => {
-  const { save } = withLeases({ checkpointsPerPartition: 1 });
+Deno.test("at level 5 and checkpointsPerPartition, only the first checkpoint of a job is rejected", () => {
+  const { save } = withLeases({ checkpointsPerPartition: 1 }, 5);
   assertEquals([save(0, 1), save(1, 1), save(0, 2)], [0, "limitReached", 0]);
+});
+
+Deno.test("a running job saves its checkpoint beyond checkpointsPerPartition", () => {
+  const { save } = withLeases({ checkpointsPerPartition: 1 });
+  assertEquals([save(0, 1), save(1, 1)], [0, 0]);
 });
 
 Deno.test("compaction and repair find the entry of a job's newest checkpoint", () => {

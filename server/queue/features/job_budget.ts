@@ -6,10 +6,15 @@
  */
 
 /** What shares the pool `otherBytes`. Bulk endings, as in a purge, leave space for failures, and those for links. */
-export type JobUse = "bulk" | "failures" | "links";
+export type JobUse = "bulk" | "failures" | "progress" | "links";
 
 /** The limit of each use, as a fraction of `bytesMax`. Below feature level 4, any partition may take it all. */
-const LIMITS: { readonly [Use in JobUse]: number } = { bulk: 1 / 8, failures: 1 / 4, links: 1 / 2 };
+const LIMITS: { readonly [Use in JobUse]: number } = {
+  bulk: 1 / 8,
+  failures: 1 / 4,
+  progress: 1 / 4,
+  links: 1 / 2,
+};
 
 /** A partition may use this multiple of a pool's free bytes: 89% of it alone, and equal parts with others. */
 const SHARE_FACTOR = 8;

@@ -23,6 +23,7 @@ import {
   storedResultsIn,
 } from "../../../format/job_record.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { CopiedRecords } from "./copied_records.ts";
 import { JobBudget, JobBytes, type JobUse } from "./job_budget.ts";
 import type { MessageLabels } from "../../../format/feeds.ts";
@@ -46,6 +47,9 @@ const STEP_MS = 1_000;
 /** The approximate memory use of a note without its text, and of the link to a redriven job. */
 const NOTE_BYTES = 120;
 const LINK_BYTES = 120;
+
+/** The memory that a lease reserves for its job's progress. */
+export const PROGRESS_BYTES: number = NOTE_BYTES + COMMAND_BOUNDS.progressBytesMax;
 
 /** The limit of notes, of links and of custom ids. A `Map` with deletions can throw from 2²³ entries on. */
 const ENTRIES_MAX = 8_000_000;
@@ -261,6 +265,16 @@ export class JobTable implements RecordObserver {
   /** Records the reason of a failed attempt, if it has one. */
   failed(offset: number, error: string | undefined): void {
     if (error !== undefined && error !== "") this.annotate(offset, { error });
+  }
+
+  /** Drops the progress of a job that stays live without a lease, if only that lease had memory for it. */
+  leaseEnded(offset: number): void {
+    const note = this.#notes.get(offset);
+    if (note?.progress === undefined || !hasFeature(this.#shard.level, "reservedSteps")) return;
+    if (this.#fits(0, "failures", undefined)) return;
+    const { progress: _, ...rest } = note;
+    if (Object.keys(rest).length > 0) this.#setNote(offset, rest);
+    else this.#dropNote(offset, note);
   }
 
   /** Records that a job has failed for good, although its dead letter has not left yet. */
@@ -482,6 +496,7 @@ export class JobTable implements RecordObserver {
   }
 
   #fits(bytes: number, use: JobUse, ending: JobEnding | undefined): boolean {
+    if (use === "progress" && hasFeature(this.#shard.level, "reservedSteps")) return true;
     if (this.#hasThrottles) {
       if (this.#notes.size >= ENTRIES_MAX) return false;
       // Without its link, a redriven job would still be reported as failed.

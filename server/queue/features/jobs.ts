@@ -22,9 +22,11 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   release: (jobs) => jobs.close(),
   published: null,
   delivered: null,
-  released: null,
-  failed: (jobs, _, offset, { event, reason }) =>
-    jobs.failed(offset, event === "nacked" || event === "rejected" ? reason : event),
+  released: (jobs, _, offset) => jobs.leaseEnded(offset),
+  failed(jobs, _, offset, { event, reason }) {
+    jobs.leaseEnded(offset);
+    jobs.failed(offset, event === "nacked" || event === "rejected" ? reason : event);
+  },
   parked: (jobs, _, offset, reason) => jobs.parked(offset, reason),
   due: null,
   ending(jobs, { messages }, offset, { job }, { attempts, detail, result }) {

@@ -119,7 +119,7 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
   for (const [at, offset] of offsets.entries()) {
     if (partition.lifecycle.ownership(claimant, offset, deliveryCounts[at]!) !== "held") {
       statuses[at] = partition.lifecycle.lostStatus(offset);
-    } else if (!jobs.annotate(offset, { progress: values[at]! })) hasFit = false;
+    } else if (!jobs.annotate(offset, { progress: values[at]! }, "progress")) hasFit = false;
   }
   tables.resized(partition);
   if (hasFit) return { kind: "settled", statuses };
@@ -144,7 +144,9 @@ export function saveCheckpoint(tables: ShardTables, command: CommandOf<"saveChec
   }
   const checkpoints = features.ensure(CHECKPOINTS);
   const before = checkpoints.get(offset);
-  const countMax = tables.limits.checkpointsPerPartition;
+  const { partitionRows, checkpointsPerPartition } = tables.limits;
+  const isPaced = hasFeature(tables.level, "reservedSteps");
+  const countMax = isPaced ? partitionRows : checkpointsPerPartition;
   if (before === undefined && checkpoints.size >= countMax) {
     return limitReached("jobs with a checkpoint in this partition", countMax);
   }

@@ -493,7 +493,9 @@ export class ShardMachine {
   /** What decides a partition's throttle, beside its memory; `undefined` if it is idle or absent. */
   activityOf(
     partitionId: number,
-  ): Pick<Partition, "delivered" | "leased" | "jobs" | "optionalBytes"> | undefined {
+  ):
+    | Pick<Partition, "delivered" | "leased" | "jobs" | "optionalBytes" | "leaseReserveBytes">
+    | undefined {
     return this.#tables.partitions.findBusy(partitionId);
   }
 

@@ -93,6 +93,17 @@ Deno.test("from feature level 5, progress is charged at once, and only a throttl
   assertEquals([job(0).state, job(0).progress], ["completed", undefined]);
 });
 
+Deno.test("from feature level 6, a throttled job keeps its progress for as long as its lease", () => {
+  const { shard, report, job } = setUp(1_000);
+  shard.apply({ kind: "raiseLevel", level: 6 });
+  shard.apply({ kind: "throttlePartition", partitionId: 1, isThrottled: true });
+  assertEquals(report(0, 900), "settled");
+  shard.restart();
+  assertEquals(job(0).progress?.length, 900);
+  shard.pass(settings.leaseMs);
+  assertEquals(job(0).progress, undefined);
+});
+
 Deno.test("the entry of a result is live until its record expires", () => {
   const { shard, ack } = setUp(1 << 20);
   shard.apply({ kind: "deletePartition", partitionId: 2 });

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
 
@@ -18,6 +19,7 @@ export interface TableUse {
     | "subscriptions"
     | "jobBatches"
     | "cooldowns"
+    | "checkpoints"
     | "waits";
   /** For errors: the rows as a plural, and their owner. */
   readonly rows: string;
@@ -96,6 +98,15 @@ export class TableRows {
     const { partitions, limits } = this.#tables;
     const own = partitions.findBusy(id)?.features.get(COOLDOWNS)?.size ?? 0;
     return this.ofPartition(id, "cooldowns", "cooldowns", own, [own, limits.cooldownsPerPartition]);
+  }
+
+  /** The same for checkpoints. Once a partition has any, each of its leases reserves a row. */
+  checkpoints(id: number): TableUse {
+    const { partitions, limits: { checkpointsPerPartition: capacity } } = this.#tables;
+    const partition = partitions.findBusy(id);
+    const saved = partition?.features.get(CHECKPOINTS)?.size;
+    const own = saved ? saved + partition!.leased : 0;
+    return this.ofPartition(id, "checkpoints", "checkpoints", own, [own, capacity]);
   }
 
   ofPartition(

@@ -18,7 +18,8 @@ import { FAN_OUT } from "../features/fan_out.ts";
 import type { Failure, NewMessages, PublishedBatch } from "../features/feature.ts";
 import { NO_SHARD, type PartitionShard } from "../features/history.ts";
 import { HISTORY } from "../features/history_feature.ts";
-import type { JobTable } from "../features/job_table.ts";
+import { CHECKPOINT_BYTES, CHECKPOINTS } from "../features/checkpoints.ts";
+import { type JobTable, PROGRESS_BYTES } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
 import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
@@ -203,7 +204,14 @@ export class Partition {
   /** The memory to charge to its queue: see `memory_ledger.ts`. */
   get memoryBytes(): number {
     return PARTITION_BYTES + this.consumers.size * CONSUMER_BYTES + this.#messages.memoryBytes +
-      this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
+      this.#ranges.memoryBytes + this.lifecycle.memoryBytes + this.leased * this.leaseReserveBytes;
+  }
+
+  /** What each lease is charged in advance, because its job's progress and checkpoint cannot be refused. */
+  get leaseReserveBytes(): number {
+    if (!hasFeature(this.#shard.level, "reservedSteps")) return 0;
+    return (this.jobs ? PROGRESS_BYTES : 0) +
+      (this.features.get(CHECKPOINTS) ? CHECKPOINT_BYTES : 0);
   }
 
   /** Its memory if it is empty but not idle, for example because it has a history; otherwise 0. */
@@ -235,7 +243,8 @@ export class Partition {
     }
     const { count, leases } = this.#messages;
     add({ consumerBytes: this.consumers.size * CONSUMER_BYTES });
-    if (this.leased > 0) add({ leaseBytes: leases.memoryBytes });
+    const reservedBytes = this.leased * this.leaseReserveBytes;
+    if (this.leased > 0) add({ leaseBytes: leases.memoryBytes + reservedBytes });
     add(count > 0 ? { leaseBytes: Math.floor(rest * this.leased / count) } : { otherBytes: rest });
     return retained;
   }

@@ -74,7 +74,8 @@ export class JobRecordModel {
     for (const message of this.#failed.keys()) this.#failed.set(message, false);
   }
 
-  annotate(message: ModelMessage, change: JobDetails): void {
+  /** @param isReserved Whether the change is stored even under a throttle. */
+  annotate(message: ModelMessage, change: JobDetails, isReserved = false): void {
     const before = this.#details.get(message) ?? {};
     const after = { ...before, ...change };
     const { reason } = change;
@@ -82,8 +83,13 @@ export class JobRecordModel {
       const isOptional = (reason === "expired" || reason === "overflow") && sizeOf(before) === 0;
       this.#failed.set(message, this.isEnabled && !(this.isThrottled && isOptional));
     }
-    if (this.isThrottled && sizeOf(after) > sizeOf(before)) return;
+    if (this.isThrottled && !isReserved && sizeOf(after) > sizeOf(before)) return;
     if (this.isEnabled) this.#details.set(message, after);
+  }
+
+  dropProgress(message: ModelMessage): void {
+    const { progress, ...rest } = this.#details.get(message) ?? {};
+    if (progress !== undefined) this.#details.set(message, rest);
   }
 
   /** Records the reason of a failed attempt. Without one, the previous error stays. */

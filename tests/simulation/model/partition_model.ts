@@ -568,8 +568,19 @@ export class ModelPartition {
 
   /** Releases a message without counting a failure, optionally with a delay. */
   giveBack(message: ModelMessage, delayMs = 0): void {
+    this.leaseEnded(message);
     message.unfailed++;
     this.#comeBack(message, delayMs);
+  }
+
+  /** Whether a lease has memory for its job's progress, which a throttle drops with that lease. */
+  get reservesProgress(): boolean {
+    return this.#host.level >= 6;
+  }
+
+  /** Call before a delivery fails or is released. */
+  leaseEnded(message: ModelMessage): void {
+    if (this.reservesProgress && this.jobs.isThrottled) this.jobs.dropProgress(message);
   }
 
   throttle(isThrottled: boolean, deliveries = Infinity): void {
@@ -584,6 +595,7 @@ export class ModelPartition {
    * the message is dead-lettered only after it has failed alone, as a poison candidate.
    */
   lose(message: ModelMessage, delayMs?: number, error = "leaseExpired"): void {
+    this.leaseEnded(message);
     this.jobs.failed(message, error);
     const { maxDeliveries } = this.settings;
     const isUnclear = this.#host.level >= 1 && maxDeliveries > 1 &&

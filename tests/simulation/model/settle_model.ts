@@ -110,7 +110,11 @@ export class SettleModel {
       }
       if (!ok) this.#host.count("queue: settles too late");
       if (held === undefined) return;
-      if (failures.has(command.operation)) partition.jobs.failed(held, command.reason);
+      const { operation } = command;
+      if (failures.has(operation) || operation === SettleOperation.return) {
+        partition.leaseEnded(held);
+      }
+      if (failures.has(operation)) partition.jobs.failed(held, command.reason);
       if (held.lease === undefined) this.#executeLate(partition, held, command);
       else this.#execute(partition, held, command);
     });
@@ -174,7 +178,9 @@ export class SettleModel {
     const partition = this.#host.partition(entry, command.partitionId);
     for (const [at, progress] of command.values.entries()) {
       const held = holdsOf(partition, command, at);
-      if (held !== undefined) partition.jobs.annotate(held, { progress });
+      if (held !== undefined) {
+        partition.jobs.annotate(held, { progress }, partition.reservesProgress);
+      }
     }
   }
 

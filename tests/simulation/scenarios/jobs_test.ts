@@ -347,3 +347,33 @@ Deno.test("progress that does not fit is sent again, and is not confirmed until 
   await stage.wait(consumer.close());
   await stage.end();
 });
+
+Deno.test("while memory is low, a job has its progress until its delivery ends, in any way", async () => {
+  const { stage, client, queue, publish } = await start({}, 1);
+  for (const body of ["a", "b", "c"]) await publish(body);
+  const jobs = await stage.wait(queue.receive({ max: 3, leaseMs: 10_000 }));
+  for (const node of stage.cluster.nodes) node.isMemoryFull = true;
+  await stage.pass(1_000);
+  const checker = stage.cluster.queueChecker.jobs;
+  const progress = () =>
+    stage.wait(Promise.all(jobs.map(async (job) => {
+      const watch = checker.watch(job);
+      const { state, progress } = await client.job(job.id);
+      checker.observed(watch, { state, progress }, "status");
+      checker.unwatch(watch);
+      return progress;
+    })));
+  for (const job of jobs) {
+    checker.progressing(job, 50);
+    await stage.wait(queue.progress(job.leaseId, 50));
+  }
+  await stage.pass(1_000);
+  await stage.wait(queue.settle([
+    { leaseId: jobs[0]!.leaseId, operation: "nack" },
+    { leaseId: jobs[1]!.leaseId, operation: "release" },
+  ]));
+  assertEquals(await progress(), [undefined, undefined, 50]);
+  await stage.pass(10_000);
+  assertEquals(await progress(), [undefined, undefined, undefined]);
+  await stage.end();
+});
