@@ -63,6 +63,17 @@ Deno.test("finished batches stay while memory is free, and give way to the backl
   assert((await client.queue("backlog").info()).ready > 0);
 });
 
+Deno.test("finished batches give way while the node is low on memory", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const ids = await finishBatches(cluster, client, ["orders"], 150);
+  cluster.residentBytes = 0.95 * SETTINGS.memoryLimitBytes;
+  await cluster.advance(3_000);
+  await assertRejects(() => client.batches.status(ids[0]!), FlowMQError, "not found");
+  assertEquals((await client.batches.status(ids.at(-1)!)).state, "completed");
+});
+
 Deno.test("a completion job can list its members although later batches have been dropped", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
   cluster.ignoreStalls();

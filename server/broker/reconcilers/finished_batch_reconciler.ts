@@ -81,7 +81,6 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
   /** Whether the owner of a partition could add this much memory without waiting. */
   #fitsAgain(partitionId: number, memoryBytes: number): boolean {
     const refusal = this.#admission.preview({ source: "record", partitionId, memoryBytes });
-    // A node that is low on memory also refuses owners within their quotas.
-    return refusal?.resource !== "memory" || refusal.owner.kind === "node";
+    return refusal?.resource !== "memory";
   }
 }
