@@ -6,7 +6,7 @@
 
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import { CLIENTS_MAX, connectionsMax, memoryLimitOf } from "../../server/broker/common/config.ts";
-import { memoryBudgets } from "../../server/broker/common/memory_budgets.ts";
+import { memoryBudgets, shardMemoryWarning } from "../../server/broker/common/memory_budgets.ts";
 import {
   advertisedAddress,
   advertisesDialedAddress,
@@ -258,6 +258,12 @@ async function start(
     }
     logAdvertisedAddress(config, node);
     warnIfFileLimitLow(node.shardCount, runtime, config.log);
+    const lack = shardMemoryWarning(
+      node.shardCount,
+      memoryLimitOf(config, runtime),
+      config.threads,
+    );
+    if (lack !== undefined) config.log?.warn(lack);
     // Compiling the program and replaying the logs leave megabytes of freed memory.
     runtime.giveBackMemory?.();
     return node;

@@ -5,8 +5,13 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../../format/limits.ts";
-import { DEFAULT_SHARDS } from "../../server/broker/common/config.ts";
-import { MEMORY_LIMIT_MIN, memoryBudgets } from "../../server/broker/common/memory_budgets.ts";
+import { DEFAULT_SHARDS, SHARDS_MAX } from "../../server/broker/common/config.ts";
+import {
+  MEMORY_LIMIT_MIN,
+  memoryBudgets,
+  SHARD_BOUNDED_BYTES,
+  shardMemoryWarning,
+} from "../../server/broker/common/memory_budgets.ts";
 
 const BOUNDS = { ...DEFAULT_LIMITS, ...COMMAND_BOUNDS };
 
@@ -15,6 +20,7 @@ const ON_DISK = "Its data stays in the log, and is not in memory";
 const ADMITTED = "Its rows are charged to an owner, whose requests for more wait at its share";
 const GIVES_WAY = "Its rows are charged, and are evicted or left out before new work waits";
 const DRAINS = "Its rows are charged, but always admitted, because they drain a queue";
+const RESERVED = "Its rows are charged when a lease is granted, and leases wait at the share";
 const IN_USERS = "It is a factor of the size of a user";
 
 /** Why a bound need not fit, or else the bytes for each of its units. */
@@ -24,6 +30,7 @@ type Kind =
   | typeof ADMITTED
   | typeof GIVES_WAY
   | typeof DRAINS
+  | typeof RESERVED
   | typeof IN_USERS
   | number;
 
@@ -66,7 +73,6 @@ const KINDS: Record<keyof typeof BOUNDS, Kind> = {
   rememberedBytes: ADMITTED,
   uniqueBytesMax: ADMITTED,
   cooldownsPerPartition: ADMITTED,
-  checkpointsPerPartition: ADMITTED,
   schedulesPerPartition: ADMITTED,
   schedulesPerShard: ADMITTED,
   scheduleTimingLengthMax: ADMITTED,
@@ -80,7 +86,9 @@ const KINDS: Record<keyof typeof BOUNDS, Kind> = {
   batchRecords: GIVES_WAY,
   historyBytes: GIVES_WAY,
   jobRecordBytes: GIVES_WAY,
-  progressBytesMax: GIVES_WAY,
+
+  progressBytesMax: RESERVED,
+  checkpointsPerPartition: RESERVED,
 
   outboxDeadLetters: DRAINS,
   redrivesRunningMax: DRAINS,
@@ -134,4 +142,16 @@ Deno.test("the tables that nothing but a bound limits fit the budget of the smal
   }
   const { stateBytes } = memoryBudgets(MEMORY_LIMIT_MIN);
   assert(DEFAULT_SHARDS * bytes <= stateBytes, `${bytes} bytes per shard, of ${stateBytes}`);
+  assertEquals(SHARD_BOUNDED_BYTES, Math.ceil(bytes / 2 ** 20) * 2 ** 20);
+  assertEquals(shardMemoryWarning(DEFAULT_SHARDS, MEMORY_LIMIT_MIN), undefined);
+});
+
+Deno.test("the warning about too many shards advises the lowest memory limit that ends it", () => {
+  for (const [shards, threads] of [[2, 1], [8, 4], [SHARDS_MAX, 64]] as const) {
+    const warning = shardMemoryWarning(shards, MEMORY_LIMIT_MIN, threads);
+    const mib = Number(/--memory-limit to (\d+)MiB$/.exec(warning!)![1]);
+    assertEquals(shardMemoryWarning(shards, mib * 2 ** 20, threads), undefined);
+    assertEquals(shardMemoryWarning(shards, (mib - 1) * 2 ** 20, threads), warning);
+    assertEquals(shardMemoryWarning(shards, Infinity, threads), undefined);
+  }
 });

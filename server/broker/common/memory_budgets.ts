@@ -54,6 +54,23 @@ export function memoryBudgets(
   return { portBytes, stateBytes: Math.min(stateBytes, heapBytes) };
 }
 
+/** The most that a shard keeps in the tables that only a bound limits (`tests/memory/bounds_test.ts`). */
+export const SHARD_BOUNDED_BYTES: number = 33 << 20;
+
+/** Returns a warning if those tables of all shards would not fit into the budget for state. */
+export function shardMemoryWarning(
+  shards: number,
+  limitBytes: number,
+  threads?: number,
+): string | undefined {
+  const bytes = shards * SHARD_BOUNDED_BYTES;
+  let mib = Math.floor(limitBytes / 2 ** 20);
+  if (memoryBudgets(limitBytes, threads).stateBytes >= bytes) return undefined;
+  while (memoryBudgets(mib * 2 ** 20, threads).stateBytes < bytes) mib++;
+  return `With many users, deleted queues and publishers, the shards (${shards}) can keep ` +
+    `${bytes / 2 ** 20} MiB, more than the memory for queues: raise --memory-limit to ${mib}MiB`;
+}
+
 /** The memory of a node. */
 export interface MemoryUse {
   readonly limitBytes: number;
