@@ -4,8 +4,12 @@
  * @module
  */
 
-import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
-import { formatMany } from "../terminal/format.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../format/feature_level.ts";
+import { DEFAULT_LIMITS as LIMITS } from "../../format/limits.ts";
+import type { QueueReport } from "../../mod.ts";
+import { CLIENTS_MAX } from "../../server/broker/common/config.ts";
+import { PROGRESS_BYTES } from "../../server/queue/features/job_table.ts";
+import { formatCount, formatMany } from "../terminal/format.ts";
 import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.ts";
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
 import { formatNodeIds } from "../../lib/text/counts.ts";
@@ -151,6 +155,78 @@ export function connectionWarnings(
       "The new version may refuse some of them. Raise --memory-limit, or close unused ones " +
       "(flowmq connection ls).";
   });
+}
+
+/** What a running cluster reports about its load. */
+interface Load {
+  readonly health: ClusterHealth;
+  readonly connections: readonly Pick<ConnectionInfo, "nodeId" | "protocol">[];
+  readonly queues: readonly QueueReport[];
+}
+
+type Use = readonly [owner: string, used: number, limit: number];
+
+/** An owner's fair share ends at about this fraction of a limit. */
+const NEAR_FRACTION = 0.9;
+
+/** Warns of the first owner that is near a limit. */
+function near(what: string, fix: string, uses: readonly Use[], format = formatCount): string[] {
+  return uses.filter(([, used, limit]) => used > 0 && used >= NEAR_FRACTION * limit).slice(0, 1)
+    .map(([owner, used, limit]) =>
+      `${owner} would be near its limit on ${what}, with ${format(used)} of ${format(limit)}. ` +
+      `The new version may refuse more. ${fix}.`
+    );
+}
+
+function counted(owners: readonly string[], limit: number): Use[] {
+  return Array.from(Map.groupBy(owners, String), ([owner, { length }]) => [owner, length, limit]);
+}
+
+/**
+ * The warnings for each of this version's limits that can refuse work. A test requires every limit
+ * to have a row here, or a reason for its absence.
+ */
+export function warningsByLimit({ health, connections, queues }: Load): Record<string, string[]> {
+  const nodes = health.nodes.flatMap(({ status }) => status ?? []);
+  const shards = nodes.flatMap((node) => node.shards);
+  const parts = queues.flatMap(({ name, partitions }) => partitions.map((p) => ({ ...p, name })));
+  const ofTenants = (resource: "memory" | "disk"): string[] => {
+    const uses = nodes.flatMap(({ quotas = [] }) => quotas).filter((q) => q.resource === resource)
+      .map(({ policy, used, limit }): Use => [`Policy "${policy}"`, used, limit]);
+    return near(resource, "Drain its queues, or raise its quota and maximum", uses, formatBytes);
+  };
+  const jobs = queues.filter(({ settings }) => settings.resultTtlMs > 0)
+    .reduce((sum, one) => sum + one.leased, 0);
+  const isReserved = shards.some((one) => hasFeature(one.featureLevel ?? 0, "reservedSteps"));
+  const withJobs = nodes.map(({ stateBytes = 0, stateBytesMax = Infinity }): Use => [
+    `With ${formatMany(jobs, "running job")}, the cluster`,
+    stateBytes + jobs * PROGRESS_BYTES,
+    stateBytesMax,
+  ]);
+  const ports = connections.map(({ nodeId, protocol }) => `Node ${nodeId} (${protocol})`);
+  const consumersMax = LIMITS.consumersPerPartition;
+  const consumers = parts.map((one): Use => [`Queue "${one.name}"`, one.consumers, consumersMax]);
+  const consumerCount = queues.reduce((sum, one) => sum + one.consumers, 0);
+  const sessions = shards.map((one): Use => [`Shard ${one.id}`, one.sessions, LIMITS.sessions]);
+  const partitions = counted(parts.map(({ shard }) => `Shard ${shard}`), LIMITS.partitionsPerShard);
+  const lowerPrefetch = "Lower the prefetch of workers, or raise --memory-limit";
+  const fullShare = "A queue is at its share of the disks. Drain it, or enlarge the disks.";
+  const isWaiting = shards.some(({ diskUse }) => diskUse?.isAnyWaiting);
+  return {
+    memory: [...memoryWarnings(health), ...ofTenants("memory")],
+    leaseReserves: isReserved || jobs === 0
+      ? []
+      : near("memory", lowerPrefetch, withJobs, formatBytes),
+    disk: [...ofTenants("disk"), ...isWaiting ? [fullShare] : []],
+    connections: [
+      ...connectionWarnings(health, connections, consumerCount),
+      ...near("connections", "Close unused ones", counted(ports, CLIENTS_MAX)),
+    ],
+    consumers: near("consumers", "Close unused ones", consumers),
+    sessions: near("sessions", "Close unused clients", sessions),
+    queues: near("queues", "Delete unused ones", [["The cluster", queues.length, LIMITS.queues]]),
+    partitions: near("partitions", "Delete unused queues", partitions),
+  };
 }
 
 /** Whether the cluster is too small to stay available while a node restarts. */

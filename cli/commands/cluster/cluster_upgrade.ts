@@ -18,10 +18,10 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import {
-  connectionWarnings,
   isUnavailableDuringRestart,
   memoryWarnings,
   upgradeProblems,
+  warningsByLimit,
 } from "../../messages/upgrade_check.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
@@ -42,21 +42,19 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
   return { health: healthOf(views), versions: versionsOf(views) };
 }
 
-/** Evaluates this version's memory limits against the current load. */
+/** Evaluates this version's limits against the current load. */
 async function limitWarnings(client: Client, health: ClusterHealth): Promise<string[]> {
   // Without a leader, the requests would only time out.
   if (health.leaderless.length > 0) return memoryWarnings(health);
-  const ofConnections = await Promise.all([client.cluster.connections(), client.queueReports()])
-    .then(
-      ([{ connections }, queues]) =>
-        connectionWarnings(
-          health,
-          connections,
-          queues.reduce((sum, one) => sum + one.consumers, 0),
-        ),
-      (error) => [`The memory for connections was not checked: ${messageOf(error)}`],
-    );
-  return [...memoryWarnings(health), ...ofConnections];
+  try {
+    const [{ connections }, queues] = await Promise.all([
+      client.cluster.connections(),
+      client.queueReports(),
+    ]);
+    return Object.values(warningsByLimit({ health, connections, queues })).flat();
+  } catch (error) {
+    return [...memoryWarnings(health), `Only the memory was checked: ${messageOf(error)}`];
+  }
 }
 
 const clusterUpgradeCheck = clusterCommand({
@@ -68,8 +66,8 @@ const clusterUpgradeCheck = clusterCommand({
     "The exit code is 0 if nothing blocks the upgrade to its version, and 1 otherwise.",
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
-    "It also warns if the current queues or connections would exceed the new version's memory " +
-    "limits. Run it under the usual load.",
+    "It also warns if the current load is near the new version's limits on memory, disk space, " +
+    "connections, consumers, sessions, queues or partitions. Run it under the usual load.",
   ],
   positionals: [],
   examples: {
