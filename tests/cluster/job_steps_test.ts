@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, FlowMQError, type Queue } from "../../mod.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const [KIB, MIB] = [1 << 10, 1 << 20];
@@ -215,6 +216,30 @@ Deno.test("a consumer gets only the prefetch whose progress would fit", async ()
   const { leased } = await queue.info();
   await first.ack();
   assert(leased > 100 && leased * VALUE.length < 512 * KIB, `${leased}`);
+});
+
+Deno.test("a backlog that makes publishers wait leaves memory for the leases of its workers", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await createJobs(client, 1);
+  let keys = 0;
+  const message = () => ({ body: "a", unique: `${keys++}`.padEnd(250, "k") });
+  const publisher = (async () => {
+    while (true) {
+      const length = keys < 15_000 ? 1_000 : 100;
+      await queue.publishBatch(Array.from({ length }, message));
+    }
+  })();
+  await until("the publisher waits", async () => {
+    const { shards } = await client.cluster.nodeStatus();
+    return shards[0]!.blocked?.some(({ resource }) => resource === "memory") ?? false;
+  });
+  await assertRejects(() => cluster.fastForward(publisher), FlowMQError, "share of memory");
+  await using consumer = queue.consume({ prefetch: 100 });
+  const first = (await consumer.next()).value!;
+  const { leased } = await queue.info();
+  await first.ack();
+  assertEquals(leased, 100);
 });
 
 Deno.test("near its limit of checkpoints, a partition grants fewer leases, and drains", async () => {

@@ -110,8 +110,8 @@ export const RULES: { readonly [S in Source]: Rule } = {
   producer:     ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    PRODUCERS, SMALL,        NONE,     NONE,  YES]],
   // A long poll, or a wait for a job.
   wait:         ["overloaded",     [NONE,   NONE,    NONE,  DRAINS, USER,      NONE,         NONE,     NONE,  YES]],
-  // The leases of a partition beyond those that it needs to drain.
-  lease:        ["overloaded",     [DRAINS, DRAINS,  NONE,  YES,    QUEUE,     NONE,         NONE,     NONE,  NONE]],
+  // Leases beyond a partition's minimum. With one share, a backlog would leave its workers none.
+  lease:        ["overloaded",     [DRAINS, DRAINS,  NONE,  YES,    QUEUE_X2,  NONE,         NONE,     NONE,  NONE]],
   // Optional data, which is left out (errors) or, below feature level 6, refused (progress).
   record:       ["jobRecordsFull", [NONE,   NONE,    NONE,  YES,    QUEUE,     STATE,        NONE,     NONE,  NONE]],
   // Deliveries that make their partition grow, by retries or checkpoints. They slow down.
