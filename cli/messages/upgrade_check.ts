@@ -173,8 +173,8 @@ const NEAR_FRACTION = 0.9;
 function near(what: string, fix: string, uses: readonly Use[], format = formatCount): string[] {
   return uses.filter(([, used, limit]) => used > 0 && used >= NEAR_FRACTION * limit).slice(0, 1)
     .map(([owner, used, limit]) =>
-      `${owner} would be near its limit on ${what}, with ${format(used)} of ${format(limit)}. ` +
-      `The new version may refuse more. ${fix}.`
+      `${owner} would ${used > limit ? "exceed" : "be near"} its limit on ${what}, ` +
+      `with ${format(used)} of ${format(limit)}. The new version may refuse more. ${fix}.`
     );
 }
 
@@ -193,7 +193,8 @@ export function warningsByLimit({ health, connections, queues }: Load): Record<s
   const ofTenants = (resource: "memory" | "disk"): string[] => {
     const uses = nodes.flatMap(({ quotas = [] }) => quotas).filter((q) => q.resource === resource)
       .map(({ policy, used, limit }): Use => [`Policy "${policy}"`, used, limit]);
-    return near(resource, "Drain its queues, or raise its quota and maximum", uses, formatBytes);
+    const fix = `Drain its queues, or raise --${resource}-quota or --max-${resource}`;
+    return near(resource, fix, uses, formatBytes);
   };
   const jobs = queues.filter(({ settings }) => settings.resultTtlMs > 0)
     .reduce((sum, one) => sum + one.leased, 0);
@@ -220,9 +221,9 @@ export function warningsByLimit({ health, connections, queues }: Load): Record<s
     disk: [...ofTenants("disk"), ...isWaiting ? [fullShare] : []],
     connections: [
       ...connectionWarnings(health, connections, consumerCount),
-      ...near("connections", "Close unused ones", counted(ports, CLIENTS_MAX)),
+      ...near("connections", "Close unused clients", counted(ports, CLIENTS_MAX)),
     ],
-    consumers: near("consumers", "Close unused ones", consumers),
+    consumers: near("consumers", "Close unused consumers", consumers),
     sessions: near("sessions", "Close unused clients", sessions),
     queues: near("queues", "Delete unused ones", [["The cluster", queues.length, LIMITS.queues]]),
     partitions: near("partitions", "Delete unused queues", partitions),

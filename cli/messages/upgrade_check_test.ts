@@ -38,8 +38,9 @@ const runningJobs = { settings: { resultTtlMs: 1 }, leased: 40_000 };
 const LOADS: readonly [row: string, Reports, RegExp][] = [
   ["memory", { node: { stateBytes: 49 * MIB } }, /^Queues use 49/],
   ["memory", quota("memory"), /^Policy "shop" .* memory, with 95.* of 100/],
-  ["leaseReserves", { queue: runningJobs }, /^With 40,000 running jobs.*--memory-limit/],
-  ["disk", quota("disk"), /^Policy "shop" .* disk/],
+  ["leaseReserves", { queue: runningJobs }, /^With 40,000 running jobs.* near .*--memory-limit/],
+  ["leaseReserves", { queue: { ...runningJobs, leased: 45_000 } }, / would exceed its limit /],
+  ["disk", quota("disk"), /^Policy "shop" .* disk.* --disk-quota or --max-disk/],
   ["disk", { shard: { diskUse: { isAnyWaiting: true } } }, /share of the disks/],
   ["connections", { connectionCount: 9_500 }, /^Node 1 .* 9,500 of 10,000/],
   ["consumers", { partition: { consumers: 9_500 } }, /^Queue "a" .* 9,500 of 10,000/],

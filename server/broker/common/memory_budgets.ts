@@ -67,8 +67,8 @@ export function shardMemoryWarning(
   let mib = Math.floor(limitBytes / 2 ** 20);
   if (memoryBudgets(limitBytes, threads).stateBytes >= bytes) return undefined;
   while (memoryBudgets(mib * 2 ** 20, threads).stateBytes < bytes) mib++;
-  return `With many users, deleted queues and publishers, the shards (${shards}) can keep ` +
-    `${bytes / 2 ** 20} MiB, more than the memory for queues: raise --memory-limit to ${mib}MiB`;
+  return `The memory limit is low for the shards (${shards}). Their tables of users, deleted ` +
+    `queues and publishers can grow to ${bytes / 2 ** 20} MiB: raise --memory-limit to ${mib}MiB`;
 }
 
 /** The memory of a node. */
