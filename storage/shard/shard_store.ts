@@ -62,7 +62,7 @@ import {
   type StoredSnapshot,
 } from "./snapshot_file.ts";
 import { finishRenaming, isRenaming } from "./replaced_state.ts";
-import { findSnapshots, type FoundSnapshots } from "./snapshot_files.ts";
+import { findSnapshots, type FoundSnapshots, removeSnapshotsExcept } from "./snapshot_files.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import { StagedShard } from "./staged_shard.ts";
 import type { Trash } from "../segments/trash.ts";
@@ -245,6 +245,11 @@ export class ShardStore implements LogStorage {
       if (known === undefined) await writeShardFile(files, directory, shardFile);
       shardFile = await raiseTail(files, directory, shardFile, log.tailIndex);
       restoredFiles.push(...restoreSnapshot(files, logDirectory, snapshots));
+      // A crash may have left the previous snapshot, whose messages compaction is about to remove.
+      if (index !== undefined && snapshots.damaged.length === 0) {
+        await removeSnapshotsExcept(files, logDirectory, index, log.trash);
+        await log.trash.emptied();
+      }
       const current = new ShardLog(files, logDirectory, logOptions, log, {
         archived: log.archive,
         snapshot: snapshots.newest,

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { writeAll } from "../../lib/runtime/file_system.ts";
 import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import {
   entriesFrom,
@@ -382,6 +383,27 @@ Deno.test("ShardStore.open() finds a valid snapshot after a crash at any point o
     if (done) break;
   }
   assert(seen.size >= 4, [...seen].join(", "));
+});
+
+Deno.test("ShardStore.open() durably removes the older snapshot that a crash left behind", async () => {
+  const rig = new Rig();
+  const store = await rig.filled();
+  await rig.snapshot(store, 10);
+  const snapshots = () => rig.names().filter((name) => name.endsWith(".snap"));
+  // The older one is renamed before that is durable, so a power cut can bring it back.
+  const path = `${directory}/${snapshots()[0]}`;
+  const older = rig.disk.readFile(path).slice();
+  await rig.snapshot(store, 35, 3);
+  await rig.clock.run(store.close());
+  const file = rig.disk.open(path, { write: true, create: true });
+  writeAll(file, older, 0);
+  await rig.clock.run(file.syncData());
+  file.close();
+  await rig.clock.run(rig.disk.syncDirectory(directory));
+
+  await rig.open();
+  rig.disk = rig.disk.crash();
+  assertEquals(snapshots(), ["00000000000000000035.snap"]);
 });
 
 Deno.test("ShardStore.open() ignores a corrupt snapshot if the log suffices", async () => {
