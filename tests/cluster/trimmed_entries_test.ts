@@ -105,10 +105,10 @@ function keepsOnly(count: number): (shard: Shard) => boolean {
   return (shard) => storedBytes(shard) < 1.2 * count * BODY_BYTES;
 }
 
-async function drain(client: Client): Promise<Job[]> {
+async function drain(client: Client, queue = "jobs"): Promise<Job[]> {
   const jobs: Job[] = [];
   const acks: Promise<unknown>[] = [];
-  for await (const delivery of client.queue("jobs").consume({ drain: true, prefetch: 100 })) {
+  for await (const delivery of client.queue(queue).consume({ drain: true, prefetch: 100 })) {
     jobs.push({ id: delivery.id, text: delivery.text() });
     acks.push(delivery.ack());
   }
@@ -208,6 +208,55 @@ Deno.test("log dump, a backup and a move have the messages of trimmed entries", 
 
   await client.queue("jobs").move({ shards: [1] });
   await assertDelivers(client, jobs);
+});
+
+Deno.test("messages of trimmed entries are dead-lettered, redriven and replayed", async () => {
+  await using rig = await Rig.start(1);
+  await using client = await rig.cluster.connect();
+  const jobs = await rig.leaveDelayed(client, 10);
+  const textsOf = (some: readonly Job[]) => some.map(({ text }) => text);
+  await rig.compact(client, keepsOnly(jobs.length));
+  const queue = client.queue("jobs");
+  await client.editQueue("jobs", { historyMs: 86_400_000 });
+
+  for (const { id } of jobs) await client.promoteMessage(id);
+  let at = 0;
+  for await (const delivery of queue.consume({ drain: true })) {
+    await (at++ % 10 !== 4 ? delivery.reject("broken") : delivery.ack());
+  }
+  const rejected = jobs.filter((_, at) => at % 10 !== 4);
+  const acked = jobs.filter((_, at) => at % 10 === 4);
+  await client.createQueue("again");
+  const { cluster } = rig;
+  const isSent = () => rig.shards[0]!.machine.outbox.size === 0;
+  await cluster.advanceUntil("the dead letters have arrived", isSent);
+  assertEquals(await cluster.advanceDuring(queue.redrive({ to: "again" })), rejected.length);
+  await cluster.advanceUntil("the redriven messages have arrived", isSent);
+  assertEquals(textsOf(await drain(client, "again")), textsOf(rejected));
+
+  // Only the history keeps the acked messages while the others are removed.
+  await rig.compact(client, keepsOnly(acked.length));
+  assertEquals((await rig.cluster.advanceDuring(queue.replay({ since: 0 }))).count, acked.length);
+  assertEquals(textsOf(await drain(client)), textsOf(acked));
+});
+
+Deno.test("a pinned state keeps its messages while newer snapshots are taken", async () => {
+  await using rig = await Rig.start(1);
+  await using client = await rig.cluster.connect();
+  const jobs = await rig.leaveDelayed(client, 10);
+  await rig.compact(client, keepsOnly(jobs.length));
+  const shard = rig.shards[0]!;
+  const pin = shard.store.pinSnapshot()!;
+  const bytes = storedBytes(shard);
+  await assertDelivers(client, jobs.filter((_, at) => at % 10 !== 4));
+  const filler = client.queue("filler");
+  for (const end = rig.snapshots + 3; rig.snapshots < end; await rig.cluster.advance(100)) {
+    await filler.publish(new Uint8Array(20_000));
+    await filler.purge();
+  }
+  assertEquals(storedBytes(shard), bytes);
+  pin.release();
+  await rig.compact(client, keepsOnly(BATCHES));
 });
 
 Deno.test("no entry is trimmed while a node of 0.6.0 could read it", async () => {
