@@ -103,6 +103,7 @@ export {
   decodeRecords,
   encodeRecords,
   RecordEntry,
+  recordHeaderBytes,
   recordSpans,
 } from "./files/record.ts";
 export { estimateLiveBytes } from "./segments/rewrite_choice.ts";

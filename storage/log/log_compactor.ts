@@ -288,10 +288,11 @@ export class LogCompactor {
 
   /**
    * Rolls the log if at least `bytesMin` of its newest segment are dead, and that is worth a
-   * rewrite, because only closed segments are compacted. `live` has the needed entries up to
+   * rewrite, because only closed segments are compacted. From `bytesMax` it rolls anyway, so that
+   * further dead entries can be freed without a copy. `live` has the needed entries up to
    * `coveredIndex`.
    */
-  rollIfDead(coveredIndex: number, live: IndexSet, bytesMin: number): boolean {
+  rollIfDead(coveredIndex: number, live: IndexSet, bytesMin: number, bytesMax: number): boolean {
     const newest = this.#log.segments.at(-1);
     if (newest === undefined || this.#isStopped) return false;
     let coveredBytes = 0;
@@ -299,10 +300,9 @@ export class LogCompactor {
       if (endIndex <= coveredIndex + 1) coveredBytes = endPosition;
     }
     const deadBytes = coveredBytes - estimateLiveBytes(newest, live);
-    const worthBytes = Math.max(bytesMin, rollShareMin * this.#options.segmentBytesMax);
-    if (deadBytes < Math.max(worthBytes, Math.min(newest.bytes / 2, this.#gainBytesMin))) {
-      return false;
-    }
+    const worthBytes = Math.max(bytesMin, Math.min(newest.bytes / 2, this.#gainBytesMin));
+    const leastBytes = rollShareMin * this.#options.segmentBytesMax;
+    if (deadBytes < Math.max(leastBytes, Math.min(worthBytes, bytesMax))) return false;
     // Without space for the new file, all later writes would wait for it.
     const hasSpace = this.#files.freeBytes(this.#directory) >= rollFreeBytesMin &&
       this.#files.freeFiles(this.#directory) >= rollFreeFilesMin;

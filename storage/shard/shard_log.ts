@@ -229,9 +229,10 @@ export class ShardLog {
   }
 
   /** See {@linkcode LogCompactor.rollIfDead}. */
-  rollIfDead(bytesMin: number): boolean {
+  rollIfDead(bytesMin: number, bytesMax: number): boolean {
     const live = this.#neededEntries;
-    return live !== undefined && this.compactor.rollIfDead(this.#snapshot!.index, live, bytesMin);
+    return live !== undefined &&
+      this.compactor.rollIfDead(this.#snapshot!.index, live, bytesMin, bytesMax);
   }
 
   /** Like `rewrite()`, for one corrupt segment of {@linkcode coveredSegments}. */

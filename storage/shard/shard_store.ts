@@ -470,14 +470,14 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Closes the newest segment if at least `bytesMin` of it are dead, and that is worth a rewrite.
-   * Resolves when it can be compacted; `undefined` if it stays open.
+   * Closes the newest segment if at least `bytesMin` of it are dead, and that is worth a rewrite, or
+   * if `bytesMax` are. Resolves when it can be compacted; `undefined` if it stays open.
    *
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */
-  rollIfDead(bytesMin: number): Promise<void> | undefined {
+  rollIfDead(bytesMin: number, bytesMax = Infinity): Promise<void> | undefined {
     if (!this.#isWritable) return undefined;
-    return this.#current.rollIfDead(bytesMin) ? this.#joinGroup().promise : undefined;
+    return this.#current.rollIfDead(bytesMin, bytesMax) ? this.#joinGroup().promise : undefined;
   }
 
   /**

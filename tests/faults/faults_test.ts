@@ -4,10 +4,14 @@
  * Skipped, with the reason, if the machine lacks the prerequisites.
  */
 
-import { assertEquals, assertGreater } from "@std/assert";
+import { assert, assertEquals, assertGreater } from "@std/assert";
 import { lockMounts } from "../process/file_lock.ts";
 import { program } from "../process/program.ts";
+import type { Step } from "../tenants/repeat/application.ts";
+import { NATIVE_SAMPLES } from "../tenants/repeat/native_samples.ts";
+import { DISK_BYTES, SmallNode } from "../tenants/repeat/small_disk.ts";
 import { loseUnsyncedMessage } from "./control.ts";
+import { SmallDisk } from "./disks.ts";
 import { fillDisks } from "./full_disk.ts";
 import { cutPower } from "./power_cuts.ts";
 import { mountsUnavailableReason, shimUnavailableReason } from "./requirements.ts";
@@ -110,6 +114,18 @@ faultTest(
     assertGreater(report.confirmed, report.confirmedBefore);
   },
 );
+
+for (const kind of ["settle", "openSession", "purgePartition"] as const) {
+  faultTest(
+    `${kind}, repeated on a small file system, leaves the floor, and the advice frees space`,
+    mountsUnavailableReason,
+    async () => {
+      await using disk = await SmallDisk.make(DISK_BYTES / 1_024);
+      await using node = await SmallNode.start(disk);
+      assert(await node.exhaustFloor(kind, NATIVE_SAMPLES[kind] as Step));
+    },
+  );
+}
 
 faultTest(
   "a node that runs out of inodes behaves as with a full disk",

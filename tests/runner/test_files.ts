@@ -49,6 +49,7 @@ export const SLOW_TESTS: readonly string[] = [
   "server/broker/snapshots/machine_codec_test.ts",
   "server/ports/http/transport/transport_test.ts",
   "tests/cluster/admission_test.ts",
+  "tests/cluster/disk_floor_test.ts",
   "tests/cluster/disk_shares_test.ts",
   "tests/cluster/job_steps_test.ts",
   "tests/cluster/memory_limit_test.ts",
@@ -56,6 +57,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/quota_rule_test.ts",
   "tests/cluster/running_jobs_test.ts",
   "tests/cluster/tenant_shares_test.ts",
+  "tests/tenants/repeat/small_disk_test.ts",
   // These repair, back up or redrive busy clusters.
   "server/broker/recovery/skip_entry_test.ts",
   "server/broker/snapshots/segment_repair_test.ts",

@@ -7,6 +7,7 @@
 
 import { CHECKPOINT_BYTES } from "../../queue/features/checkpoints.ts";
 import { cooldownBytes } from "../../queue/features/cooldowns.ts";
+import { SettleOperation } from "../../../format/commands.ts";
 import { type QueueSettings, textSettingsBytes } from "../../../format/settings.ts";
 import { normalSubscription, subscriptionKey, topicTarget } from "../../../format/topic.ts";
 import { CONSUMER_BYTES } from "../../queue/messages/consumer.ts";
@@ -18,9 +19,9 @@ const FREES = "It frees resources";
 const IN_PLACE = "It changes what is already charged";
 const CONTINUES = "It continues work that was admitted";
 const ADMIN = "Only an admin or the cluster causes it, and its table is bounded";
-const PACKED = "Its proposer admits it, without decoding it";
+const PACKED = "Its proposer admits it: without decoding it, or as part of a move or a restore";
 
-/** An exempt command is admitted even below the floor of free disk space. */
+/** On a nearly full disk, an exempt command draws from an allowance (`floor.ts`). */
 type Exemption = typeof FREES | typeof IN_PLACE | typeof CONTINUES | typeof ADMIN | typeof PACKED;
 
 /** Returns `undefined` for a command that adds nothing, such as a repeated declaration. */
@@ -46,8 +47,8 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(CONTINUES, "finishMembers", "batchAnnounced", "createPartition", "updatePartition"),
   ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
   // Moves and restores check their own space. A closed partition serves nothing until it has moved.
-  ...all(CONTINUES, "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
-  ...all(CONTINUES, "arriveCheckpoint"),
+  ...all(PACKED, "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
+  ...all(PACKED, "arriveCheckpoint"),
   ...all(ADMIN, "endRestoration", "commitRestoration", "recordBackup", "setPolicy", "deletePolicy"),
   ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
   ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
@@ -116,6 +117,24 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
 export function demandOf(command: Command, machine: ShardMachine): Demand | undefined {
   const row = COMMANDS[command.kind] as Exemption | Demands<Command>;
   return typeof row === "string" ? undefined : row(command, machine);
+}
+
+/** A purge, a deletion or a lower setting needs these too. */
+const STEPS_OF_FREEING = new Set<Command["kind"]>(
+  ["tick", "editQueue", "updatePartition", "partitionDone"],
+);
+
+const STEPS_OF_CONSUMING = new Set<Command["kind"]>(
+  ["openSession", "attachSession", "attachConsumer", "controlConsumer", "receive"],
+);
+
+/** What a command needs the last disk space for. Controlling access counts as freeing. */
+export function floorUseOf(command: Command): "frees" | "consumes" | "stores" | "other" {
+  if (STEPS_OF_CONSUMING.has(command.kind)) return "consumes";
+  if (command.kind === "settle" && command.operation !== SettleOperation.ack) return "other";
+  const row = COMMANDS[command.kind];
+  if (row === FREES || row === ADMIN || STEPS_OF_FREEING.has(command.kind)) return "frees";
+  return row === PACKED ? "stores" : "other";
 }
 
 /** The demand of a command that another shard's leader sends. */

@@ -5,7 +5,7 @@
  */
 
 import { decodeSettleAndPublish } from "../../../lib/wire/mod.ts";
-import type { Demand } from "../common/demand.ts";
+import type { Demand, Refusal } from "../common/demand.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
 import { describeFloor, describeLowDisks, excessVerdict } from "./wording.ts";
@@ -35,11 +35,15 @@ export const lowDisk: Check<LowDiskMode> = (context, demand, { leaves }) =>
   leaves === "reserve" ? reserveShortage(context, demand) : floorShortage(context, demand);
 
 /** Refuses if the leader's own disk would fall below its floor. */
-function floorShortage(
-  { shard, host: { disk, nodeId } }: Context,
-  demand: Demand,
-): Shortage | undefined {
-  if (!disk.isBelowFloor(shard.proposalBytes + (demand.bytes ?? 0))) return undefined;
+function floorShortage({ shard, host }: Context, demand: Demand): Shortage | undefined {
+  if (!host.disk.isBelowFloor(shard.proposalBytes + (demand.bytes ?? 0))) return undefined;
+  return floorRefusal(host, describeFloor);
+}
+
+export function floorRefusal(
+  { disk, nodeId }: Context["host"],
+  describe: typeof describeFloor,
+): Refusal {
   return {
     // Every client retries this code, so a brief shortage appears as latency.
     code: "diskFull",
@@ -47,7 +51,7 @@ function floorShortage(
     owner: { kind: "node", name: `${nodeId}` },
     used: disk.logBytes,
     limit: disk.logBytes,
-    ...describeFloor(nodeId, disk.freeBytes),
+    ...describe(nodeId, disk.freeBytes),
   };
 }
 

@@ -144,6 +144,13 @@ export function describeFloor(node: NodeId, freeBytes: number): Sentences {
   };
 }
 
+export function describeLastSpace(node: NodeId, freeBytes: number): Sentences {
+  return {
+    problem: `${describeFloor(node, freeBytes).problem}, and this one must wait for compaction`,
+    fix: "Retry with backoff. Otherwise purge or delete queues, or enlarge the disk",
+  };
+}
+
 export function describeLowMemory(nodes: readonly NodeId[]): Sentences {
   return {
     problem: `The memory of ${listOf(nodes)} is nearly full`,

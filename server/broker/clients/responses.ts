@@ -191,6 +191,7 @@ export function rejectOutcome(
   outcome: Exclude<Outcome, { kind: "applied" }>,
 ): void {
   if (outcome.kind === "notLeader") return rejectNotLeader(link, frame, outcome.leader);
+  if (outcome.kind === "diskFull") return rejectRefused(link, frame, outcome.refusal);
   const message = `Shard ${frame.shard} lost its leader during the request`;
   rejectRequest(link, frame, "leadershipLost", message, true);
 }

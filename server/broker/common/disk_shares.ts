@@ -44,6 +44,11 @@ export function diskFloor(reserveBytes: number): number {
   return FLOOR_FRACTION * Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
 }
 
+/** The free space that only commands that free space may take. */
+export function hardDiskFloor(reserveBytes: number): number {
+  return diskFloor(reserveBytes) / 2;
+}
+
 export function checkpointAllowance({ reserveBytes }: DiskUse): number {
   const secondReserveBytes = Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
   return Math.max(SMALL_DISK_BYTES, ALLOWANCE_FRACTION * secondReserveBytes);

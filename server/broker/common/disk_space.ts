@@ -10,7 +10,8 @@
  *   (`snapshot_manager.ts`).
  * - A node that is not needed for the quorum stops accepting entries before its reserve is used up,
  *   to leave space for the leader's snapshot (`abstention.ts`).
- * - Below the floor, a leader admits only what frees space (`server/broker/admission/disk.ts`).
+ * - Below the floor, a leader admits no new work, and rations the rest
+ *   (`server/broker/admission/floor.ts`).
  * - If another process fills the disk completely, writes wait and are retried. Nothing is lost,
  *   because they have not been acknowledged yet.
  *
@@ -46,6 +47,9 @@ const NEARLY_LOW_FACTOR = 2;
 
 /** The free space is also checked once a thread has used this fraction of it. */
 const RECHECK_FRACTION = 1 / 8;
+
+/** This fraction of the floor is less than an allowance, which compaction must be able to renew. */
+const DEAD_TAIL_FRACTION = 1 / 32;
 
 /** With fewer free inodes, the next snapshot or segment may fail. */
 const FILES_MIN = 16;
@@ -159,6 +163,14 @@ export class DiskSpace {
     return leftBytes < SNAPSHOT_SHARE * reserveBytes;
   }
 
+  /**
+   * The dead bytes that a log may keep at its end. The usual limits grow with the log, and can
+   * exceed the reserve.
+   */
+  get deadTailBytesMax(): number {
+    return this.isScarce(0) ? DEAD_TAIL_FRACTION * diskFloor(this.reserveBytes) : Infinity;
+  }
+
   /** Whether writing `bytes` more would take the last free space, which is kept for freeing space. */
   isBelowFloor(bytes: number): boolean {
     // `stored()` misses entries that are written but not yet applied, which matter on a low disk.
@@ -167,9 +179,12 @@ export class DiskSpace {
   }
 
   get #bytesAboveFloor(): number {
-    const dueBytes = this.#uncheckedBytes + this.#host.unwrittenBytes() +
-      this.#snapshots.claimedBytes;
-    return this.#freeBytes - dueBytes - diskFloor(this.reserveBytes);
+    return this.bytesAfterWrites - this.#snapshots.claimedBytes - diskFloor(this.reserveBytes);
+  }
+
+  /** The free space after the writes of the logs, including those that are pending. */
+  get bytesAfterWrites(): number {
+    return this.#freeBytes - this.#uncheckedBytes - this.#host.unwrittenBytes();
   }
 
   /** How much more can be written before the disk is low. */

@@ -32,6 +32,8 @@ export type Outcome =
   }
   /** Never entered the log: this node is not the leader, or is transferring leadership. */
   | { readonly kind: "notLeader"; readonly leader: NodeId }
+  /** Never entered the log: the last disk space is kept for other commands. */
+  | { readonly kind: "diskFull"; readonly refusal: Refusal }
   /** Entered the log of a leader that was deposed: it may still be applied, or never. */
   | { readonly kind: "leadershipLost" };
 

@@ -518,7 +518,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
       resultBytes,
       resultCount: partition.results?.recordCount ?? 0,
       historyBytes: Math.floor(restBytes * acked / (count || 1)),
-      leaseBytes: Math.floor(restBytes * leased / (count || 1)),
+      // A plain purge keeps the checkpoints of leased jobs too.
+      leaseBytes: Math.floor(
+        (restBytes + partition.storedBytes - resultBytes) * leased / (count || 1),
+      ),
       copyBytes: Math.floor(restBytes * copies / (count || 1)),
     };
   }

@@ -40,7 +40,7 @@ export class Proposals {
   #lastPending: Proposal | undefined;
   #isCongested = false;
   #capacityWaiters: (() => void)[] = [];
-  /** The responses to commands that the quarantine keeps out of the log. */
+  /** The responses to commands that the quarantine or the disk's floor keeps out of the log. */
   readonly rejections: (() => void)[] = [];
 
   /** @param bytesMax The size at which the backlog is full. */

@@ -81,7 +81,7 @@ import { RaftClock } from "../replication/raft_clock.ts";
 import { ReadyWriter } from "./ready_writer.ts";
 import { RefusedAcks } from "../admission/refused_acks.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
-import type { OutcomeCallback, RunningShard } from "../common/running_shard.ts";
+import type { Outcome, OutcomeCallback, RunningShard } from "../common/running_shard.ts";
 import { ShardClients } from "./shard_clients.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { ShardCounters } from "./shard_counters.ts";
@@ -100,6 +100,7 @@ import { applyCommand, ApplyError, decodeEntry } from "../snapshots/apply_failur
 import { haltedState } from "../replication/halted_state.ts";
 import { PollGuard } from "../common/poll_guard.ts";
 import { Admission } from "../admission/admission.ts";
+import { Floor } from "../admission/floor.ts";
 import { TransitBackpressure } from "../cluster/transit_backpressure.ts";
 
 /** A turn yields after applying commands for this long, or once `PollGuard` pauses it. */
@@ -132,6 +133,7 @@ export class Shard implements RunningShard {
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
   readonly admission: Admission;
+  readonly floor: Floor;
   readonly refusedAcks: RefusedAcks = new RefusedAcks(this);
   readonly transit: TransitBackpressure;
   readonly writer: ReadyWriter;
@@ -234,6 +236,7 @@ export class Shard implements RunningShard {
       this.repair,
     );
     this.admission = new Admission(this, host);
+    this.floor = new Floor(this, host);
     this.transit = new TransitBackpressure(this, host.clock);
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
@@ -308,6 +311,7 @@ export class Shard implements RunningShard {
     this.raftClock.idleTicks = 0;
     const { quarantine, level } = this.#machine;
     if (!quarantine.isEmpty && this.#rejectQuarantined(command, done)) return;
+    if (this.#host.disk.isLow && this.#rejectAtFloor(command, done)) return;
     const ended = this.access.proposing(command);
     const releaseDisk = this.admission.holdDisk(command);
     this.#proposals.add(
@@ -331,7 +335,24 @@ export class Shard implements RunningShard {
     // A rejected tick still advances the time.
     if (reply === undefined || !this.#hasBegunTerm || command.kind === "tick") return false;
     const { term, appliedIndex: index } = this.#raft;
-    if (done) this.#proposals.rejections.push(() => done({ kind: "applied", reply, index, term }));
+    return this.#reject({ kind: "applied", reply, index, term }, done);
+  }
+
+  /** Keeps a command from taking the last disk space. Returns whether it is rejected. */
+  #rejectAtFloor(encoded: Uint8Array, done: OutcomeCallback | undefined): boolean {
+    if (!this.#leading || !this.floor.isReachedBy(encoded.length)) return false;
+    const command = decodeCommand(encoded);
+    if (command.kind === "beginTerm") return false;
+    const refusal = this.floor.draw(command, encoded.length, done !== undefined);
+    if (refusal === undefined) return false;
+    if (command.kind === "settle" || command.kind === "settleAndPublish") {
+      this.refusedAcks.add(command);
+    }
+    return this.#reject({ kind: "diskFull", refusal }, done);
+  }
+
+  #reject(outcome: Outcome, done: OutcomeCallback | undefined): true {
+    if (done) this.#proposals.rejections.push(() => done(outcome));
     this.#host.busy();
     return true;
   }

@@ -195,8 +195,8 @@ export class ShardClients {
   #detach(attachment: Attachment): void {
     this.#shard.proposeCommand({ kind: "detachSession", ...attachment }, ({ kind }) => {
       // A leader rejects proposals during a leadership transfer, and stays leader if the transfer
-      // fails. A new leader starts with all sessions detached.
-      if (kind === "notLeader" && this.#shard.leading) this.#toDetach.push(attachment);
+      // fails. It also does on a full disk. A new leader starts with all sessions detached.
+      if (kind !== "applied" && this.#shard.leading) this.#toDetach.push(attachment);
     });
   }
 }

@@ -94,6 +94,7 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
       longPolls: shard.clients.longPolls.use,
       jobWaiters: shard.clients.jobWaiters.use,
       refusedAcks: shard.refusedAcks.use,
+      diskAllowances: shard.floor.use,
     },
     logCacheBytes: shard.store.memoryBytes,
     scrub: {

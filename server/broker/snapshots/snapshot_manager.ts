@@ -443,7 +443,10 @@ export class SnapshotManager {
   #freeActiveAndSpares(): void {
     this.#store.removeSpares();
     // Not awaited: on a full disk, the log's writes may be waiting for this loop.
-    this.#store.rollIfDead(TAIL_SHARE_WHEN_SHORT * this.#store.logBytes)
+    this.#store.rollIfDead(
+      TAIL_SHARE_WHEN_SHORT * this.#store.logBytes,
+      this.#space.deadTailBytesMax,
+    )
       ?.then(() => this.reclaim()).catch((error) => this.#events.failed(error));
   }
 
@@ -490,6 +493,7 @@ export class SnapshotManager {
       keptBytesMax: Math.min(
         FOLLOWER_INTERVALS_MAX * this.#interval,
         this.#isShort ? TAIL_SHARE_WHEN_SHORT * this.#store.logBytes : Infinity,
+        this.#space.deadTailBytesMax,
       ),
       isShortOfSpace: this.#isShort,
       isOver: () => this.#reclaimAgain || this.#repair?.isDue === true,

@@ -11,9 +11,11 @@ const lastIndex = 200;
 
 const eagerClock = { ...denoClock, setTimeout: (run: () => void) => (queueMicrotask(run), 0) };
 
+const DISK = { check() {}, deadTailBytesMax: Infinity };
+
 function ampleSpace(): SnapshotSpace {
   const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
-  const disk = { check() {}, freeBytes: Infinity, writableBytes: Infinity, snapshots };
+  const disk = { ...DISK, freeBytes: Infinity, writableBytes: Infinity, snapshots };
   return new SnapshotSpace(
     { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => 0 },
     0,
@@ -209,7 +211,7 @@ Deno.test("a tight disk gets a large snapshot as soon as much of the log is dead
     beginSnapshot: () => begun++,
   } as unknown as ShardStore;
   const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
-  const disk = { check() {}, freeBytes: 350e6, writableBytes: 70e6, snapshots };
+  const disk = { ...DISK, freeBytes: 350e6, writableBytes: 70e6, snapshots };
   const space = new SnapshotSpace(
     { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => deadBytes },
     200e6,
@@ -231,7 +233,7 @@ Deno.test("a tight disk gets a large snapshot as soon as much of the log is dead
 Deno.test("a low disk is compacted again only after its free space has grown", async () => {
   let nowMs = 0;
   const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
-  const disk = { check() {}, freeBytes: 1_000, writableBytes: 0, snapshots };
+  const disk = { ...DISK, freeBytes: 1_000, writableBytes: 0, snapshots };
   const space = new SnapshotSpace(
     { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => 0 },
     0,

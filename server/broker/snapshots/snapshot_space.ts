@@ -17,7 +17,10 @@ const GAIN_FRACTION_MIN = 1 / 8;
 const COPY_FRACTION_MAX = 1 / 8;
 
 export interface SnapshotSpaceHost {
-  readonly disk: Pick<DiskSpace, "check" | "freeBytes" | "writableBytes" | "snapshots">;
+  readonly disk: Pick<
+    DiskSpace,
+    "check" | "freeBytes" | "writableBytes" | "snapshots" | "deadTailBytesMax"
+  >;
   /** The memory of the shard's state. */
   memoryBytes(): number;
   /** The bytes of the shard's log that no queue keeps, as far as they have been measured. */
@@ -66,6 +69,10 @@ export class SnapshotSpace {
   /** The free space of the disk at its last check. */
   get freeBytes(): number {
     return this.#host.disk.freeBytes;
+  }
+
+  get deadTailBytesMax(): number {
+    return this.#host.disk.deadTailBytesMax;
   }
 
   get needs(): SnapshotNeeds {

@@ -12,7 +12,15 @@ import type { Client } from "../../../mod.ts";
 import type { SharedCluster } from "../shared_cluster.ts";
 import { type Application, backlogOf, inParallel } from "./application.ts";
 
-type Remedy = (cluster: SharedCluster, app: Application, ...groups: string[]) => Promise<unknown>;
+/** The access of the operator who follows the advice. */
+export type Operator = Pick<SharedCluster, "admin" | "adminToken"> & {
+  readonly local: {
+    readonly servers: readonly string[];
+    readonly nodes: readonly { readonly id: number }[];
+  };
+};
+
+type Remedy = (cluster: Operator, app: Application, ...groups: string[]) => Promise<unknown>;
 
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/(?:run|with): (flowmq (?:queue|producer) .+?)(?:\. |$)/, runCommands],
@@ -23,39 +31,45 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/[Qq]ueue "([^"]+)".*Consume or purge that queue/, purge],
   [/Consume or purge the queues that flowmq explain (\S+) names/, purgeSubscribers],
   [/settle received messages/i, async (all, app) => purge(all, app, (await app.queue()).name)],
+  [/[Pp]urge or delete queues|Free disk space in the largest queues/, purgeAndDelete],
   [/An admin can see which with/, followStatus],
   [/[Cc]lose unused|Retry with fewer (?:long polls|wait)/, (_, app) => app.disconnect()],
   [/Delete unused|Retry with fewer/, deleteDefinitions],
 ];
 
-async function runCommands(cluster: SharedCluster, app: Application, line: string): Promise<void> {
-  const variables = {
-    FLOWMQ_SERVER: cluster.local.servers.join(),
-    FLOWMQ_TOKEN: cluster.adminToken,
-  };
+function terminalOf({ local, adminToken }: Operator): MemoryTerminal {
+  const variables = { FLOWMQ_SERVER: local.servers.join(), FLOWMQ_TOKEN: adminToken };
+  return new MemoryTerminal({ variables });
+}
+
+async function runCommands(cluster: Operator, app: Application, line: string): Promise<void> {
   for (const command of line.split(" && ")) {
     const words = command.split(" ").slice(1);
-    const { code, stderr } = await flowmq(words, new MemoryTerminal({ variables }));
+    const { code, stderr } = await flowmq(words, terminalOf(cluster));
     if (code !== 0) throw new Error(`${command} exited with ${code}: ${stderr.join(" ")}`);
     if (command.startsWith("flowmq queue rm ")) app.forget("data");
   }
 }
 
-async function followStatus(cluster: SharedCluster, app: Application): Promise<void> {
+async function followStatus(cluster: Operator, app: Application): Promise<void> {
   const { admin, local } = cluster;
   const nodes = local.nodes.map(({ id }) => admin.cluster.nodeStatus(undefined, { nodeId: id }));
-  for (const { fix } of blockedOwners(await Promise.all(nodes))) {
-    await followAdvice(fix, cluster, app);
-  }
+  const blocked = blockedOwners(await Promise.all(nodes));
+  for (const { fix } of blocked) await followAdvice(fix, cluster, app);
+  if (blocked.length > 0) return;
+  // A low disk has a finding of its own.
+  const { stdout } = await flowmq(["cluster", "status"], terminalOf(cluster));
+  const text = stdout.replaceAll(/\s+/g, " ");
+  await followAdvice(text.replaceAll("An admin can see which", ""), cluster, app);
 }
 
 /** Consuming would end the leased messages too. */
-function purge({ admin }: SharedCluster, _: Application, name: string): Promise<unknown> {
+function purge({ admin }: Operator, _: Application, name: string): Promise<unknown> {
   return admin.queue(name).purge({ leased: true });
 }
 
 async function removeSchedules(
-  { admin }: SharedCluster,
+  { admin }: Operator,
   _: Application,
   name: string,
 ): Promise<void> {
@@ -64,7 +78,7 @@ async function removeSchedules(
 }
 
 async function purgeSubscribers(
-  cluster: SharedCluster,
+  cluster: Operator,
   app: Application,
   topic: string,
 ): Promise<void> {
@@ -73,16 +87,21 @@ async function purgeSubscribers(
 }
 
 /** Keeps the backlog, which the advice does not mention. */
-async function deleteDefinitions({ admin }: SharedCluster, app: Application): Promise<void> {
+async function deleteDefinitions({ admin }: Operator, app: Application): Promise<void> {
   const { tenant } = app;
   await deleteAll(admin, (name) => name.includes(tenant.name) && name !== backlogOf(tenant));
   app.forget("data");
 }
 
+async function purgeAndDelete(cluster: Operator, app: Application): Promise<void> {
+  await purge(cluster, app, backlogOf(app.tenant));
+  await deleteDefinitions(cluster, app);
+}
+
 /** Applies the first advice in the text, and returns it, or `undefined` if there is none. */
 export async function followAdvice(
   text: string,
-  cluster: SharedCluster,
+  cluster: Operator,
   app: Application,
 ): Promise<string | undefined> {
   const inOrder = REMEDIES.toSorted(([a], [b]) => text.search(a) - text.search(b));
