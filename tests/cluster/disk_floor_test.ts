@@ -131,3 +131,19 @@ Deno.test("repeated requests leave the space for the next snapshot", async () =>
   await cluster.advance(5_000);
   assertEquals((await client.cluster.nodeStatus()).blockedSnapshotBytes, undefined);
 });
+
+Deno.test("a redrive waits near the maximum of disk space of its target, and then finishes", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: MIB });
+  await client.createQueue("shop.jobs");
+  await client.createQueue("dead", { forDeadLetters: true });
+  for (let i = 0; i < 100; i++) await client.queue("dead").publish(new Uint8Array(100 * KIB));
+  await cluster.advance(1_000);
+  await client.queue("dead").startRedrive({ to: "shop.jobs" });
+  await cluster.advance(10_000);
+  const { ready } = await client.queue("dead").info();
+  assert(ready >= 70, `${ready}`);
+  const work = client.queue("shop.jobs").work(() => {}, { maxJobs: 100 });
+  assertEquals((await cluster.advanceDuring(work)).acked, 100);
+});

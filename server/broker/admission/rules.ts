@@ -86,6 +86,8 @@ export const RULES: { readonly [S in Source]: Rule } = {
   firing:       ["diskFull",       [YES,    RESERVE, LATER, YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
   // An ack that publishes.
   forward:      ["diskFull",       [YES,    RESERVE, LATER, DRAINS, TARGETS,   IN_TRANSIT,   EARLY,    LATER, NONE]],
+  // A step of a redrive, whose messages are charged to their target while they are in transit.
+  redrive:      ["diskFull",       [DRAINS, LATER,   LATER, LATER,  LATER,     IN_TRANSIT,   LATER,    LATER, NONE]],
   // An ack whose results are larger than the messages that it frees.
   result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    ENTRIES_X2,   NONE,     NONE,  NONE]],
   // A job's first checkpoint. Released clients retry only this code and `overloaded`.

@@ -13,6 +13,7 @@ export type Source =
   | "publish"
   | "firing"
   | "forward"
+  | "redrive"
   | "result"
   | "checkpoint"
   | "recheckpoint"
@@ -49,7 +50,7 @@ export interface Demand {
   readonly table?: (() => TableUse) | undefined;
   /** The command of a client's `publish` or `forward`. */
   readonly command?: Uint8Array | undefined;
-  /** Reads the targets of a `forward`. */
+  /** Reads the targets of a `forward` or a `redrive`. */
   readonly targets?: (() => readonly TransferTarget[]) | undefined;
 }
 

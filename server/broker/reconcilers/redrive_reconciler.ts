@@ -61,6 +61,8 @@ interface SelectedDeadLetter {
 /** A target queue, and how much this step may still add to it. */
 interface Target {
   readonly info: QueueInfo;
+  /** Whether its owner has no disk space for more messages in transit. */
+  readonly isBlocked: boolean;
   messages: number;
   bytes: number;
 }
@@ -146,6 +148,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     if (awaited && messageBytesMax > 0 && bytes > messageBytesMax) {
       return step.skip(letter, { cause: "tooLarge", queue, bytes, maxBytes: messageBytesMax });
     }
+    if (target.isBlocked) return false;
     if (target.messages <= 0 || target.bytes <= 0) {
       if (!awaited) return false;
       const nowMs = this.host.clock.monotonic();
@@ -242,7 +245,10 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       // A full queue that rejects publishes just stalls the outbox. One with `dropOldest` would
       // drop its own messages to make space.
       const isChecked = awaited || info.settings.overflow === "dropOldest";
-      targets.set(info.name, { info, ...(isChecked ? await this.#capacityOf(info) : UNLIMITED) });
+      const capacity = isChecked ? await this.#capacityOf(info) : UNLIMITED;
+      const target = { queue: info.name, partition: 0 };
+      const refusal = this.shard.admission.admit({ source: "redrive", targets: () => [target] });
+      targets.set(info.name, { info, isBlocked: refusal !== undefined, ...capacity });
     }));
     return targets;
   }
