@@ -228,15 +228,23 @@ Deno.test("messages of trimmed entries are dead-lettered, redriven and replayed"
   const acked = jobs.filter((_, at) => at % 10 === 4);
   await client.createQueue("again");
   const { cluster } = rig;
-  const isSent = () => rig.shards[0]!.machine.outbox.size === 0;
-  await cluster.advanceUntil("the dead letters have arrived", isSent);
+  const arrival = (name: string, { length }: readonly Job[]) =>
+    cluster.advanceUntil(
+      `the messages are in ${name}`,
+      () =>
+        rig.shards[0]!.machine.partitions().some((one) =>
+          one.identity.queueName === name && one.stats().ready === length
+        ),
+    );
+  await arrival("jobs.dead", rejected);
   assertEquals(await cluster.advanceDuring(queue.redrive({ to: "again" })), rejected.length);
-  await cluster.advanceUntil("the redriven messages have arrived", isSent);
+  await arrival("again", rejected);
   assertEquals(textsOf(await drain(client, "again")), textsOf(rejected));
 
   // Only the history keeps the acked messages while the others are removed.
   await rig.compact(client, keepsOnly(acked.length));
   assertEquals((await rig.cluster.advanceDuring(queue.replay({ since: 0 }))).count, acked.length);
+  await arrival("jobs", acked);
   assertEquals(textsOf(await drain(client)), textsOf(acked));
 });
 
