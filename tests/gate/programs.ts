@@ -48,6 +48,8 @@ export const PROGRAMS = {
   "tenants": script("One tenant floods three nodes (--seconds N)", "tests/tenants/main.ts"),
   "repeat": script("One tenant repeats every operation (--help)", "tests/tenants/repeat/main.ts"),
   "soak": script("Resource use under a steady load (--minutes N)", "tests/tenants/soak.ts"),
+  "steady": tests("Resource use after N and 10 N operations", "tests/steady"),
+  "steady-long": script("The same with ten million messages (--help)", "tests/steady/main.ts"),
 } as const satisfies Record<string, Tool>;
 
 export type ProgramName = keyof typeof PROGRAMS;

@@ -134,6 +134,7 @@ export function ciSuites(commit: string): Suite[] {
     // The two longest start next, so that the run does not end with one of them alone.
     seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
     ...processSuites(true).map(seeded),
+    on("bundle", { name: "steady:short", command: commandOf("steady") }),
     { name: "install", command: commandOf("install") },
     { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
   ];
@@ -227,6 +228,13 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       command: commandOf("repeat", "--nodes 1 --threads 2"),
       runs: "alone",
     }),
+    ...[1, 3].map((nodes) =>
+      on("bundle", {
+        name: `steady:nodes-${nodes}`,
+        command: commandOf("steady-long", `--nodes ${nodes}`),
+        runs: "alone",
+      })
+    ),
     on("bundle", {
       name: "soak",
       command: commandOf("soak", `--minutes ${Math.min(12 * scale, 60)}`),

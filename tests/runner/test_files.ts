@@ -18,6 +18,7 @@ export const SEPARATE_SUITES: readonly string[] = [
   "tests/released",
   "tests/runtimes",
   "tests/sqs",
+  "tests/steady",
 ];
 
 /** Test files and folders that take too long for `deno task test`. `--slowest` finds candidates. */

@@ -27,9 +27,15 @@ export interface Tenant {
 export interface SharedClusterOptions {
   /** Defaults to 3. */
   readonly nodes?: number;
-  /** Each has one shard. Defaults to 1. */
+  /** Defaults to 1. */
   readonly threads?: number;
+  /** Defaults to one per thread. */
+  readonly shards?: number;
   readonly program?: SelfCommand;
+  /** More arguments for `flowmq serve`. */
+  readonly serveArguments?: readonly string[];
+  /** More environment variables for a node. */
+  readonly environmentOf?: (id: number) => Record<string, string>;
 }
 
 export class SharedCluster implements AsyncDisposable {
@@ -58,7 +64,7 @@ export class SharedCluster implements AsyncDisposable {
     memoryLimit: string,
     options: SharedClusterOptions = {},
   ): Promise<SharedCluster> {
-    const { nodes = 3, threads = 1 } = options;
+    const { nodes = 3, threads = 1, shards = threads } = options;
     const secrets = await Deno.makeTempDir({ prefix: "flowmq-tenants-" });
     const token = `fmq_${crypto.randomUUID()}`;
     await Deno.writeTextFile(`${secrets}/admin`, token, { mode: 0o600 });
@@ -71,14 +77,16 @@ export class SharedCluster implements AsyncDisposable {
       serveArguments: [
         `--memory-limit=${memoryLimit}`,
         `--threads=${threads}`,
-        `--shards=${threads}`,
+        `--shards=${shards}`,
         `--admin-token-file=${secrets}/admin`,
         `--peer-secret-file=${secrets}/peer`,
+        ...options.serveArguments ?? [],
       ],
       adapt(settings) {
         const host = addresses.hosts[settings.id - 1];
         const ports = [`--http=${host}:${HTTP_PORT}`, `--amqp=${host}:${AMQP_PORT}`];
-        return { ...settings, serveArguments: [...settings.serveArguments, ...ports] };
+        const environment = options.environmentOf?.(settings.id) ?? {};
+        return { ...settings, serveArguments: [...settings.serveArguments, ...ports], environment };
       },
     });
     const admin = await connect(local.servers, { token, requestTimeoutMs: 120_000 });

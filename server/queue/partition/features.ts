@@ -72,6 +72,8 @@ const LAST = { deadlines: TABLE.length, snapshot: TABLE.length };
 /** The cast is safe because a feature is called only with its own state and parts. */
 const ROWS = TABLE.map((row) => ({ ...LAST, ...row })) as unknown as readonly Row[];
 
+export const PARTITION_FEATURES: readonly AnyFeature[] = ROWS.map(({ feature }) => feature);
+
 const OWNERS: ReadonlyMap<string, AnyFeature> = new Map(
   ROWS.flatMap(({ feature }) => Object.keys(feature.parts).map((kind) => [kind, feature] as const)),
 );

@@ -1,0 +1,55 @@
+/**
+ * Mutants whose cost grows with the work that has passed.
+ *
+ * @module
+ */
+
+import type { Mutant } from "./mutant.ts";
+
+const STEADY_STATE = {
+  foundBy: { file: "tests/steady/steady_state_test.ts" },
+  why: "the simulator does not measure memory",
+} as const;
+
+export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
+  {
+    name: "never-trims-producer-windows",
+    breaks: "a producer window keeps only the batches that a client can have in flight",
+    edits: [{
+      file: "server/queue/sessions/publisher_table.ts",
+      find: "      window.trim(windowBatchesKept, recent);\n",
+      replace: "",
+    }],
+    ...STEADY_STATE,
+  },
+  {
+    name: "creates-a-formatter-for-each-schedule",
+    breaks: "schedules share the native memory of their time zone",
+    edits: [{
+      file: "server/broker/time/time_zone.ts",
+      find: "zones.set(key, zone = new TimeZone(name));",
+      replace: "zone = new TimeZone(name);",
+    }],
+    ...STEADY_STATE,
+  },
+  {
+    name: "keeps-finished-batches-when-memory-is-short",
+    breaks: "the records of finished batches give way to new work",
+    edits: [{
+      file: "server/broker/reconcilers/finished_batch_reconciler.ts",
+      find: "        yield drop;\n",
+      replace: "",
+    }],
+    ...STEADY_STATE,
+  },
+  {
+    name: "never-expires-the-rows-of-deleted-queues",
+    breaks: "no table of a client or a port outlives the queue that it describes",
+    edits: [{
+      file: "client/cluster/queue_tables.ts",
+      find: "    for (const table of this.#tables) table.expire();\n",
+      replace: "",
+    }],
+    ...STEADY_STATE,
+  },
+];
