@@ -147,3 +147,16 @@ Deno.test("a redrive waits near the maximum of disk space of its target, and the
   const work = client.queue("shop.jobs").work(() => {}, { maxJobs: 100 });
   assertEquals((await cluster.advanceDuring(work)).acked, 100);
 });
+
+Deno.test("the node keeps serving when its own releases of jobs are refused", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
+  const queue = client.queue("jobs");
+  await queue.publishBatch(Array(1_000).fill({ body: "a" }));
+  const jobs = await queue.receive({ max: 1_000, leaseMs: 8_000 });
+  await leave(cluster, 32 * KIB);
+  const extensions = jobs.map(({ leaseId }) => ({ leaseId, operation: "extend" } as const));
+  await assertRejects(() => cluster.advanceDuring(queue.settle(extensions)), FlowMQError, "disk");
+  await cluster.advance(10_000);
+  await cluster.advanceDuring(queue.purge());
+});

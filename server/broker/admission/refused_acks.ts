@@ -111,10 +111,11 @@ export class RefusedAcks {
         Math.min(MARGIN_MS, (lease.endsAtMs - lease.sinceMs) / 4);
       ack.checkAtMs = Math.min(releaseAtMs, nowMs + MARGIN_MS);
       if (nowMs < releaseAtMs) continue;
-      this.#byLease.delete(key);
       this.#shard.propose(
         encodeSettle({ kind: "settle", ...ack.lease, operation: SettleOperation.return }),
       );
+      // Not earlier: a refused release would add the lease again, and this loop would never end.
+      this.#byLease.delete(key);
     }
   }
 }
