@@ -160,3 +160,18 @@ Deno.test("the node keeps serving when its own releases of jobs are refused", as
   await cluster.advance(10_000);
   await cluster.advanceDuring(queue.purge());
 });
+
+Deno.test("a client that closes with many leases below the hard floor uses no attempts", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  await using worker = await cluster.connect();
+  await client.createQueue("jobs", { maxDeliveries: 1, leaseMs: HOUR_MS });
+  const queue = client.queue("jobs");
+  for (let i = 0; i < 6; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
+  await worker.queue("jobs").consume({ prefetch: 6_000 });
+  await cluster.advanceUntil("all are leased", async () => (await queue.info()).leased === 6_000);
+  await leave(cluster, hardDiskFloor(RESERVE_BYTES) - 4 * KIB);
+  await cluster.advanceDuring(worker.close());
+  await cluster.advanceUntil("the leases end", async () => (await queue.info()).leased === 0);
+  assertEquals((await queue.info()).ready, 6_000);
+});

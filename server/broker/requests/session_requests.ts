@@ -8,12 +8,7 @@ import { type CommandOf, hasFeature } from "../../queue/mod.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { sessionRequests } from "../../../lib/wire/messages/session_messages.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
-import {
-  type Applied,
-  rejectConflict,
-  rejectOutcome,
-  rejectRefused,
-} from "../clients/responses.ts";
+import { type Applied, rejectConflict, rejectRefused } from "../clients/responses.ts";
 import { demandOf } from "../admission/commands.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
@@ -243,6 +238,6 @@ function proposeClose(
   for (const one of slice.slice(0, -1)) call.shard.proposeCommand(one);
   call.shard.proposeCommand(slice.at(-1)!, (outcome) => {
     if (outcome.kind === "applied") proposeClose(call, command, applied, slices);
-    else rejectOutcome(call.link, call.frame, outcome);
+    else call.propose(command, applied);
   });
 }
