@@ -175,3 +175,16 @@ Deno.test("a client that closes with many leases below the hard floor uses no at
   await cluster.advanceUntil("the leases end", async () => (await queue.info()).leased === 0);
   assertEquals((await queue.info()).ready, 6_000);
 });
+
+Deno.test("a purge below the hard floor records no jobs that do not fit into memory", async () => {
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, memoryLimitBytes: 8 * MIB });
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: HOUR_MS });
+  const queue = client.queue("jobs");
+  for (let i = 0; i < 60; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
+  await leave(cluster, hardDiskFloor(RESERVE_BYTES) - 4 * KIB);
+  await cluster.advanceDuring(queue.purge());
+  await cluster.advance(2_000);
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  assert(stateBytes! < stateBytesMax! / 10, `${stateBytes} of ${stateBytesMax}`);
+});

@@ -119,9 +119,9 @@ export function demandOf(command: Command, machine: ShardMachine): Demand | unde
   return typeof row === "string" ? undefined : row(command, machine);
 }
 
-/** A purge, a deletion or a lower setting needs these too. */
+/** A purge, a deletion or a lower setting needs these too. A throttle limits the records of a purge. */
 const STEPS_OF_FREEING = new Set<Command["kind"]>(
-  ["tick", "editQueue", "updatePartition", "partitionDone"],
+  ["tick", "editQueue", "updatePartition", "partitionDone", "throttlePartition"],
 );
 
 const STEPS_OF_CONSUMING = new Set<Command["kind"]>(
