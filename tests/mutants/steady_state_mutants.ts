@@ -1,15 +1,13 @@
 /**
- * Mutants whose cost grows with the work that has passed.
+ * Mutants whose cost grows with the work that has passed. A quick test kills each, and so must
+ * the steady-state test (`docs/internals/testing.md`).
  *
  * @module
  */
 
 import type { Mutant } from "./mutant.ts";
 
-const STEADY_STATE = {
-  foundBy: { file: "tests/steady/steady_state_test.ts" },
-  why: "the simulator does not measure memory",
-} as const;
+const WHY = "the simulator does not measure memory";
 
 export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
   {
@@ -20,7 +18,8 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
       find: "      window.trim(windowBatchesKept, recent);\n",
       replace: "",
     }],
-    ...STEADY_STATE,
+    foundBy: { file: "server/queue/sessions/window_trimming_test.ts" },
+    why: WHY,
   },
   {
     name: "creates-a-formatter-for-each-schedule",
@@ -30,7 +29,8 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
       find: "zones.set(key, zone = new TimeZone(name));",
       replace: "zone = new TimeZone(name);",
     }],
-    ...STEADY_STATE,
+    foundBy: { file: "server/broker/time/cron_times_test.ts", name: "share one formatter" },
+    why: WHY,
   },
   {
     name: "keeps-finished-batches-when-memory-is-short",
@@ -40,7 +40,8 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
       find: "        yield drop;\n",
       replace: "",
     }],
-    ...STEADY_STATE,
+    foundBy: { file: "server/broker/reconcilers/finished_batch_reconciler_test.ts" },
+    why: WHY,
   },
   {
     name: "never-expires-the-rows-of-deleted-queues",
@@ -50,6 +51,7 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
       find: "    for (const table of this.#tables) table.expire();\n",
       replace: "",
     }],
-    ...STEADY_STATE,
+    foundBy: { file: "client/queue_host_test.ts" },
+    why: WHY,
   },
 ];

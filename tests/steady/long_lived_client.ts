@@ -25,6 +25,8 @@ const BODY = "b".repeat(100);
 /** More than a trimmed producer window keeps. Ten times as many fill an untrimmed one. */
 const CALLS_PER_STREAM = 150;
 
+const PREFETCH = 1_000;
+
 const options = { token, requestTimeoutMs: 30_000, sessionTimeoutMs: 30_000 };
 const client = await connect(servers, { ...options, name: "long-lived" });
 const overWebSocket = await connect(httpUrl, { ...options, name: "long-lived WebSocket" });
@@ -73,7 +75,7 @@ void jobs.work(async (job) => {
 }, work);
 for (const stream of streams) {
   void (async () => {
-    for await (const delivery of stream.consume({ prefetch: 2_000 })) void delivery.ack();
+    for await (const delivery of stream.consume({ prefetch: PREFETCH })) void delivery.ack();
   })();
 }
 
@@ -142,8 +144,11 @@ async function isEmpty(queue: Queue): Promise<boolean> {
 }
 
 const COMMANDS = {
-  /** Fills the producer windows of the queues that get few messages. */
+  /** Fills the lease tables, which keep their largest size, and the windows of the quiet queues. */
   async warmUp(): Promise<void> {
+    for (const queue of [...streams, jobs, next, items, orders, reminders]) {
+      await queue.publishBatch(Array(PREFETCH).fill({ body: BODY }));
+    }
     await Promise.all([jobs, jobs, keyed, next, items].map(async (queue) => {
       for (let i = 0; i < CALLS_PER_STREAM; i++) await queue.publish(BODY, { key: `${i}` });
     }));

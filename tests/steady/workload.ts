@@ -154,8 +154,11 @@ export class Workload implements AsyncDisposable {
     const use = () => Promise.all([app.http("GET /v1/whoami"), app.sqs("ListQueues", {})]);
     // The port may just be closing the idle connections.
     await use().catch(use);
-    // A command in every shard lets its deadlines pass before the next step.
-    await this.#stage.cluster.admin.cluster.compareReplicas();
+    // A command in every shard lets its deadlines pass before the next step. It needs a new
+    // connection, because the nodes are closing those that have not pinged.
+    const { local: { servers }, adminToken: token } = this.#stage.cluster;
+    await using admin = await connect(servers, { token, requestTimeoutMs: 30_000 });
+    await admin.cluster.compareReplicas();
   }
 
   #runBriefly(name: string, tenant: Tenant, step: Step, turn: number): Promise<void> {
