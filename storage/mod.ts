@@ -64,6 +64,7 @@ export {
   requiredShards,
   saltOf,
 } from "./shard/data_dir.ts";
+export { Ballast } from "./files/ballast.ts";
 export {
   CorruptFileError,
   CorruptRecordError,

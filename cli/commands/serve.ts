@@ -359,6 +359,7 @@ export const serve = defineCommand({
       storage: { segmentBytesMax: values.segmentBytes },
       limits: { snapshotBytes: values.snapshotBytes },
       diskReserveBytes: values.diskReserveBytes,
+      hasBallast: true,
       ...omitUndefined({ memoryLimitBytes: values.memoryLimit }),
       log: logger,
       adminRequest: () => findAdminRequest(values.data, logger),

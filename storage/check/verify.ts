@@ -8,6 +8,7 @@
  * @module
  */
 
+import { ballastName } from "../files/ballast.ts";
 import { checkLog, checkRepair, checkSnapshot } from "../shard/consistency.ts";
 import {
   allowedDirectories,
@@ -39,7 +40,7 @@ import {
 import { verifyHardState } from "./verify_hard_state.ts";
 import { verifyLog } from "./verify_log.ts";
 
-const directoryNames = new Set(["lock", ...metaNames, "admin-request", "audit.log"]);
+const directoryNames = new Set(["lock", ballastName, ...metaNames, "admin-request", "audit.log"]);
 
 const shardNames = new Set([
   "configuration",

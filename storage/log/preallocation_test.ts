@@ -151,3 +151,12 @@ Deno.test("a full disk skips preallocation and fails only writes that need space
   const again = await rig.open();
   assertEquals(allOf(again), Array.from({ length: 12 }, (_, i) => i + 1));
 });
+
+Deno.test("preallocation leaves the last free space to snapshots", async () => {
+  const rig = new Rig();
+  const log = await rig.open();
+  await rig.add(log, 1);
+  rig.disk.capacityBytes = rig.disk.usedBytes + 2 * reserveBytes;
+  for (let index = 2; index <= 3; index++) await rig.add(log, index);
+  assertEquals(rig.size(first), log.bytes);
+});

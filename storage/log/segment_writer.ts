@@ -51,6 +51,9 @@ import type { SpareSegments } from "../segments/spare_segments.ts";
 /** Bytes copied between syncs, to keep each sync short. */
 const copyBytes = 1024 * 1024;
 
+/** Preallocation needs this multiple of its size in free space. */
+const freeSpaceFactorMin = 4;
+
 /**
  * Plans that write more bytes do not preallocate, because that would only double the bytes written.
  */
@@ -247,6 +250,8 @@ export class SegmentWriter {
     const wasSmall = this.#wasSmall;
     this.#wasSmall = written <= reservingBytesMax;
     if (!wasSmall || !this.#wasSmall || this.#reservedEnd > this.#end) return;
+    // A snapshot may need the last free space.
+    if (this.#files.freeBytes(this.#directory) < freeSpaceFactorMin * this.#zeros.length) return;
     // Update first: a failed write may leave some zeros, which `#trim()` must truncate.
     this.#reservedEnd += this.#zeros.length;
     try {

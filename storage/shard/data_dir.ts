@@ -5,6 +5,7 @@
  * @module
  */
 
+import { ballastName } from "../files/ballast.ts";
 import { isIntact } from "../files/checked_file.ts";
 import { crc32c } from "../files/crc32c.ts";
 import {
@@ -22,7 +23,13 @@ import {
   readFull,
   writeAll,
 } from "../../lib/runtime/file_system.ts";
-import { asFailure, attempt, makeDirectoryDurable, syncDirectory } from "../files/failures.ts";
+import {
+  asFailure,
+  attempt,
+  makeDirectoryDurable,
+  removeIfPresent,
+  syncDirectory,
+} from "../files/failures.ts";
 import { copyOf, MirroredFile } from "../files/mirrored_file.ts";
 import type { MemberList } from "../../format/member_list.ts";
 import { removeJournals, replayJournals } from "../log/journal_recovery.ts";
@@ -46,7 +53,13 @@ export const allowedDirectories: ReadonlySet<string> = new Set(["lost+found", "s
 export const metaNames: readonly string[] = ["meta", copyOf("meta")];
 
 /** Names that may exist in a directory that has no meta file yet. */
-const harmlessNames = new Set(["lock", "meta.new", "meta.copy.new", ...allowedDirectories]);
+const harmlessNames = new Set([
+  "lock",
+  "meta.new",
+  "meta.copy.new",
+  ballastName,
+  ...allowedDirectories,
+]);
 
 const lostPrefix = "lost-";
 
@@ -489,6 +502,8 @@ async function takeLock(
     while (!file.tryLock() || (unlockDirectory = files.tryLockDirectory(path)) === undefined) {
       if (!await whenLocked?.()) throw new DataDirectoryLockedError(path, readPid(file));
     }
+    // The writes of a start may need its space. A running node creates it again.
+    removeIfPresent(files, joinPath(path, ballastName));
     file.truncateSync(0);
     if (pid !== undefined) writeAll(file, new TextEncoder().encode(`${pid}\n`), 0);
     return unlock;

@@ -124,6 +124,8 @@ export interface NodeConfig {
    * nodes has less. @default {64 MiB}
    */
   readonly diskReserveBytes?: number;
+  /** Holds a part of that reserve in a file, which other programs cannot take. @default {false} */
+  readonly hasBallast?: boolean;
   /** The memory that the process may use: see `memory_budgets.ts`. @default {that of the runtime} */
   readonly memoryLimitBytes?: number;
   /**

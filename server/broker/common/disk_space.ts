@@ -12,8 +12,8 @@
  *   to leave space for the leader's snapshot (`abstention.ts`).
  * - Below the floor, a leader admits no new work, and rations the rest
  *   (`server/broker/admission/floor.ts`).
- * - If another process fills the disk completely, writes wait and are retried. Nothing is lost,
- *   because they have not been acknowledged yet.
+ * - If another process fills the disk completely, the node releases its ballast. Without space,
+ *   writes wait and are retried. Nothing is lost, because they have not been acknowledged yet.
  *
  * A disk is also low if it is nearly out of inodes, or has just rejected a write despite apparent
  * free space, which indicates an exhausted quota.
@@ -21,7 +21,7 @@
  * @module
  */
 
-import type { DiskFullError } from "../../../storage/mod.ts";
+import type { Ballast, DiskFullError } from "../../../storage/mod.ts";
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import { diskFloor, isDiskFilling, isDiskTight } from "./disk_shares.ts";
@@ -60,6 +60,12 @@ const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 /** While the disk fills, peers are notified when the free space has changed by this fraction. */
 const ANNOUNCE_FRACTION = 1 / 32;
 
+/** The ballast is this fraction of the floor. A running node keeps that fraction of it for a start. */
+const BALLAST_FRACTION = 1 / 4;
+
+/** The ballast does not grow for this long after a start, or after it has failed to grow. */
+const BALLAST_PAUSE_MS = 1_000;
+
 /** The disk space that the next snapshots need. */
 export interface SnapshotNeeds {
   readonly reservedBytes: number;
@@ -74,6 +80,9 @@ export interface DiskSpaceHost {
   /** The data directory. */
   readonly path: string;
   readonly reserveBytes: number;
+  readonly hasBallast?: boolean;
+  /** Set for the one thread that resizes it. */
+  readonly ballast?: Ballast | undefined;
   /** How many bytes the shards have yet to write. */
   unwrittenBytes(): number;
   /** The size of the logs of all shards, on all threads. */
@@ -108,9 +117,14 @@ export class DiskSpace {
   /** Set once a full disk has been logged. */
   #isFull = false;
   #isClosed = false;
+  /** The full size of the ballast. */
+  readonly #ballastBytes: number;
+  #ballastGrowsAtMs: number;
 
   constructor(host: DiskSpaceHost) {
     this.#host = host;
+    this.#ballastBytes = host.hasBallast ? BALLAST_FRACTION * diskFloor(host.reserveBytes) : 0;
+    this.#ballastGrowsAtMs = host.clock.monotonic() + BALLAST_PAUSE_MS;
   }
 
   /** The free space at the last check; `Infinity` if the OS does not report it. */
@@ -123,8 +137,9 @@ export class DiskSpace {
     return this.#snapshots;
   }
 
+  /** The ballast is a part of the reserve, so it takes no space from queues. */
   get #bytesAfterSnapshots(): number {
-    return this.#freeBytes - this.#snapshots.reservedBytes;
+    return this.#freeBytes + this.#ballastBytes - this.#snapshots.reservedBytes;
   }
 
   /** Whether free space is below the reserve, or inodes or a quota are exhausted. */
@@ -215,6 +230,7 @@ export class DiskSpace {
       return;
     }
     this.#snapshots = this.#host.snapshots();
+    this.#resizeBallast();
     const isLow =
       this.#bytesAfterSnapshots < (this.#isLow ? RECOVERY_FACTOR * reserveBytes : reserveBytes) ||
       this.#freeFiles < FILES_MIN || clock.monotonic() < this.#lowUntilMs;
@@ -233,6 +249,25 @@ export class DiskSpace {
     if (isLow) this.#host.log.warn("The disk is nearly full", fields);
     else this.#host.log.info("Disk space recovered", fields);
     this.#host.changed();
+  }
+
+  #resizeBallast(): void {
+    const { ballast, clock, reserveBytes } = this.#host;
+    if (ballast === undefined || this.#ballastBytes === 0 || this.#isClosed) return;
+    const [nowMs, before] = [clock.monotonic(), ballast.bytes];
+    const leftBytes = this.#freeBytes - this.#snapshots.reservedBytes;
+    const startBytes = BALLAST_FRACTION * this.#ballastBytes;
+    const bytes = leftBytes < this.#ballastBytes || nowMs < this.#lowUntilMs
+      ? Math.min(before, startBytes)
+      : Math.max(before, leftBytes < diskFloor(reserveBytes) ? startBytes : this.#ballastBytes);
+    if (bytes > before && nowMs < this.#ballastGrowsAtMs) return;
+    try {
+      ballast.resize(Math.floor(bytes));
+    } catch {
+      // A quota is exhausted. If the disk has failed instead, the next write reports that.
+      this.#ballastGrowsAtMs = nowMs + BALLAST_PAUSE_MS;
+    }
+    this.#freeBytes += before - ballast.bytes;
   }
 
   #checkRoom(): void {

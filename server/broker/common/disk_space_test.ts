@@ -1,12 +1,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { ManualClock } from "../../../lib/runtime/_testing.ts";
 import { newDisk, runMicrotasks } from "../../../storage/_testing.ts";
-import { DiskFullError } from "../../../storage/mod.ts";
+import { Ballast, DataDirectory, DiskFullError } from "../../../storage/mod.ts";
 import { DISK_CHECK_MS, DiskSpace } from "./disk_space.ts";
 
 /** A disk with `freeBytes` of space, monitored with a reserve of 1,000 bytes. */
-function watch(freeBytes: number, reservedBytes = 0) {
-  const { disk } = newDisk();
+function watch(freeBytes: number, reservedBytes = 0, hasBallast = false) {
+  const { disk, clock: diskClock } = newDisk();
   const clock = new ManualClock();
   disk.capacityBytes = freeBytes;
   const lines: string[] = [];
@@ -16,7 +16,9 @@ function watch(freeBytes: number, reservedBytes = 0) {
   const space = new DiskSpace({
     files: disk,
     path: "data",
-    reserveBytes: 1_000,
+    reserveBytes: hasBallast ? 64_000 : 1_000,
+    hasBallast,
+    ballast: new Ballast(disk, "data", () => 0.5),
     unwrittenBytes: () => 400,
     tenantBytes: () => 0,
     logBytes: () => 0,
@@ -26,7 +28,7 @@ function watch(freeBytes: number, reservedBytes = 0) {
     log,
     changed: () => changes++,
   });
-  return { disk, clock, space, lines, changes: () => changes };
+  return { disk, diskClock, clock, space, lines, changes: () => changes };
 }
 
 const full = new DiskFullError("write", "data/x", undefined);
@@ -126,4 +128,55 @@ Deno.test("every threshold leaves space for the next snapshots", () => {
   disk.capacityBytes = 10_899;
   space.check();
   assertEquals([space.isLow, space.isScarce(0)], [true, true]);
+});
+
+/** A node whose ballast of 4,000 bytes has been created. */
+async function withBallast() {
+  const rig = watch(1_000_000, 0, true);
+  const { disk, diskClock, clock, space } = rig;
+  const open = () =>
+    diskClock.run(DataDirectory.open(disk, "data", { nodeId: 1, random: () => 0 }));
+  const directory = await open();
+  space.check();
+  assertEquals(disk.exists("data/disk-ballast"), false);
+  const { writableBytes } = space;
+  await clock.advance(1_000);
+  /** The size of the ballast after other programs have left this much space. */
+  const sizeWith = (freeBytes: number): number => {
+    disk.capacityBytes = disk.usedBytes + freeBytes;
+    space.check();
+    return disk.readFile("data/disk-ballast").length;
+  };
+  assertEquals(sizeWith(space.freeBytes), 4_000);
+  assertEquals(space.writableBytes, writableBytes - 4_000);
+  return { ...rig, open, directory, sizeWith };
+}
+
+Deno.test("the ballast is released when another program fills the disk, and returns with the space", async () => {
+  const { space, sizeWith } = await withBallast();
+  assertEquals([sizeWith(4_000), sizeWith(0), space.freeBytes], [4_000, 1_000, 3_000]);
+  assertEquals([sizeWith(15_999), sizeWith(16_000)], [1_000, 4_000]);
+  assertEquals([sizeWith(80_000), space.isLow, sizeWith(60_000), space.isLow], [
+    4_000,
+    false,
+    4_000,
+    false,
+  ]);
+});
+
+Deno.test("the ballast is released when a quota rejects a write", async () => {
+  const { space, sizeWith } = await withBallast();
+  const waiting = space.whenFull(full);
+  assertEquals(sizeWith(1_000_000), 1_000);
+  space.close();
+  await assertRejects(() => waiting);
+});
+
+Deno.test("a node starts on a full disk, even if another program took the released ballast too", async () => {
+  const { diskClock, open, directory, sizeWith } = await withBallast();
+  assertEquals([sizeWith(0), sizeWith(0)], [1_000, 1_000]);
+  directory.close();
+  const restarted = await open();
+  await diskClock.run(restarted.setShards(1));
+  restarted.close();
 });

@@ -11,6 +11,7 @@
 import type { Policy } from "../../../format/queue_info.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { Address, NodeRuntime } from "../../../lib/runtime/runtime.ts";
+import { Ballast } from "../../../storage/mod.ts";
 import { clientProtocolVersion, defaultLimits, type PeerState } from "../../../lib/wire/mod.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { type KnownCluster, rootOf } from "../cluster/cluster_identity.ts";
@@ -162,6 +163,8 @@ export class NodeThread {
       files: runtime.files,
       path: config.dataDirectory,
       reserveBytes: config.diskReserveBytes ?? DISK_RESERVE_BYTES,
+      hasBallast: config.hasBallast ?? false,
+      ballast: thread === 0 ? new Ballast(runtime.files, config.dataDirectory, random) : undefined,
       unwrittenBytes: () => this.runner.unwrittenBytes,
       logBytes: () => {
         let bytes = 0;

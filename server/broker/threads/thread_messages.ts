@@ -37,6 +37,7 @@ export type ThreadConfig = Pick<
   | "messageBytesMax"
   | "storage"
   | "diskReserveBytes"
+  | "hasBallast"
   | "memoryLimitBytes"
   | "raft"
   | "limits"
