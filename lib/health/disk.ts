@@ -5,7 +5,12 @@
  */
 
 import type { NodeStatus } from "../wire/mod.ts";
-import { unchargedCause, withDeadSpace, withLargestQueues } from "../text/memory_use.ts";
+import {
+  ENLARGE_DISKS,
+  unchargedCause,
+  withDeadSpace,
+  withLargestQueues,
+} from "../text/memory_use.ts";
 import { blockedSnapshotCause } from "../text/snapshots.ts";
 
 export interface DiskProblem {
@@ -28,20 +33,22 @@ export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
   if (uses.length === 0) return [];
   const isFull = uses.some(({ isAnyWaiting }) => isAnyWaiting);
   const problem = isFull
-    ? "The disks are nearly full. Publishes to the largest queues wait."
-    : "Queues use over three quarters of their disk space. Publishes to the largest ones will wait when it is nearly full.";
+    ? "Queues have used the disk space that reserves and snapshots leave them. Publishes to the largest queues wait."
+    : "Queues use over three quarters of the disk space that reserves and snapshots leave them. Publishes to the largest ones will wait when it is used up.";
   const largest = uses.flatMap(({ largestQueues }) => largestQueues);
   if (!isFull && largest.length === 0) return [];
   const totalBytes = Math.min(
     ...leaders.map(({ shards }) => shards.reduce((sum, { logBytes }) => sum + logBytes, 0)),
   );
   const whole = { totalBytes, isComplete: !shards.some(({ hidesQueues }) => hidesQueues) };
-  const fix = "Free their space, or enlarge the disks";
+  const fix = `Free their space, or ${ENLARGE_DISKS}`;
   const unchargedBytes = uses.reduce((sum, use) => sum + (use.unchargedBytes ?? 0), 0);
   const cause = unchargedCause(Math.min(unchargedBytes, totalBytes), totalBytes);
   const withOwners = withLargestQueues(`${problem} ${fix}`, largest, whole);
   const message = cause === undefined
     ? `${withDeadSpace(withOwners, unchargedBytes, totalBytes)}.`
-    : `The disks are nearly full${isFull ? ", and some publishes wait" : ""}. ${cause}.`;
+    : `The disk space for queues is nearly used up${
+      isFull ? ", and some publishes wait" : ""
+    }. ${cause}.`;
   return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
 }

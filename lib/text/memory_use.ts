@@ -195,3 +195,6 @@ function describeOwner({ name, bytes, tenant }: Use): string {
     formatBytes(tenant.bytes)
   }, mostly ${tenant.data}; the largest is ${quoted} with ${size})`;
 }
+
+/** The reserves take most of a small disk, although it appears to be free. */
+export const ENLARGE_DISKS = "enlarge the disks (on small disks, lower --disk-reserve-bytes)";

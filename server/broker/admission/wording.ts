@@ -8,10 +8,10 @@ import { topicNameOf } from "../../../format/topic.ts";
 import type { ResourceOwner, Verdict } from "../../../format/resources.ts";
 import type { QueueMemory, TableUse } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
-import { isMajorOwner, retentionAdvice } from "../../../lib/text/memory_use.ts";
+import { ENLARGE_DISKS, isMajorOwner, retentionAdvice } from "../../../lib/text/memory_use.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import { formatBytes } from "../../../lib/text/sizes.ts";
-import { limitOf, type Usage } from "../common/shares.ts";
+import { canQuotaHelp, limitOf, type Usage } from "../common/shares.ts";
 
 type Sentences = Pick<Verdict, "problem" | "fix">;
 
@@ -22,7 +22,7 @@ const STILL_CONSUMED = "Existing messages can still be consumed";
 
 const TERMS = {
   memory: { noun: "memory", share: "memory", verb: "use", enlarge: "raise --memory-limit" },
-  disk: { noun: "disk space", share: "the disks", verb: "keep", enlarge: "enlarge the disks" },
+  disk: { noun: "disk space", share: "the disks", verb: "keep", enlarge: ENLARGE_DISKS },
 } as const;
 
 /** A queue that is above its share of memory or disk space. */
@@ -66,7 +66,7 @@ export function excessVerdict(excess: Excess): Verdict {
     ...{ resource, owner, used, limit },
     problem: `${problem} ${own}, ${usage.owner ? ofTenant : ""}${ofAll}`,
     fix: `${fix}. Otherwise ${
-      usage.owner ? `${ofPolicy} of policy "${owner.name}"` : enlarge
+      isAtMax || canQuotaHelp(usage) ? `${ofPolicy} of policy "${owner.name}"` : enlarge
     }. ${STILL_CONSUMED}`,
   };
 }

@@ -71,6 +71,11 @@ export function headroom(usage: Usage, shares = 1): number {
   return owner ? Math.max(shared, Math.min(owner.quota, owner.max / QUOTA_SLACK) - used) : shared;
 }
 
+/** Whether a higher quota could let the owner add more. Stated quotas cannot take all capacity. */
+export function canQuotaHelp({ capacity, owner }: Usage): boolean {
+  return owner !== undefined && Math.max(owner.used, owner.quota) < STATED_FRACTION * capacity;
+}
+
 /**
  * The quotas of all owners, from those that are stated. The others divide half of the rest equally.
  *
