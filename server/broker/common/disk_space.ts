@@ -60,7 +60,7 @@ const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 /** While the disk fills, peers are notified when the free space has changed by this fraction. */
 const ANNOUNCE_FRACTION = 1 / 32;
 
-/** The ballast is this fraction of the floor. A running node keeps that fraction of it for a start. */
+/** The ballast is this fraction of the floor. It has four steps, and the last is kept for a start. */
 const BALLAST_FRACTION = 1 / 4;
 
 /** The ballast does not grow for this long after a start, or after it has failed to grow. */
@@ -256,10 +256,13 @@ export class DiskSpace {
     if (ballast === undefined || this.#ballastBytes === 0 || this.#isClosed) return;
     const [nowMs, before] = [clock.monotonic(), ballast.bytes];
     const leftBytes = this.#freeBytes - this.#snapshots.reservedBytes;
-    const startBytes = BALLAST_FRACTION * this.#ballastBytes;
-    const bytes = leftBytes < this.#ballastBytes || nowMs < this.#lowUntilMs
-      ? Math.min(before, startBytes)
-      : Math.max(before, leftBytes < diskFloor(reserveBytes) ? startBytes : this.#ballastBytes);
+    const stepBytes = BALLAST_FRACTION * this.#ballastBytes;
+    let bytes = before;
+    // Release late and in steps, because the program that fills the disk may still be writing.
+    if (leftBytes < BALLAST_FRACTION * stepBytes || nowMs < this.#lowUntilMs) {
+      bytes = Math.max(before - stepBytes, Math.min(before, stepBytes));
+    } else if (leftBytes >= diskFloor(reserveBytes)) bytes = this.#ballastBytes;
+    else if (leftBytes >= this.#ballastBytes) bytes = Math.max(before, stepBytes);
     if (bytes > before && nowMs < this.#ballastGrowsAtMs) return;
     try {
       ballast.resize(Math.floor(bytes));

@@ -154,8 +154,8 @@ async function withBallast() {
 
 Deno.test("the ballast is released when another program fills the disk, and returns with the space", async () => {
   const { space, sizeWith } = await withBallast();
-  assertEquals([sizeWith(4_000), sizeWith(0), space.freeBytes], [4_000, 1_000, 3_000]);
-  assertEquals([sizeWith(15_999), sizeWith(16_000)], [1_000, 4_000]);
+  assertEquals([sizeWith(250), sizeWith(0), space.freeBytes], [4_000, 3_000, 1_000]);
+  assertEquals([sizeWith(15_999), sizeWith(16_000)], [3_000, 4_000]);
   assertEquals([sizeWith(80_000), space.isLow, sizeWith(60_000), space.isLow], [
     4_000,
     false,
@@ -167,14 +167,14 @@ Deno.test("the ballast is released when another program fills the disk, and retu
 Deno.test("the ballast is released when a quota rejects a write", async () => {
   const { space, sizeWith } = await withBallast();
   const waiting = space.whenFull(full);
-  assertEquals(sizeWith(1_000_000), 1_000);
+  assertEquals(sizeWith(1_000_000), 3_000);
   space.close();
   await assertRejects(() => waiting);
 });
 
 Deno.test("a node starts on a full disk, even if another program took the released ballast too", async () => {
   const { diskClock, open, directory, sizeWith } = await withBallast();
-  assertEquals([sizeWith(0), sizeWith(0)], [1_000, 1_000]);
+  assertEquals([0, 0, 0, 0].map(sizeWith), [3_000, 2_000, 1_000, 1_000]);
   directory.close();
   const restarted = await open();
   await diskClock.run(restarted.setShards(1));
