@@ -11,6 +11,7 @@
 
 import {
   clientProtocolVersion,
+  type ClientRequest,
   decodeReply,
   encodeRequest,
   ErrorCode,
@@ -18,6 +19,7 @@ import {
   type Frame,
   FrameWriter,
   helloBytesMax,
+  isExtension,
   readFrames,
   replyKindOf,
   type ReplyTo,
@@ -36,6 +38,7 @@ import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
+import { StepWindow } from "./step_window.ts";
 
 /** Handles the response to one request. */
 export interface ReplyHandler {
@@ -85,6 +88,8 @@ interface Pending {
   /** The shard's leader when the request was sent. */
   readonly leader: number;
   readonly purpose: Purpose;
+  /** Its size in the shard's `StepWindow`, or 0. */
+  stepBytes: number;
 }
 
 /** A connection that has completed the hello handshake. */
@@ -98,6 +103,8 @@ export class Connection {
   readonly #eventLoop: EventLoop;
   readonly #events: ConnectionEvents;
   readonly #pending = new Map<number, Pending>();
+  /** By shard, so that a stalled shard does not hold up the jobs of the others. */
+  readonly #stepWindows = new Map<number, StepWindow>();
   readonly #watchers = new Set<(error: FlowMQError) => void>();
   #welcome: Welcome | undefined;
   #correlationId = 0;
@@ -221,7 +228,14 @@ export class Connection {
       this.#correlationId = (this.#correlationId + 1) >>> 0;
     } while (this.#correlationId === 0 || this.#pending.has(this.#correlationId));
     const leader = this.#events.leaderOf(shard);
-    this.#pending.set(this.#correlationId, { handler, sentAtMs, shard, leader, purpose });
+    this.#pending.set(this.#correlationId, {
+      handler,
+      sentAtMs,
+      shard,
+      leader,
+      purpose,
+      stepBytes: 0,
+    });
     return this.#correlationId;
   }
 
@@ -231,6 +245,16 @@ export class Connection {
    */
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.#endedBy === undefined) this.#writer.send(head, body);
+  }
+
+  /** Sends a step of running jobs through its shard's `StepWindow`. */
+  sendStep(frame: Uint8Array, correlationId: number): void {
+    const pending = this.#pending.get(correlationId);
+    if (pending === undefined) return;
+    pending.stepBytes = frame.length;
+    let window = this.#stepWindows.get(pending.shard);
+    if (!window) this.#stepWindows.set(pending.shard, window = new StepWindow(this.#writer));
+    window.send(frame);
   }
 
   /**
@@ -261,7 +285,9 @@ export class Connection {
         lost: reject,
       };
       const correlationId = this.expect(handler, shard, PURPOSES[request.kind]);
-      this.send(encodeRequest(request, shard, correlationId));
+      const frame = encodeRequest(request, shard, correlationId);
+      if (isStep(request as ClientRequest)) this.sendStep(frame, correlationId);
+      else this.send(frame);
     });
   }
 
@@ -381,7 +407,8 @@ export class Connection {
     if (this.#endedBy !== undefined) return;
     const pending = this.#pending.get(frame.correlationId);
     if (pending !== undefined) {
-      const { handler, sentAtMs, purpose } = pending;
+      const { handler, sentAtMs, purpose, shard, stepBytes } = pending;
+      if (stepBytes > 0) this.#stepWindows.get(shard)!.release(stepBytes);
       if (purpose !== "probe") this.#isKnownAlive = false;
       if (purpose !== "longPoll") {
         this.#answeredSentAtMs = Math.min(this.#answeredSentAtMs, sentAtMs);
@@ -432,11 +459,18 @@ export class Connection {
     this.#stream.close();
     const pending = [...this.#pending.values()];
     this.#pending.clear();
+    this.#stepWindows.clear();
     first?.lost(error);
     for (const { handler } of pending) handler.lost(error);
     for (const callback of [...this.#watchers]) callback(error);
     this.#events.ended(this);
   }
+}
+
+function isStep(request: ClientRequest): boolean {
+  const { kind } = request;
+  if (kind === "settle") return !isExtension(request.command);
+  return kind === "saveCheckpoint" || kind === "reportProgress" || kind === "settleAndPublish";
 }
 
 function errorIn({ type, payload }: Frame): FlowMQError {

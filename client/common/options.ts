@@ -170,6 +170,8 @@ export const clientLimits = {
    * The broker remembers far more batches for deduplication, so every retry is recognized.
    */
   batchesInFlightMax: 32,
+  /** Beyond this many unanswered bytes, the steps of jobs wait in their `StepWindow`. */
+  stepBytesInFlightSoft: 2 * 1024 * 1024,
   /** A publisher is removed after this much idle time. */
   publisherIdleMs: 60_000,
   /** An unused row of a `QueueTable` is removed after this time, or at most twice this time. */

@@ -2,8 +2,9 @@
  * Sends a partition consumer's settles, and retries them until the cluster responds.
  *
  * Acks, nacks, rejections, extensions and releases from one event loop turn are batched, as are
- * acks with `publish`. Batches stay in order. Unconfirmed batches are resent when the session
- * reattaches, which is safe because acks are idempotent.
+ * acks with `publish`. Batches stay in order, but an extension can overtake others (`StepWindow`).
+ * Unconfirmed batches are resent when the session reattaches, which is safe because acks are
+ * idempotent.
  *
  * @module
  */
@@ -287,14 +288,15 @@ export class Settler {
     const correlationId = connection.expect(new Attempt(this, batch, connection), shard);
     const head = { sessionId: this.#session.id, consumerId: batch.consumerId, partitionId };
     if (batch.publishGroup === undefined) {
-      connection.send(frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId));
-      return;
+      const frame = frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId);
+      if (batch.operation === SettleOperation.extend) return connection.send(frame);
+      return connection.sendStep(frame, correlationId);
     }
     const command = batch.encodeWithPublish(head, this.#session.settles.answeredBelow);
     const type = hasHighPriority(publishedWith(command))
       ? settleAndPublishExtended
       : RequestType.settleAndPublish;
-    connection.send(encodeFrame(type, shard, correlationId, command));
+    connection.sendStep(encodeFrame(type, shard, correlationId, command), correlationId);
   }
 
   #remove(batch: SettleBatch): boolean {

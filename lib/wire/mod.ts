@@ -49,6 +49,7 @@ export {
   encodeSettleFrame,
   encodeSettleGroup,
   hasResults,
+  isExtension,
   isNack,
   isReturn,
   partitionIdsOf,

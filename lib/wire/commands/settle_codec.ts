@@ -181,6 +181,11 @@ function checkLayout(bytes: Uint8Array, start: number, end: number): void {
   }
 }
 
+/** Whether a settle command extends leases. */
+export function isExtension(command: Uint8Array): boolean {
+  return command[operationOffset] === SettleOperation.extend;
+}
+
 /** Whether a settle command reports failures. */
 export function isNack(command: Uint8Array): boolean {
   return command[operationOffset] === SettleOperation.nack;
