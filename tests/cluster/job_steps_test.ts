@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, FlowMQError, type Queue } from "../../mod.ts";
+import { Admission } from "../../server/broker/admission/admission.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -152,6 +153,42 @@ Deno.test("below the floor, a job with a session keeps its lease until its check
   await cluster.advanceDuring(saved);
   await first!.nack();
   assertEquals((await queue.job(first!.id)).state, "failed", "a later failure counts");
+});
+
+Deno.test("a job that fails after its refused extension has succeeded uses its attempt", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await createJobs(client, 3);
+  const [job] = await LEASES["with a session"]!(queue, cluster);
+  leaveFree(cluster, 0);
+  await cluster.advance(500);
+  const extended = job!.extend();
+  // The extension is sent at the end of the turn, so it precedes the second lookup.
+  for (let i = 0; i < 2; i++) await queue.job(job!.id);
+  leaveFree(cluster, 100 * MIB);
+  await cluster.advanceDuring(extended);
+  await job!.nack();
+  assertEquals((await queue.job(job!.id)).state, "failed");
+});
+
+Deno.test("a job whose checkpoint passes admission and is refused by the floor uses no attempt", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  const queue = await createJobs(client, 1);
+  const { id, leaseId } = (await queue.receive())[0]!;
+  leaveFree(cluster, 0);
+  await cluster.advance(500);
+  // Admission sees older numbers than the floor, and so can accept what the floor refuses.
+  using undo = new DisposableStack();
+  undo.adopt(Admission.prototype.admit, (admit) => Admission.prototype.admit = admit);
+  Admission.prototype.admit = () => undefined;
+  const refused = queue.saveCheckpoint(leaseId, 1, { timeoutMs: 2_000 });
+  await queue.job(id);
+  await assertRejects(() => cluster.fastForward(refused), FlowMQError);
+  leaveFree(cluster, 100 * MIB);
+  await cluster.advance(500);
+  await queue.settle([{ leaseId, operation: "nack" }]);
+  assertEquals((await queue.job(id)).state, "delayed");
 });
 
 for (const step of ["progress", "saveCheckpoint"] as const) {

@@ -4,13 +4,13 @@
  * A client retries a refused ack only until its timeout. It then nacks the job, or lets the lease
  * expire. Both count as a failure, although the job has succeeded. The leader therefore remembers
  * the leases whose acks it has refused, and ends them with a release instead. The same holds for a
- * refused checkpoint, and for the progress of a sessionless lease.
+ * refused extension or checkpoint, and for the progress of a sessionless lease.
  *
  * @module
  */
 
 import { backoffMs } from "../../queue/messages/backoff.ts";
-import { hasFeature } from "../../queue/mod.ts";
+import { type Command, hasFeature } from "../../queue/mod.ts";
 import {
   decodeSettle,
   encodeSettle,
@@ -26,11 +26,11 @@ type Leases = Pick<
   "sessionId" | "consumerId" | "partitionId" | "offsets" | "deliveryCounts"
 >;
 
-type Step = "ack" | "saveCheckpoint" | "reportProgress";
+type Step = "ack" | "extend" | "saveCheckpoint" | "reportProgress";
 
 interface RefusedAck {
-  /** The first step that was refused, and has not been admitted since. */
-  readonly step: Step;
+  /** The steps that were refused, and have not been admitted since. */
+  readonly steps: Set<Step>;
   /** Exactly one lease. */
   readonly lease: Leases;
   /** In log time. */
@@ -67,18 +67,33 @@ export class RefusedAcks {
     if (!hasFeature(this.#shard.machine.level, "sessionlessLeases")) return;
     const { sessionId, consumerId, partitionId } = ack;
     for (const [at, key] of keysOf(ack).entries()) {
-      if (this.#byLease.has(key) || this.#byLease.size >= LEASES_MAX) continue;
+      const known = this.#byLease.get(key);
+      known?.steps.add(step);
+      if (known || this.#byLease.size >= LEASES_MAX) continue;
       const [offsets, deliveryCounts] = [[ack.offsets[at]!], [ack.deliveryCounts[at]!]];
       const lease = { sessionId, consumerId, partitionId, offsets, deliveryCounts };
-      this.#byLease.set(key, { step, lease, checkAtMs: 0 });
+      this.#byLease.set(key, { steps: new Set([step]), lease, checkAtMs: 0 });
     }
   }
 
   /** Call when a step is admitted. If its job fails after all, the cause is no shortage. */
   delete(ack: Leases, step: Step = "ack"): void {
     for (const key of keysOf(ack)) {
-      if (this.#byLease.get(key)?.step === step) this.#byLease.delete(key);
+      const steps = this.#byLease.get(key)?.steps;
+      if (steps?.delete(step) && steps.size === 0) this.#byLease.delete(key);
     }
+  }
+
+  /** Records a refused command, if jobs wait for it. */
+  addCommand(command: Command): void {
+    const step = stepOf(command);
+    if (step) this.add(...step);
+  }
+
+  /** The counterpart of `addCommand`. Call it before the proposal, which the floor may refuse. */
+  deleteCommand(command: Command): void {
+    const step = this.isEmpty ? undefined : stepOf(command);
+    if (step) this.delete(...step);
   }
 
   /** Turns a nack into a release if the acks of all its jobs were refused. Returns other settles unchanged. */
@@ -117,6 +132,25 @@ export class RefusedAcks {
       // Not earlier: a refused release would add the lease again, and this loop would never end.
       this.#byLease.delete(key);
     }
+  }
+}
+
+/** The step of a command, and the leases of the jobs that wait for it. */
+function stepOf(command: Command): [Leases, Step] | undefined {
+  switch (command.kind) {
+    case "settle":
+      return [command, command.operation === SettleOperation.extend ? "extend" : "ack"];
+    case "settleAndPublish":
+      return [command, "ack"];
+    case "saveCheckpoint": {
+      const { offset, deliveryCount, sessionId = 0, kind } = command;
+      return [{ ...command, sessionId, offsets: [offset], deliveryCounts: [deliveryCount] }, kind];
+    }
+    case "reportProgress":
+      // A consumer resends progress in the background, so a refusal does not fail its job.
+      return command.sessionId ? undefined : [{ ...command, sessionId: 0 }, command.kind];
+    default:
+      return undefined;
   }
 }
 

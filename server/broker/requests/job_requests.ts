@@ -17,7 +17,6 @@ import {
   decodeUtf8,
   keyBytesMax,
   type RequestOf,
-  type SettleCommand,
   utf8Length,
 } from "../../../lib/wire/mod.ts";
 import type { jobRequests } from "../../../lib/wire/messages/job_messages.ts";
@@ -198,32 +197,27 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
     return call.reject("invalidArgument", message);
   }
   const { machine, reconcilers: { throttles } } = call.shard;
-  const { partitionId, sessionId } = request;
+  const { partitionId } = request;
   const isOptional = machine.throttles.has(partitionId) &&
     !hasFeature(machine.level, "reservedSteps");
   const demand = isOptional ? throttles.recordDemand(partitionId) : undefined;
-  // A consumer resends progress in the background, so a refusal does not fail its job.
-  proposeStep(call, request, sessionId ? { offsets: [], deliveryCounts: [] } : request, demand);
+  proposeStep(call, request, demand);
 }
 
 function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
   if (rejectCheckpoint(call, request.value)) return;
-  const { offset, deliveryCount } = request;
-  proposeStep(call, request, { offsets: [offset], deliveryCounts: [deliveryCount] });
+  proposeStep(call, request);
 }
 
-/** Proposes a step of running jobs. If it is refused, the `jobs` that wait for it lose no attempt. */
+/** Proposes a step of running jobs. If it is refused, the jobs that wait for it lose no attempt. */
 function proposeStep(
   call: ShardCall,
   step: RequestOf<"reportProgress" | "saveCheckpoint">,
-  jobs: Pick<SettleCommand, "offsets" | "deliveryCounts">,
   demand: Demand = demandOf(step, call.shard.machine)!,
 ): void {
   const { refusedAcks } = call.shard;
-  const { kind, sessionId = 0, consumerId, partitionId } = step;
-  const leases = { ...jobs, sessionId, consumerId, partitionId };
-  if (!call.admit(demand)) return refusedAcks.add(leases, kind);
-  if (!refusedAcks.isEmpty) refusedAcks.delete(leases, kind);
+  if (!call.admit(demand)) return refusedAcks.addCommand(step);
+  refusedAcks.deleteCommand(step);
   call.propose(step, (applied) => respondWithStatuses(call, applied));
 }
 

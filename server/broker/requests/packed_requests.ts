@@ -23,6 +23,7 @@ import {
   hasDedupWindows,
   hasHighPriority,
   hasResults,
+  isExtension,
   isReturn,
   publishCount,
   publishDetails,
@@ -173,8 +174,9 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
     if (isReturn(frame.payload)) return rejectUnsupported(link, frame, shard, "sessionlessLeases");
   }
   const { refusedAcks } = shard;
-  const command = refusedAcks.isEmpty ? frame.payload : refusedAcks.withoutFailure(frame.payload);
-  proposeSettle(link, frame, shard, command);
+  if (refusedAcks.isEmpty) return proposeSettle(link, frame, shard, frame.payload);
+  if (isExtension(frame.payload)) refusedAcks.deleteCommand(decodeSettle(frame.payload));
+  proposeSettle(link, frame, shard, refusedAcks.withoutFailure(frame.payload));
 }
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {

@@ -345,9 +345,7 @@ export class Shard implements RunningShard {
     if (command.kind === "beginTerm") return false;
     const refusal = this.floor.draw(command, encoded.length, done !== undefined);
     if (refusal === undefined) return false;
-    if (command.kind === "settle" || command.kind === "settleAndPublish") {
-      this.refusedAcks.add(command);
-    }
+    this.refusedAcks.addCommand(command);
     return this.#reject({ kind: "diskFull", refusal }, done);
   }
 
