@@ -3,6 +3,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { NodeMemory } from "../../server/broker/common/node_memory.ts";
 import type { Client, CreateQueueOptions, Queue } from "../../mod.ts";
+import { Deadlines } from "../../server/broker/shard/deadlines.ts";
+import { JobTable } from "../../server/queue/features/job_table.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Leaves 1.5 MiB for the state. */
@@ -118,6 +121,46 @@ Deno.test("a purge records its jobs only if they fit", async () => {
   const { id } = await queue.publish("a");
   await queue.purge();
   assertEquals((await client.job(id)).state, "removed");
+});
+
+Deno.test("a purge that outlasts a check of its throttle frees the custom ids of all its jobs", async () => {
+  const limits = { machine: { dueAtOnce: 256 } };
+  await using cluster = await TestCluster.start(1, {
+    shards: 1,
+    memoryLimitBytes: 64 << 20,
+    limits,
+  });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", RECORDS);
+  const queue = client.queue("jobs");
+  await queue.publishBatch(
+    Array.from({ length: 4_000 }, (_, i) => ({ body: "a", jobId: `${i}`.padEnd(100, "j") })),
+  );
+  await client.policies.set("jobs", { pattern: "jobs", maxMemoryBytes: 512 << 10 });
+  await cluster.advance(2_000);
+  // The slices take no virtual time, so the purge is stalled when it has freed most of the memory.
+  const { recordPurged } = JobTable.prototype;
+  using undo = new DisposableStack();
+  undo.defer(() => void (JobTable.prototype.recordPurged = recordPurged));
+  const { check } = Deadlines.prototype;
+  undo.defer(() => void (Deadlines.prototype.check = check));
+  let allowedCount = 3_000;
+  Deadlines.prototype.check = function () {
+    if (allowedCount > 0) check.call(this);
+  };
+  JobTable.prototype.recordPurged = function (countMax) {
+    const count = recordPurged.call(this, countMax);
+    allowedCount -= count;
+    return count;
+  };
+  await queue.purge();
+  await until("the purge stalls", () => allowedCount <= 0);
+  await cluster.advance(2_000);
+  allowedCount = Infinity;
+  await queue.publish("a");
+  await cluster.advance(2_000);
+  await assertBelow(client, 0.005);
 });
 
 Deno.test("a backlog that expires does not fill memory with records", async () => {

@@ -9,6 +9,7 @@
  */
 
 import { type CommandOf, hasFeature, type PartitionView } from "../../queue/mod.ts";
+import { Counts } from "../../queue/structures/counts.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -60,6 +61,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
   #recheckAtMs = 0;
   /** The memory of the records of pending purges. */
   #purgeBytes = 0;
+  /** By partition: the pending purges whose records do not fit. */
+  readonly #unrecordedPurges = new Counts<number>();
 
   constructor(shard: RunningShard, host: ShardHost, admission: Decisions) {
     super(shard, host);
@@ -89,7 +92,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
       return () => void (this.#purgeBytes -= bytes);
     }
     this.shard.proposeOwn(changeOf(partitionId, true, this.#allowanceOf(partitionId)));
-    return undefined;
+    this.#unrecordedPurges.add(partitionId, 1);
+    return () => this.#unrecordedPurges.add(partitionId, -1);
   }
 
   /** The demand whose refusal throttles a partition; `undefined` if it records nothing optional. */
@@ -130,7 +134,10 @@ export class ThrottleReconciler extends Reconciler<Change> {
       const allowance = this.#allowanceOf(id);
       const next = this.#pace(id, allowance);
       const wasThrottled = throttles.has(id);
-      const isThrottled = next < Infinity || wasThrottled && !mayEnd || !this.#mayRecord(id);
+      // If a throttle ended during a purge, the remaining jobs would keep their records and custom ids.
+      const staysThrottled = this.#unrecordedPurges.of(id) > 0 ||
+        wasThrottled && (!mayEnd || !!this.shard.machine.activityOf(id)?.jobs?.isPurging);
+      const isThrottled = next < Infinity || staysThrottled || !this.#mayRecord(id);
       const historyBytes = this.#shortenedHistory(id);
       if (mayEnd && historyBytes !== undefined) yield { ...changeOf(id, true, next), historyBytes };
       else if (isThrottled !== wasThrottled || next !== allowance) {
