@@ -95,7 +95,7 @@ export interface QueueMemory {
   readonly dedupBytes?: number;
   /** The part for the records or the results of finished jobs, if any. */
   readonly resultBytes?: number;
-  /** The number of job records, if any. */
+  /** The number of job records, if any, up to `maxResults`. */
   readonly resultCount?: number;
   /** The part for the history and its acked messages, if any. */
   readonly historyBytes?: number;

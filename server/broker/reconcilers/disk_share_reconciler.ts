@@ -516,7 +516,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
       name,
       bytes: restBytes + partition.storedBytes,
       resultBytes,
-      resultCount: partition.results?.recordCount ?? 0,
+      resultCount: partition.results?.retainedCount ?? 0,
       historyBytes: Math.floor(restBytes * acked / (count || 1)),
       // A plain purge keeps the checkpoints of leased jobs too.
       leaseBytes: Math.floor(

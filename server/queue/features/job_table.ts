@@ -179,6 +179,12 @@ export class JobTable implements RecordObserver {
     return this.#records.size;
   }
 
+  /** The count for reports. It omits records that `maxResults` is about to drop, so that advice lowers that limit. */
+  get retainedCount(): number {
+    const { maxResults, partitions } = this.#partition.identity.settings;
+    return Math.min(this.recordCount, Math.floor((maxResults || Infinity) / partitions));
+  }
+
   /** The size of the results that it keeps in the log. */
   get storedBytes(): number {
     return this.#records.storedBytes;

@@ -194,7 +194,7 @@ export class MemoryLedger {
       scheduleBytes: schedules.charges.of(partitionId),
       ...retained,
       ...otherBytes > 0 && { otherBytes },
-      resultCount: partition?.jobs?.recordCount ?? 0,
+      resultCount: partition?.jobs?.retainedCount ?? 0,
     };
   }
 

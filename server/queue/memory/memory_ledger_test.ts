@@ -61,6 +61,13 @@ Deno.test("fewer results are advised for the records of jobs that did not comple
   });
 });
 
+Deno.test("the advised --max-results is below the limit while excess records await their removal", () => {
+  const shard = withMessages({ ...RECORDS, maxResults: 20 });
+  shard.apply(PURGE);
+  while (shard.machine.activityOf(1)!.jobs!.isPurging) shard.pass(0);
+  assertEquals(adviceFor(shard)?.split("--max-results ")[1], "2");
+});
+
 Deno.test("closing consumers is advised for consumers", () => {
   const shard = new BatchShard();
   const sessionId = shard.session(60_000);

@@ -142,6 +142,7 @@ export class PartitionView {
     | Pick<
       JobTable,
       | "recordCount"
+      | "retainedCount"
       | "records"
       | "bytes"
       | "storedBytes"
