@@ -17,9 +17,8 @@ const videos = client.queue("videos");
 // After a restart, this is a duplicate of the unfinished job.
 await videos.publish("intro.mp4", { unique: "intro.mp4" });
 
-const stop = new AbortController();
-Deno.addSignalListener("SIGINT", () => stop.abort());
-if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => stop.abort());
+Deno.addSignalListener("SIGINT", () => client.close());
+if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => client.close());
 
 await videos.work(async (job) => {
   let done = Number(job.checkpoint ?? 0);
@@ -27,12 +26,12 @@ await videos.work(async (job) => {
   while (done < STEPS) {
     await encodeSegment(++done);
     // Another worker can continue at once, and this does not count as a failed attempt.
-    if (stop.signal.aborted) return await job.release({ checkpoint: done });
+    if (job.shutdownSignal.aborted) return await job.release({ checkpoint: done });
     await job.saveCheckpoint(done);
   }
   console.log(`${job.text()} is encoded`);
   return undefined;
-}, { maxJobs: 1, signal: stop.signal });
+}, { maxJobs: 1 });
 
 async function encodeSegment(step: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 1));

@@ -34,6 +34,7 @@ import type { Client } from "@flowmq/flowmq";
 declare global {
   const client: Client;
   const queue: typeof untyped;
+  function importPage(page: number, options?: { signal: AbortSignal }): Promise<void>;
   function send(to: string, text: string, options?: { signal: AbortSignal }): Promise<void>;
 }
 const untyped = client.queue("jobs");

@@ -139,6 +139,8 @@ export interface DeliverySource {
 
 /** Observes the application's attempts to settle a delivery. */
 export interface SettleObserver {
+  /** Aborted when the worker begins to shut down. */
+  readonly shutdown: AbortController;
   /** @param hasReply Whether the call was an ack with an `answer`. */
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
 }
@@ -294,6 +296,15 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
+   * Aborts as soon as the job's worker begins to shut down, while the job still has `graceMs` left.
+   * A long job can then call `release({ checkpoint })`, which uses no attempt. Returning still acks
+   * the job, and throwing still fails it. Outside `work()`, this signal never aborts.
+   */
+  get shutdownSignal(): AbortSignal {
+    return (this.#observer?.shutdown ?? new AbortController()).signal;
+  }
+
+  /**
    * Acks the message. Once this resolves, the message is never redelivered.
    *
    * You can publish messages atomically with the ack: they are published if and only if the message
@@ -442,7 +453,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @example Usage
    * ```ts ignore
-   * if (shutdown.aborted) return await delivery.release({ checkpoint: { page } });
+   * if (job.shutdownSignal.aborted) return await job.release({ checkpoint: { page } });
    * ```
    */
   release(options: ReleaseOptions = {}): Promise<NackResult> {

@@ -64,6 +64,7 @@ export class Job implements SettleObserver {
   #end: JobEnd | undefined;
   #endedMs = Infinity;
   #isSettling = false;
+  #shutdown: AbortController | undefined;
   /**
    * The settle calls that the handler has made. It may not await them, so the job does. They never
    * reject.
@@ -82,6 +83,11 @@ export class Job implements SettleObserver {
     this.partition = partition;
     this.aborter = aborter;
     this.#startedMs = nowMs;
+  }
+
+  /** One per job, so that a handler's listeners do not outlive it. Created on first use. */
+  get shutdown(): AbortController {
+    return this.#shutdown ??= new AbortController();
   }
 
   get isAborted(): boolean {

@@ -376,6 +376,7 @@ class Worker implements ClientPart, JobHost {
   #beginShutdown(): void {
     this.#stop();
     this.#after(this.#options.graceMs, this.#graceOver.resolve);
+    for (const job of this.#jobs) job.shutdown.abort();
   }
 
   #fail(error: unknown): void {

@@ -90,6 +90,31 @@ Deno.test("a handler that returns acks, one that throws nacks, and an unrecovera
   await client.close();
 });
 
+for (const cause of ["close()", "the signal option"]) {
+  Deno.test(`shutdownSignal aborts at once after ${cause}, and the job can still be settled`, async () => {
+    const { jobs, handler } = heldJobs();
+    const { client, deliver, settled, end, stop } = await startWorker(handler, {
+      concurrency: 2,
+      maxJobs: 2,
+    });
+    await deliver(0, 1);
+    const [early, late] = [jobs[0]!, jobs[1]!];
+    const { shutdownSignal } = early.job;
+    assert(!shutdownSignal.aborted, "reaching maxJobs is not a shutdown");
+    if (cause === "close()") void client.close();
+    else stop.abort();
+    assert(shutdownSignal.aborted);
+    assert(late.job.shutdownSignal.aborted, "also if it is first read after the shutdown began");
+    assert(!early.signal.aborted);
+    await early.job.release();
+    early.done();
+    late.done();
+    assertEquals(await end(), { ...nothing, acked: 1, returned: 1 });
+    assertEquals(settled(), [[SettleOperation.return, [0]], [SettleOperation.ack, [1]]]);
+    await client.close();
+  });
+}
+
 Deno.test("a settle by the handler stands, however the handler ends", async () => {
   const { client, deliver, settled, end } = await startWorker(async (job) => {
     if (job.offset === 0) await job.reject("by hand");
