@@ -418,9 +418,8 @@ export class Cluster {
   }
 
   /**
-   * Handles an overdue response: closes the connection if other nodes report that its node is no
-   * longer the leader. Closing fails every request, and a lost receive costs its messages an
-   * attempt, so while requests are pending, only their shards count.
+   * Handles an overdue response: stops waiting for the shards that, according to other nodes, the
+   * connection's node no longer leads. While requests are pending, only their shards count.
    */
   async #checkLeadership(connection: Connection): Promise<void> {
     const nodeId = connection.welcome.nodeId;
@@ -428,8 +427,8 @@ export class Cluster {
     await this.#refresh(connection);
     const { awaitedShards } = connection;
     const shards = awaitedShards.length > 0 ? awaitedShards : led;
-    const isDeposed = shards.some((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
-    if (isDeposed) connection.close(new Error("the node is unresponsive and no longer the leader"));
+    const lost = shards.filter((shard) => ![nodeId, 0].includes(this.leaders.of(shard)));
+    if (lost.length > 0) connection.leave([...new Set(lost)]);
   }
 
   #applyMap(map: ClusterMetadata, from: Connection): void {

@@ -46,6 +46,11 @@ export interface ReplyHandler {
   replied(frame: Frame): void;
   /** Called if the connection ends first. The request may have taken effect. */
   lost(error: ConnectionLostError): void;
+  /**
+   * Set if a retry cannot replace the response, because it leases messages. Called with a response
+   * that arrives after `lost`; see {@linkcode Connection.leave}.
+   */
+  readonly late?: ((frame: Frame) => void) | undefined;
 }
 
 /** Callbacks from a connection to its owner. */
@@ -103,6 +108,8 @@ export class Connection {
   readonly #eventLoop: EventLoop;
   readonly #events: ConnectionEvents;
   readonly #pending = new Map<number, Pending>();
+  /** The `late` handlers of the requests that `leave()` has failed, by correlation id. */
+  readonly #abandoned = new Map<number, ReplyHandler["late"]>();
   /** By shard, so that a stalled shard does not hold up the jobs of the others. */
   readonly #stepWindows = new Map<number, StepWindow>();
   readonly #watchers = new Set<(error: FlowMQError) => void>();
@@ -261,6 +268,7 @@ export class Connection {
    * Sends a request and waits for its response.
    *
    * @param onReply Called with the response and the responding shard, before the next frame is read.
+   * @param onLate See `ReplyHandler.late`.
    * @throws {FlowMQError} when the response is an error or of the wrong kind, or the connection
    *   ends first.
    */
@@ -268,6 +276,7 @@ export class Connection {
     request: TypedRequest<K>,
     shard: number,
     onReply?: (reply: ReplyTo<K>, from: number) => void,
+    onLate?: (reply: ReplyTo<K>) => void,
   ): Promise<ReplyTo<K>> {
     return new Promise((resolve, reject) => {
       const handler: ReplyHandler = {
@@ -283,6 +292,10 @@ export class Connection {
           resolve(reply as ReplyTo<K>);
         },
         lost: reject,
+        late: onLate && ((frame) => {
+          const { kind, ...reply } = decodeReply(frame.type, frame.payload);
+          if (kind === replyKindOf(request.kind)) onLate(reply as ReplyTo<K>);
+        }),
       };
       const correlationId = this.expect(handler, shard, PURPOSES[request.kind]);
       const frame = encodeRequest(request, shard, correlationId);
@@ -293,6 +306,28 @@ export class Connection {
 
   close(reason?: unknown): void {
     this.#end("closed by the client", reason);
+  }
+
+  /**
+   * Fails the requests to shards that have a new leader, so that they are retried there. Closing is
+   * the usual way, but it would also lose the messages that a receive from another shard has leased.
+   */
+  leave(shards: readonly number[]): void {
+    const all = [...this.#pending].filter(([, { purpose }]) => purpose !== "probe");
+    const own = all.filter(([, { shard }]) => shards.includes(shard));
+    const isNeeded = all.some(([, { shard, handler }]) => handler.late && !shards.includes(shard));
+    // A session that this node relays to the new leader resends only after the connection has ended.
+    const isRelaying = own.some(([, { leader }]) => leader !== this.welcome.nodeId);
+    const why = "the node is unresponsive and no longer the leader";
+    if (!isNeeded || isRelaying) return this.close(new Error(why));
+    const message = `Lost the response of ${this.#addressText}: ${why}`;
+    const error = new ConnectionLostError(message, { maybeApplied: true });
+    for (const shard of shards) this.#stepWindows.delete(shard);
+    for (const [id, { handler }] of own) {
+      this.#pending.delete(id);
+      this.#abandoned.set(id, handler.late);
+    }
+    for (const [, { handler }] of own) handler.lost(error);
   }
 
   /**
@@ -423,6 +458,9 @@ export class Connection {
       } catch (error) {
         this.#end("malformed response", error, handler);
       }
+    } else if (this.#abandoned.has(frame.correlationId)) {
+      this.#abandoned.get(frame.correlationId)?.(frame);
+      this.#abandoned.delete(frame.correlationId);
     } else if (frame.type === ReplyType.error) {
       this.#end("terminated by the node", errorIn(frame));
     } else if (frame.correlationId === 0) {
@@ -459,6 +497,7 @@ export class Connection {
     this.#stream.close();
     const pending = [...this.#pending.values()];
     this.#pending.clear();
+    this.#abandoned.clear();
     this.#stepWindows.clear();
     first?.lost(error);
     for (const { handler } of pending) handler.lost(error);

@@ -42,8 +42,11 @@ export interface RequestEvents<Reply> {
   retriedInDoubt?(): void;
   /** Called when the response shows that the request's partition has moved to another shard. */
   moved?(): void;
-  /** Called with a response that arrives after the caller has stopped waiting. */
-  late?(reply: Reply): void;
+  /**
+   * Called with a response that arrives after the caller has stopped waiting, or after the request
+   * was retried at a new leader.
+   */
+  readonly late?: (reply: Reply) => void;
 }
 
 export class Shards {
@@ -126,7 +129,7 @@ export class Shards {
           }
           const reply = connection.request(request, shard, (_, from) => {
             if (from !== shard) events.moved?.();
-          });
+          }, events.late);
           try {
             return await untilAborted(reply, signal);
           } catch (error) {
