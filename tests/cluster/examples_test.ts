@@ -11,8 +11,24 @@ import denoJson from "../../deno.json" with { type: "json" };
 import { repositoryRoot } from "../paths.ts";
 import { TestCluster } from "./test_cluster.ts";
 
+interface Example {
+  /** The other files that it loads. */
+  readonly modules?: readonly string[];
+  readonly input?: string;
+  readonly says: readonly string[];
+}
+
 /** The expected output of each example, in order or in any order. */
-const examples: Record<string, { readonly input?: string; readonly says: readonly string[] }> = {
+const examples: Record<string, Example> = {
+  "cpu_heavy.ts": {
+    modules: ["cpu_heavy_thread.ts"],
+    says: [
+      "78498 primes are below one million",
+      "primes/0/1 is running after 4 s, in attempt 1",
+      "primes/0/1: canceledRunning",
+      "primes/0/1 was stopped: JobCanceledError",
+    ],
+  },
   "from_bullmq.ts": {
     says: ["welcome ada 0", "reminder ada 0", "password bob 0", "failed: missing recipient"],
   },
@@ -30,16 +46,19 @@ const examples: Record<string, { readonly input?: string; readonly says: readonl
 
 Deno.test("there is a test for each example", () => {
   const names = [...Deno.readDirSync(`${repositoryRoot}examples`)].map(({ name }) => name);
+  const modules = Object.values(examples).flatMap(({ modules = [] }) => modules);
   // The photo album has its own tests.
-  assertEquals(names.sort(), [...Object.keys(examples), "photo_album"].sort());
+  assertEquals(names.sort(), [...Object.keys(examples), ...modules, "photo_album"].sort());
 });
 
-for (const [name, { input = "", says }] of Object.entries(examples)) {
+for (const [name, { modules = [], input = "", says }] of Object.entries(examples)) {
   Deno.test(`examples/${name} runs unmodified`, async () => {
     await using cluster = await TestCluster.start(1);
     const directory = await Deno.makeTempDir({ prefix: "flowmq-example-" });
     try {
-      await Deno.copyFile(`${repositoryRoot}examples/${name}`, `${directory}/${name}`);
+      for (const file of [name, ...modules]) {
+        await Deno.copyFile(`${repositoryRoot}examples/${file}`, `${directory}/${file}`);
+      }
       await Deno.writeTextFile(
         `${directory}/client.ts`,
         `import { connect as connectTo } from "${repositoryRoot}mod.ts";
