@@ -43,8 +43,9 @@ await hooks.work(async (job, signal) => {
   if (response.status === 410) throw new UnrecoverableError("the endpoint is gone");
   if (response.status === 429) {
     // No worker gets this customer's jobs until then. It does not count as a failed attempt.
-    const forMs = (Number(response.headers.get("retry-after")) || 30) * 1_000;
-    await job.cooldown({ forMs, reason: answer });
+    const after = response.headers.get("retry-after") ?? ""; // A number of seconds, or a date.
+    const forMs = /^\d+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - Date.now();
+    await job.cooldown({ forMs: Number.isNaN(forMs) ? 30_000 : forMs, reason: answer });
   } else if (!response.ok) {
     throw new Error(`the endpoint returned ${response.status}`);
   }

@@ -478,6 +478,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```ts ignore
    * const response = await fetch(url, { method: "POST", body: job.body });
    * if (response.status === 429) return await job.cooldown({ forMs: 30_000 });
+   * if (!response.ok) throw new Error(`The API returned ${response.status}`);
    * ```
    */
   cooldown(options: JobCooldownOptions): Promise<CooldownResult> {
