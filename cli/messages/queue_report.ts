@@ -169,7 +169,7 @@ export function consumerTable(activity: readonly PartitionActivity[], paint: Pai
   const count = activity.reduce((sum, { consumerCount }) => sum + consumerCount, 0);
   const more = count > rowsMax ? [`and ${formatCount(count - rowsMax)} more`] : [];
   const table = formatTable(
-    [...right("partition"), "consumer", "address", ...right("leased", "prefetch", "oldest lease")],
+    [...right("partition"), "consumer", "address", ...right("leased", "prefetch", "last renewal")],
     rows.slice(0, rowsMax),
     paint.dim,
   );

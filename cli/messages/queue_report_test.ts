@@ -51,7 +51,7 @@ Deno.test("consumerTable() shows each consumer's leases, and marks disconnected 
     ),
     [
       "",
-      "partition  consumer  address        leased  prefetch  oldest lease",
+      "partition  consumer  address        leased  prefetch  last renewal",
       "        1  mailer    10.0.0.1:4000       2       256        1.00 s",
       "        1  -         not connected       0       256             -",
     ],

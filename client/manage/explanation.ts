@@ -398,7 +398,8 @@ function waitReasonOf(
   const busyConsumers = byAge.map((one) =>
     one.prefetch + one.held === 0
       ? `${nameOf(one)} is paused or on standby`
-      : `${nameOf(one)} has ${one.held} of ${one.prefetch} in flight, the oldest since ` +
+      : `${nameOf(one)} has ${one.held} of ${one.prefetch} in flight, each delivered or ` +
+        "extended since " +
         at(one.heldSinceMs ?? nowMs, nowMs)
   );
   const why = `is ready, but all consumers are busy (at their prefetch limit): ${

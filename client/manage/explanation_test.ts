@@ -183,7 +183,7 @@ Deno.test("a ready message, and no consumer with credit", () => {
   assertEquals(explained({}, [away, mailer]), [
     "noCredit",
     "orders/0/17 is ready, but all consumers are busy (at their prefetch limit): " +
-    "mailer (10.0.0.1:4000) has 10 of 10 in flight, the oldest since " +
+    "mailer (10.0.0.1:4000) has 10 of 10 in flight, each delivered or extended since " +
     "2026-01-01T11:59:55.750Z (4.3 s ago)",
   ]);
   const [, sentence] = explained({}, crowd);

@@ -126,7 +126,7 @@ export interface ConsumerInfo {
   readonly prefetch: number;
   /** The number of leased messages. */
   readonly held: number;
-  /** The start of its oldest lease: see `LeaseView`. */
+  /** The earliest `LeaseView.sinceMs` of its leases. An extension resets it, so it is not a job's start. */
   readonly heldSinceMs: number | undefined;
   /** Whether it gets messages: it and its session are attached. */
   readonly receiving: boolean;

@@ -53,7 +53,8 @@ export const queueInfo = clusterCommand({
     "lease or a lost consumer.",
     "Rates are measured by the leaders and averaged over five to ten seconds. The consumer " +
     "table has one row per consumer and partition, with its leased messages, its prefetch " +
-    "limit and the age of its oldest lease.",
+    "limit, and the longest time since one of its leases started or was extended. Workers extend " +
+    "their leases, so that time is not the duration of a job.",
     "The last table shows disk usage on each partition's leader; other nodes use about the " +
     "same. Live bytes approximate the records that are still needed, because their messages " +
     "are unacked or retained by the history. Files kept are the segments that contain such " +
