@@ -4,6 +4,7 @@
  * @module
  */
 
+import { shellWord } from "../../../lib/text/shell.ts";
 import type { Client, Promotion, Removal } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
@@ -45,7 +46,10 @@ const msgRm = clusterCommand({
 
 const promotionMessages: Readonly<Record<Promotion, (id: string) => string>> = {
   promoted: (id) => `promoted ${id}`,
-  ready: (id) => `${id} is not delayed: it is ready, and waits for a consumer`,
+  ready: (id) =>
+    `${id} is not delayed: it is ready. To see what it waits for, run: flowmq explain ${
+      shellWord(id)
+    }`,
   leased: (id) => `${id} is not delayed: a consumer has leased it`,
   gone: (id) =>
     `${id} is no longer in the queue: it was acked, dead-lettered, expired, dropped or removed`,

@@ -14,6 +14,8 @@ Deno.test("flowmq msg promote runs delayed messages now, in key order", async ()
     assertEquals(both.stdout, "promoted mail/0/0\npromoted mail/0/1\n");
     const again = await call("msg promote mail/0/0 --json");
     assertEquals(JSON.parse(again.stdout), { id: "mail/0/0", promotion: "ready" });
+    const ready = await call("msg promote mail/0/0");
+    assertMatch(ready.stdout, /it is ready\. .* run: flowmq explain mail\/0\/0\n$/);
     assertEquals((await call("sub mail --count 2")).stdout, "first\nsecond\n");
     assertMatch((await call("msg promote mail/0/0")).stdout, /is no longer in the queue/);
     assertEquals((await call("msg promote mail/0/7")).code, ExitCode.notFound);
