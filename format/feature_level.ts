@@ -264,6 +264,8 @@ export const FEATURES = {
   trimmedWindows: 6,
   /** The leader drops finished job batches to free memory (`dropFinishedBatches`). */
   evictedBatches: 6,
+  /** A schedule counts the runs that its deduplication key skips (`fireSchedule`). */
+  skippedRuns: 6,
   /** Partitions share the slices while due work is left over (`ShardTables.advanceTime`). */
   deadlineTurns: 6,
   /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */

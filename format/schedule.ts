@@ -64,8 +64,10 @@ export interface Schedule {
   readonly isStale?: true;
   /** The due time of the last run; 0 before the first. */
   readonly lastMs: number;
-  /** The number of runs. */
+  /** The number of runs, including the skipped ones. */
   readonly fired: number;
+  /** The number of runs whose message was a duplicate; absent before the first. */
+  readonly skipped?: number;
 }
 
 /** A schedule without its message. */
@@ -96,6 +98,11 @@ export interface ScheduleInfo {
   readonly nextMs: number;
   /** The due time of the last run; 0 before the first. */
   readonly lastMs: number;
-  /** The number of runs so far. */
+  /** The number of runs so far, including the skipped ones. */
   readonly fired: number;
+  /**
+   * The number of runs that `unique` has skipped; absent if none. Counted since 0.7.0, and not for
+   * messages that are forwarded to another partition.
+   */
+  readonly skipped?: number;
 }

@@ -321,6 +321,17 @@ test("advance() and idle() keep the pace of a rate-limited redrive", async () =>
   assertEquals(calls, 60);
 });
 
+test("a schedule reports the runs that its deduplication key has skipped", async () => {
+  await using broker = await startTestBroker({ now: new Date("2030-01-01T00:00:30Z") });
+  const client = await broker.connect();
+  await client.createQueue("reports");
+  const { schedules } = client.queue("reports");
+  await schedules.add({ id: "often", cron: "* * * * *", body: "x", unique: "report" });
+  await broker.advance(3 * MINUTE);
+  const [{ fired, skipped } = {}] = await schedules.list();
+  assertEquals([fired, skipped], [3, 2]);
+});
+
 test("idle() moves the clock past rate limits, and advance(0) does not", async () => {
   await using broker = await startTestBroker();
   const client = await broker.connect();

@@ -172,7 +172,10 @@ const queueScheduleLs = clusterCommand({
   name: "queue schedule ls",
   summary: "List a queue's schedules and their next due times",
   synonyms: ["queue schedule list", "queue schedules"],
-  description: ["Last is the most recent due time that was published, and fired is the total."],
+  description: [
+    "Last is the due time of the most recent run, and fired is the number of runs. Skipped counts " +
+    "those that published nothing, because an earlier message had the deduplication key.",
+  ],
   positionals: [queueArgument],
   examples: {
     "flowmq queue schedule ls reports": "List the schedules of queue reports.",
@@ -183,13 +186,14 @@ const queueScheduleLs = clusterCommand({
     const none = `${owner} has no schedules. Create one with: flowmq queue schedule add`;
     const nowMs = Date.now();
     const table = formatTable(
-      ["id", "when", "next", "last", ...right("fired", "body")],
+      ["id", "when", "next", "last", ...right("fired", "skipped", "body")],
       schedules.map((one) => [
         oneLine(one.id, 32),
         `${formatTiming(one.timing)}${formatScheduleOptions(one)}`,
         formatNext(one, nowMs),
         one.lastMs === 0 ? "-" : formatTimestamp(one.lastMs),
         formatCount(one.fired),
+        formatCount(one.skipped ?? 0),
         formatBytes(one.bodyBytes),
       ]),
       stdout.paint.dim,

@@ -55,6 +55,7 @@ export const scheduleInfo: Reader<ScheduleInfo> = record({
   nextMs: uint,
   lastMs: uint,
   fired: uint,
+  "skipped?": uint,
 });
 
 const name = { partitionId: u32, id: text };

@@ -239,7 +239,7 @@ function withNextMs(
 }
 
 function infoOf(schedule: Schedule): ScheduleInfo {
-  const { id, timing, message, paused, nextMs, lastMs, fired } = schedule;
+  const { id, timing, message, paused, nextMs, lastMs, fired, skipped } = schedule;
   const { headers, body, priority = 0, ...asked } = message;
   const routingKey = headers[ROUTING_KEY_HEADER];
   return {
@@ -253,5 +253,6 @@ function infoOf(schedule: Schedule): ScheduleInfo {
     nextMs,
     lastMs,
     fired,
+    ...(skipped === undefined ? {} : { skipped }),
   };
 }

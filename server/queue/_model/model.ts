@@ -587,7 +587,11 @@ export class Model implements ModelShard {
         this.outbox.put({ target, entryIndex: this.index, position: 0 }, command.bytes);
         return { kind: "ok" };
       }
-      return partition.store(meta, 1, command.bytes, command.details, 0, command.labels);
+      const reply = partition.store(meta, 1, command.bytes, command.details, 0, command.labels);
+      if (this.level >= 6 && "repeats" in reply && reply.repeats) {
+        this.schedules.countSkipped(command.number);
+      }
+      return reply;
     }
     return verdict as ModelReply;
   }

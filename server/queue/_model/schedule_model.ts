@@ -35,6 +35,12 @@ export class ScheduleListModel {
     this.all = this.all.map((one) => one.paused || !isMeant(one) ? one : { ...one, isStale: true });
   }
 
+  countSkipped(number: number): void {
+    this.all = this.all.map((one) =>
+      one.number === number ? { ...one, skipped: (one.skipped ?? 0) + 1 } : one
+    );
+  }
+
   forgetPartition(partitionId: number): void {
     this.all = this.all.filter((schedule) => schedule.partitionId !== partitionId);
   }

@@ -158,7 +158,8 @@ export function fireSchedule(
   }
   const { index, term, timestampMs: publishedAtMs } = meta;
   const { labels } = command;
-  tables.schedules.put({ ...schedule, nextMs, lastMs: dueMs, fired: schedule.fired + 1 });
+  const advanced = { ...schedule, nextMs, lastMs: dueMs, fired: schedule.fired + 1 };
+  tables.schedules.put(advanced);
   if (hasMovedKey(tables, partition, 1, labels)) {
     const { queueName: queue, settings: { partitions } } = partition.identity;
     const target = { queue, partition: labels!.partitionOf(0, partitions)! };
@@ -172,6 +173,9 @@ export function fireSchedule(
   const countedBytes = partition.countedBytes(bytes, labels);
   const message = { count: 1, bytes, countedBytes, entryIndex: index, term, details, labels };
   const { firstOffset, repeats } = partition.publish(message, tables.nowMs);
+  if (repeats !== undefined && hasFeature(tables.level, "skippedRuns")) {
+    tables.schedules.put({ ...advanced, skipped: (schedule.skipped ?? 0) + 1 });
+  }
   const customIds = arrivingCustomIds(tables, partition, 1, labels);
   // A schedule cannot wait for memory, so its job then runs without the id.
   if (customIds && !customIdsRejection(partition)) partition.identifyJobs(firstOffset, customIds);

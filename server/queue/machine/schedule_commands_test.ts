@@ -111,3 +111,14 @@ Deno.test("a schedule with a deduplication key does not accumulate messages", ()
   const { ready = 0, repeated = 0 } = rig.machine.stats(1) ?? {};
   assertEquals([ready, repeated, rig.schedule.fired], [1, 1, 2]);
 });
+
+Deno.test("a schedule counts its skipped runs from level 6, and keeps the count when it is replaced", () => {
+  for (const [level, skipped] of [[5, undefined], [6, 2]] as const) {
+    const rig = new Rig(level);
+    rig.declare({ ...message, unique: "u" }, 11_000);
+    rig.nowMs = 13_000;
+    for (const dueMs of [11_000, 12_000, 13_000]) rig.fire(dueMs, { unique: "u" });
+    rig.declare({ ...other, unique: "u" }, 14_000);
+    assertEquals([rig.schedule.fired, rig.schedule.skipped], [3, skipped]);
+  }
+});

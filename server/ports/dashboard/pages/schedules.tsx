@@ -103,7 +103,7 @@ function Row({ queue, schedule, reload }: RowProps) {
         )}
       </td>
       <td class="wide">{lastAt === null ? "–" : <RelativeTime at={lastAt} />}</td>
-      <td class="number wide">{count(fired)}</td>
+      <td class="number wide">{count(fired - (schedule.skipped ?? 0))}</td>
       <td class="number wide">{bytes(bodyBytes)}</td>
       <td class="choices">
         {(hasPermission("manage", queue) || hasPermission("publish", queue)) && (
