@@ -100,7 +100,7 @@ export class FastForward {
   }
 
   /** See `TestBroker.idle()`. */
-  async idle(timeoutMs: number): Promise<void> {
+  async idle(timeoutMs: number, skipCooldowns: boolean): Promise<void> {
     const endMs = realMs() + timeoutMs;
     const check = (jobs: readonly RunningJob[]) => {
       // A loop may leave a message to its lease on purpose, so the wait for it is not an error.
@@ -122,12 +122,12 @@ export class FastForward {
     };
     for (;;) {
       await this.#settle(check);
-      const waitMs = this.#untilRateLimitMs();
+      const waitMs = this.#untilRateLimitMs(skipCooldowns);
       if (waitMs === Infinity) return;
       if (realMs() >= endMs) {
         throw new Error(
-          `The test broker is not idle after ${timeoutMs} ms: a rate limit still holds back ` +
-            "messages. Raise timeoutMs, or use advance()",
+          `The test broker is not idle after ${timeoutMs} ms: a rate limit or a cooldown still ` +
+            "holds back messages. Raise timeoutMs, or use advance()",
         );
       }
       this.#clock.jump(this.#untilDeadlineMs(waitMs));
@@ -135,7 +135,7 @@ export class FastForward {
   }
 
   /** The time until a rate limit lets a consumer or a redrive continue; `Infinity` if none waits. */
-  #untilRateLimitMs(): number {
+  #untilRateLimitMs(includesCooldowns: boolean): number {
     const { machine, nowMs } = this.#shard;
     let atMs = Infinity;
     for (const { restsUntilMs = 0 } of machine.redrives.running) {
@@ -144,7 +144,10 @@ export class FastForward {
     for (const { partitions } of machine.catalog!.list()) {
       if (!partitions.some(({ id }) => machine.stats(id)?.consumers)) continue;
       for (const { id } of partitions) {
-        atMs = Math.min(atMs, machine.partition(id)?.throttledUntilMs ?? Infinity);
+        const partition = machine.partition(id);
+        atMs = Math.min(atMs, partition?.throttledUntilMs ?? Infinity);
+        if (!includesCooldowns || !machine.stats(id)?.ready) continue;
+        atMs = Math.min(atMs, partition?.cooldowns?.firstDeadlineMs ?? Infinity);
       }
     }
     return atMs - nowMs;

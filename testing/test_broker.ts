@@ -44,6 +44,11 @@ export interface AdvanceOptions {
 export interface IdleOptions {
   /** How long to wait, in real time. @default {30_000} */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Whether to move the clock past cooldowns. With `false`, the paused jobs wait for `advance()`,
+   * like delayed ones. @default {true}
+   */
+  readonly skipCooldowns?: boolean | undefined;
 }
 
 /** A single-node broker that runs in this process and stores its data in memory. */
@@ -60,7 +65,7 @@ export interface TestBroker extends AsyncDisposable {
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
   /**
    * Waits until no job is running and no consumer has a message left to receive. Moves the clock
-   * past rate limits. Does not wait for delayed messages, such as retries, or for queues without
+   * past rate limits and cooldowns. Does not wait for delayed messages, such as retries, or for queues without
    * consumers.
    *
    * @throws {Error} when jobs are still running at the timeout.
@@ -188,10 +193,11 @@ class InProcessBroker implements TestBroker {
 
   idle(options: IdleOptions = {}): Promise<void> {
     return this.#call(() => {
-      checkOptionNames<IdleOptions>("wait until idle", options, ["timeoutMs"], ["timeoutMs"]);
-      const { timeoutMs = 30_000 } = options;
+      const names = ["timeoutMs", "skipCooldowns"] as const;
+      checkOptionNames<IdleOptions>("wait until idle", options, names, names);
+      const { timeoutMs = 30_000, skipCooldowns = true } = options;
       checkMs("timeoutMs", timeoutMs);
-      return this.#fastForward.idle(timeoutMs);
+      return this.#fastForward.idle(timeoutMs, skipCooldowns);
     });
   }
 

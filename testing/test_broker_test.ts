@@ -352,6 +352,24 @@ test("idle() moves the clock past rate limits, and advance(0) does not", async (
   }
 });
 
+test("idle() moves the clock past cooldowns, unless skipCooldowns is false", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  for (const scope of ["key", "queue"] as const) {
+    await client.ensureQueue(scope, { fairKeys: true });
+    await client.queue(scope).publish("x", { key: "k" });
+    const startMs = broker.now();
+    let calls = 0;
+    void client.queue(scope).work(async (job) => {
+      if (++calls === 1) await job.cooldown({ forMs: 10 * MINUTE, scope });
+    });
+    await broker.idle({ skipCooldowns: false });
+    assertEquals([calls, broker.now() - startMs < 5 * MINUTE], [1, true]);
+    await broker.idle();
+    assertEquals([calls, broker.now() - startMs >= 10 * MINUTE], [2, true]);
+  }
+});
+
 test("idle() waits for the messages in added partitions", async () => {
   await using broker = await startTestBroker();
   const client = await broker.connect();

@@ -244,14 +244,10 @@ export class PartitionView {
     return this.#lifecycle.ranges.expiries.at(offset);
   }
 
-  /** When a rate limit or a cooldown next allows a waiting message; `Infinity` if none is throttled. */
+  /** When a rate limit next allows a waiting message; `Infinity` if none is throttled. */
   get throttledUntilMs(): number {
-    const { keyed, ready } = this.#lifecycle.messages;
-    return Math.min(
-      this.#partition.dispatcher.rate.restsUntilMs,
-      keyed?.firstDueMs ?? Infinity,
-      ready > 0 ? this.cooldowns?.firstDeadlineMs ?? Infinity : Infinity,
-    );
+    const { keyed } = this.#lifecycle.messages;
+    return Math.min(this.#partition.dispatcher.rate.restsUntilMs, keyed?.firstDueMs ?? Infinity);
   }
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
