@@ -137,7 +137,9 @@ async function activityOf(
 ): Promise<PartitionActivity[]> {
   const activity = await queueActivity(core, name, options);
   const receivers = Math.max(0, ...activity.map(({ receivers = 0 }) => receivers));
-  return activity.map((partition) => ({ ...partition, receivers }));
+  const hasOnlyWorkers = activity.every((one) => one.receivers === one.pollingWorkers);
+  const pollingWorkers = hasOnlyWorkers ? receivers : 0;
+  return activity.map((partition) => ({ ...partition, receivers, pollingWorkers }));
 }
 
 async function explainQueue(

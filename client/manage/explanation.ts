@@ -321,7 +321,7 @@ function explainReady(
   // A leader before 0.4.0 reports no receivers, but a sessionless lease proves that there is one.
   const isReceived = block?.by === "leased" && block.lease.consumer.sessionId === 0;
   const { reason, why } = waitReasonOf(
-    isReceived ? { ...partition, receivers: 1 } : partition,
+    isReceived ? { ...partition, receivers: 1, pollingWorkers: 0 } : partition,
     nowMs,
   );
   const isBlocked = block !== undefined && reason !== "paused" &&
@@ -361,7 +361,8 @@ export function explainCounts(
  * Explains why a ready message waits, from the pause flag, concurrency limit and consumers of its partition alone.
  */
 function waitReasonOf(
-  { paused, consumerCount, consumers, receivers = 0, concurrency }: PartitionInspection,
+  { paused, consumerCount, consumers, receivers = 0, pollingWorkers = 0, concurrency }:
+    PartitionInspection,
   nowMs: number,
 ): { reason: ExplanationReason; why: string } {
   if (paused) return { reason: "paused", why: "is ready, but its queue is paused" };
@@ -376,7 +377,9 @@ function waitReasonOf(
   }
   const present = consumers.filter(({ receiving }) => receiving);
   if (present.length === 0 && receivers > 0) {
-    const why = "is ready and waiting for the next receive request (HTTP, SQS or receive())";
+    const why = pollingWorkers >= receivers
+      ? "is ready and waiting for a worker to have a free slot"
+      : "is ready and waiting for the next receive request (HTTP, SQS or receive())";
     return { reason: "noCredit", why };
   }
   if (consumerCount === 0) {

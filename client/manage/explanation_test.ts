@@ -55,10 +55,15 @@ function explained(
   consumers: readonly ConsumerReport[] = [],
   paused = false,
   receivers = 0,
+  pollingWorkers = 0,
 ): [string, string] {
   const rates = { published: 0, delivered: 0, acked: 0, windowMs: 1 };
   const partition = { partitionId: 1, paused, rates, consumerCount: consumers.length, consumers };
-  const { reason, sentence } = explainMessage(report(fields), { ...partition, receivers });
+  const { reason, sentence } = explainMessage(report(fields), {
+    ...partition,
+    receivers,
+    pollingWorkers,
+  });
   return [reason, sentence];
 }
 
@@ -267,6 +272,13 @@ Deno.test("a non-voter neither completes a quorum nor enlarges it", () => {
   assertEquals(explainShard(0, electing).reason, "noLeader");
   const outvoted = [witness(1, "leader", 1), witness(2), third, witness(4, "follower", 1)];
   assertEquals([isServed(outvoted), explainShard(0, outvoted).reason], [false, "noQuorum"]);
+});
+
+Deno.test("a worker that polls a partition is not described as a sessionless receiver", () => {
+  assertEquals(explained({}, [], false, 1, 1), [
+    "noCredit",
+    "orders/0/17 is ready and waiting for a worker to have a free slot",
+  ]);
 });
 
 Deno.test("a sessionless receiver counts as a consumer", () => {

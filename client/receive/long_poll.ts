@@ -14,6 +14,7 @@ import type { WaitOptions } from "../common/options.ts";
  * Waits until one of these partitions has messages. Earlier partitions take precedence.
  *
  * @param wait `timeoutMs` is the request timeout, in addition to `waitMs`.
+ * @param isWorker Whether the caller would attach a consumer, instead of receiving the messages.
  * @returns The ids of partitions that have messages. Empty after `waitMs`.
  * @throws {FlowMQError} with code `partitionNotFound` when one of them was deleted or has moved.
  */
@@ -23,13 +24,14 @@ export async function awaitMessages(
   partitions: readonly PartitionInfo[],
   waitMs: number,
   { signal, timeoutMs }: WaitOptions & { readonly timeoutMs: number },
+  isWorker = false,
 ): Promise<number[]> {
   const polls = [...groupBy(partitions, ({ shard }) => shard)].map(([shard, own]) => {
     return new LongPoll(core, queue, shard, own.map(({ id }) => id));
   });
   const wait = { signal, timeoutMs: waitMs + timeoutMs };
   try {
-    const responses = polls.map((poll) => poll.send(waitMs, wait));
+    const responses = polls.map((poll) => poll.send(waitMs, wait, isWorker));
     if (waitMs === 0) return (await Promise.all(responses)).flat();
     return await firstNonEmpty(responses);
   } finally {
@@ -62,13 +64,14 @@ class LongPoll {
     this.#waitId = core.lastWaitId = core.lastWaitId % COMMAND_BOUNDS.u32Max + 1;
   }
 
-  async send(waitMs: number, wait: WaitOptions): Promise<number[]> {
+  async send(waitMs: number, wait: WaitOptions, isWorker: boolean): Promise<number[]> {
     this.#isOpen = true;
     const request = {
       kind: "awaitMessages",
       waitId: this.#waitId,
       partitions: this.#partitions,
       waitMs,
+      ...(isWorker && { isWorker }),
     } as const;
     const { partitions } = await this.#core.shards.request(this.#what, request, wait, this.#shard);
     this.#isOpen = false;

@@ -395,7 +395,7 @@ export class JobSource {
   async #await(candidates: readonly number[], signal: AbortSignal): Promise<readonly number[]> {
     const partitions = candidates.map((id) => this.#partitions.get(id)!);
     const poll = (waitMs: number, timeoutMs: number) =>
-      awaitMessages(this.#core, this.#queue, partitions, waitMs, { signal, timeoutMs });
+      awaitMessages(this.#core, this.#queue, partitions, waitMs, { signal, timeoutMs }, true);
     // First poll every shard without waiting. A long poll returns on the first response, which
     // would favor the fastest shard's partitions.
     const nonEmpty = await poll(0, ROUND_MS).catch((error) => {

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { coreOf } from "../../client/client.ts";
 import { consumersOf } from "../../lib/health/queue_health.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a worker on several partitions is counted as one consumer", async () => {
@@ -19,6 +20,33 @@ Deno.test("a worker on several partitions is counted as one consumer", async () 
     await cluster.advanceDuring(Promise.resolve(worker));
     assertEquals([...counts], [1], `concurrency ${concurrency}`);
   }
+});
+
+Deno.test("a worker that polls other partitions is not reported as a sessionless receiver", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { partitions: 4 });
+  const queue = client.queue("jobs");
+  const stop = new AbortController();
+  const worker = queue.work(() => {}, { signal: stop.signal });
+  const sessionless = async () =>
+    (await queue.activity()).map(({ receivers = 0, pollingWorkers = 0 }) =>
+      receivers - pollingWorkers
+    );
+  await until(
+    "the worker polls",
+    async () => (await queue.activity()).some((one) => one.receivers),
+  );
+  assertEquals(await sessionless(), [0, 0, 0, 0]);
+
+  await using other = await cluster.connect();
+  const received = other.queue("jobs").receive({ waitMs: 60_000, signal: stop.signal }).catch(
+    () => {},
+  );
+  await until("the receiver is counted", async () => Math.max(...await sessionless()) === 1);
+  stop.abort();
+  await Promise.all([worker, received]);
 });
 
 Deno.test("a long poll that is ended right after it was sent does not stay open", async () => {

@@ -179,6 +179,11 @@ export interface PartitionInspection {
    */
   readonly receivers?: number;
   /**
+   * How many of the `receivers` are workers that wait for messages of this partition without a
+   * consumer in it; absent if there are none. Since 0.7.0.
+   */
+  readonly pollingWorkers?: number;
+  /**
    * The first consumers, in attach order. At most 1,000, and fewer when many partitions are
    * inspected.
    */
@@ -325,6 +330,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   "keys?": record<KeyCounts>({ keys: uint, blocked: uint }),
   consumerCount: uint,
   "receivers?": uint,
+  "pollingWorkers?": uint,
   consumers: [consumer],
   "history?": record<HistoryReport>({
     sinceMs: uint,

@@ -37,6 +37,8 @@ export const receiveRequests = {
       partitions: [u32],
       /** The maximum wait. An empty reply may arrive earlier. */
       waitMs: uint,
+      /** Since 0.7.0: set by a worker, which then attaches a consumer instead of receiving. */
+      "isWorker?": boolean,
     },
     "messagesAwaited",
     "reads",

@@ -38,6 +38,8 @@ export interface LongPoll {
   /** Unique on its link. */
   readonly waitId: number;
   readonly partitions: readonly number[];
+  /** Set by the workers of 0.7.0 and later. */
+  readonly isWorker?: boolean | undefined;
   /** Responds with the partitions that have messages; empty on timeout. */
   respond(partitions: readonly number[]): void;
   /** Fails the poll, because a partition is no longer here or this node lost leadership. */
@@ -62,6 +64,7 @@ interface LastPoll {
   readonly atMs: number;
   /** The link of a long poll, which may be a worker's. `undefined` for a receive. */
   readonly link: WeakRef<ClientLink> | undefined;
+  readonly isWorker: boolean | undefined;
 }
 
 /** The long polls of one shard. */
@@ -143,11 +146,18 @@ export class LongPolls {
     return links.filter((link) => link === undefined || !consuming.has(link)).length;
   }
 
+  /** How many of a partition's `receivers()` are workers that wait for its messages. */
+  pollingWorkers(partitionId: number, receivers: number): number {
+    if (!this.isPolled(partitionId)) return 0;
+    const polls = this.#waitersByPartition.get(partitionId) ?? [this.#lastPolls.get(partitionId)!];
+    return Math.max(0, receivers - [...polls].filter(({ isWorker }) => !isWorker).length);
+  }
+
   /** Registers a long poll, or responds immediately if messages are available. */
   add(wait: LongPoll, waitMs: number): void {
     const { link, waitId, partitions } = wait;
     this.end(link, waitId);
-    for (const id of partitions) this.#recordPoll(id, link);
+    for (const id of partitions) this.#recordPoll(id, wait);
     const full = partitions.find((id) => this.#unclaimed(id) > 0);
     if (full !== undefined) return this.#wake(wait, full);
     if (waitMs === 0 || link.closed) return wait.respond([]);
@@ -228,7 +238,7 @@ export class LongPolls {
     this.#lastPolls.clear();
   }
 
-  #recordPoll(partitionId: number, link?: ClientLink): void {
+  #recordPoll(partitionId: number, poll?: LongPoll): void {
     const polls = this.#lastPolls;
     const nowMs = this.#clock.monotonic();
     if (nowMs - (polls.get(partitionId)?.atMs ?? -Infinity) < RECEIVER_RENEWAL_MS) return;
@@ -239,7 +249,11 @@ export class LongPolls {
     }
     // Requests for unknown partitions must not grow the table.
     if (this.#shard.machine.stats(partitionId) === undefined) return;
-    polls.set(partitionId, { atMs: nowMs, link: link && new WeakRef(link) });
+    polls.set(partitionId, {
+      atMs: nowMs,
+      link: poll && new WeakRef(poll.link),
+      isWorker: poll?.isWorker,
+    });
   }
 
   #wakeWaiters(partitionId: number): void {
@@ -301,7 +315,7 @@ export class LongPolls {
     for (const id of partitions) {
       const waiters = this.#waitersByPartition.get(id);
       waiters?.delete(waiting);
-      this.#recordPoll(id, link);
+      this.#recordPoll(id, waiting);
       if (waiters?.size === 0) this.#waitersByPartition.delete(id);
     }
   }

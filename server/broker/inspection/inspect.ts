@@ -152,6 +152,7 @@ function inspectPartition(
   const { identity, history, oldest, parked, concurrency } = partition;
   const stats = machine.stats(partitionId)!;
   const receivers = shard.clients.longPolls.receivers(stats);
+  const pollingWorkers = shard.clients.longPolls.pollingWorkers(partitionId, receivers);
   const corruptData = shard.repair.corruptData?.filter((one) => one.partitionId === partitionId);
   // Until a repair has failed, the read throws, and the client retries.
   const isCorrupt = corruptData !== undefined && corruptData.length > 0;
@@ -166,6 +167,7 @@ function inspectPartition(
     ...(keys === undefined ? {} : { keys }),
     consumerCount: stats.consumers,
     ...(receivers > 0 && { receivers }),
+    ...(pollingWorkers > 0 && { pollingWorkers }),
     consumers: partition.consumers(consumersMax).map((consumer) => reportOf(shard, consumer)),
     ...(history === undefined ? {} : { history }),
     ...(concurrency && { concurrency }),

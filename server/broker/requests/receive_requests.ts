@@ -249,7 +249,7 @@ function attemptsOf(
 /** Long poll: responds when one of the partitions has messages. */
 function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): void {
   const { link, shard } = call;
-  const { waitId, partitions, waitMs } = request;
+  const { waitId, partitions, waitMs, isWorker } = request;
   const { longPolls: waits, uses } = shard.clients;
   for (const id of partitions) uses.record(id);
   call.read(() => {
@@ -264,6 +264,7 @@ function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): vo
       link,
       waitId,
       partitions,
+      isWorker,
       hold: () => shard.admission.hold(demand),
       respond(found) {
         // The idle time starts now, even if no check for unused queues has seen the poll.

@@ -180,7 +180,10 @@ function Consumers({ queue, partitions }: PartitionsProps) {
     if (isWanted) card.current!.scrollIntoView({ block: "start" });
   }, [isWanted]);
   const groups = workerGroupsOf(partitions);
-  const receivers = Math.max(0, ...partitions.map(({ receivers = 0 }) => receivers));
+  const receivers = Math.max(
+    0,
+    ...partitions.map(({ receivers = 0, pollingWorkers = 0 }) => receivers - pollingWorkers),
+  );
   return (
     <div ref={card}>
       <Card title="Consumers">

@@ -352,7 +352,10 @@ export const activity = named(
     partition: uint,
     shard: uint,
     nowMs: uint,
-    ...fieldsOf(partitionInspection, { receivers: RECEIVERS }),
+    ...fieldsOf(partitionInspection, {
+      receivers: RECEIVERS,
+      pollingWorkers: "How many of the receivers are workers without a consumer in this partition.",
+    }),
   })),
   "The activity of a partition. Rates are in messages per second.",
 );
