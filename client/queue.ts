@@ -582,7 +582,10 @@ export class Queue<
     const failure = redriveFailure(report, options.ids !== undefined);
     if (failure !== undefined) throw failure;
     if (report.left.length > 0) {
-      warnOnce("leased letters", "skipped leased dead letters: redriveDeadLetters() lists them.");
+      warnOnce(
+        "leased letters",
+        "skipped leased or superseded dead letters: redriveDeadLetters() lists them.",
+      );
     }
     return report.moved;
   }

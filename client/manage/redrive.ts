@@ -4,6 +4,7 @@
  * @module
  */
 
+import { COMMAND_BOUNDS } from "../../format/limits.ts";
 import type { RedriveDetails, RedriveInfo, RedriveState } from "../../format/redrive.ts";
 import type { DeathReason } from "../../format/transfer.ts";
 import {
@@ -24,18 +25,24 @@ import {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
-import { parseJobId } from "../common/job_id.ts";
+import { type CustomJob, parseJobId } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
+import { locateJob, notFound as jobNotFound } from "../jobs/job_lookup.ts";
 import { type DeadLetterLocation, inEachLocation } from "./dead_letter_location.ts";
 import { locateDeadLetters, peekDeadLetters } from "./dead_letters.ts";
 import type { MessagePrecondition } from "./message_by_id.ts";
 import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";
 import { redriveByConsuming } from "./redrive_fallback.ts";
-import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
+import {
+  type RedriveReport,
+  RedriveTally,
+  type ResolvedIds,
+  SupersededError,
+} from "./redrive_tally.ts";
 import { incomingMessages } from "./incoming.ts";
 
 /** Options for `Queue.redriveDeadLetters()`. `timeoutMs` limits the time without progress. */
@@ -49,7 +56,7 @@ export interface RedriveOptions extends WaitOptions {
   readonly to?: string | undefined;
   /**
    * Only these dead letters, by their ids in the original queue or in the dead-letter
-   * queue. @default {all}
+   * queue. A custom id selects the job that `Client.job()` reports. @default {all}
    */
   readonly ids?: readonly string[] | undefined;
   /** Only messages that were dead-lettered for this reason. @default {all} */
@@ -93,8 +100,11 @@ export async function redriveDeadLetters(
 ): Promise<RedriveReport> {
   checkSelection(options);
   checkDestructiveOptions("redrive", options, optionNames);
-  const tally = new RedriveTally(options);
-  await inEachLocation(await locateDeadLetters(core, queue, waitOf(options)), async (location) => {
+  const source = await locateDeadLetters(core, queue, waitOf(options));
+  const resolved = options.ids &&
+    await resolveCustomIds(core, source, options.ids, waitOf(options));
+  const tally = new RedriveTally(resolved, options.limit);
+  await inEachLocation(source, async (location) => {
     const dead = await ifQueueExists(
       queueReport(core, location.queue, waitOf(options), "consume"),
       undefined,
@@ -125,6 +135,83 @@ export async function redriveDeadLetters(
   // The redrive has succeeded, whatever happens to the wait.
   if (report.moved > 0) await awaitArrival(core, queue, options.signal).catch(() => {});
   return report;
+}
+
+const LOOKUP_CONCURRENCY = 100;
+
+/**
+ * Replaces each custom id by the message id of the job that `Client.job()` reports, and lists the
+ * other dead letters that have the id. A node would select the oldest of them.
+ */
+async function resolveCustomIds(
+  core: ClientCore,
+  location: DeadLetterLocation,
+  given: readonly string[],
+  wait: WaitOptions,
+): Promise<ResolvedIds> {
+  const jobs = [...new Set(given)].flatMap((id) => {
+    const job = parseJobId(id)!;
+    return "customId" in job ? [{ id, job }] : [];
+  });
+  const named = new Map<string, string | undefined>();
+  for (let at = 0; at < jobs.length; at += LOOKUP_CONCURRENCY) {
+    await Promise.all(
+      jobs.slice(at, at + LOOKUP_CONCURRENCY)
+        .map(async ({ id, job }) => named.set(id, await messageIdOf(core, job, wait))),
+    );
+  }
+  const resolved: ResolvedIds = { ids: new Map(), left: [], unlisted: 0 };
+  const listed = new Set(given.filter((id) => !named.has(id)));
+  const leave = ({ ids, customId }: Candidate): void => {
+    if (ids.some((id) => listed.has(id))) return;
+    if (resolved.left.length === COMMAND_BOUNDS.redriveSkippedMax) resolved.unlisted++;
+    else resolved.left.push({ id: ids[0], error: new SupersededError(ids[0], customId) });
+  };
+  // Without a job record, an id names the dead letter that failed last.
+  const lastToFail = new Map<string, Candidate>();
+  for await (const message of named.size === 0 ? [] : peekDeadLetters(core, location, wait)) {
+    const ids: Candidate["ids"] = [message.id, ...otherIdsOf(message.headers, message.queue)];
+    const customId = ids.find((id) => named.has(id));
+    if (customId === undefined) continue;
+    const atMs = parseDeadLetterHeaders(message.headers)?.atMs ?? message.publishedAtMs;
+    const candidate = { ids, customId, atMs };
+    const [messageId, last] = [named.get(customId), lastToFail.get(customId)];
+    if (messageId !== undefined) {
+      if (!ids.includes(messageId)) leave(candidate);
+    } else if (last !== undefined && last.atMs > atMs) leave(candidate);
+    else {
+      if (last !== undefined) leave(last);
+      lastToFail.set(customId, candidate);
+    }
+  }
+  for (const id of given) resolved.ids.set(named.get(id) ?? lastToFail.get(id)?.ids[0] ?? id, id);
+  return resolved;
+}
+
+/** A dead letter that has a requested custom id. */
+interface Candidate {
+  /** The ids that select it. The first is its id in the dead-letter queue. */
+  readonly ids: readonly [string, ...string[]];
+  readonly customId: string;
+  readonly atMs: number;
+}
+
+/** The message of the job that a custom id names; `undefined` if no record of it can be read. */
+async function messageIdOf(
+  core: ClientCore,
+  job: CustomJob,
+  wait: WaitOptions,
+): Promise<string | undefined> {
+  try {
+    const located = await locateJob(core, job, wait);
+    if (located.isInTransit) throw jobNotFound(job, located);
+    const { found: { state, offset }, partition: { number: partition } } = located;
+    if (state !== "unknown") return formatMessageId({ queue: job.queue, partition, offset });
+  } catch (error) {
+    const { noJobRecords, queueNotFound, permissionDenied } = ErrorCode;
+    if (!hasCode(error, noJobRecords, queueNotFound, permissionDenied)) throw error;
+  }
+  return undefined;
 }
 
 const ARRIVAL_POLLS_MAX = 50;
@@ -226,7 +313,11 @@ export async function startQueueRedrive(
   const { former, ...current } = location;
   const isFormer = former !== undefined && !await hasDeadLetters(current) &&
     await hasDeadLetters(location);
-  return await startRedrive(core, isFormer ? former : current, options);
+  const source = isFormer ? former : current;
+  checkSelection(options);
+  if (options.ids === undefined) return await startRedrive(core, source, options);
+  const { ids } = await resolveCustomIds(core, source, options.ids, waitOf(options));
+  return await startRedrive(core, source, { ...options, ids: [...ids.keys()] });
 }
 
 /** Lists the redrives of a queue, in all its dead-letter queues. */

@@ -35,19 +35,38 @@ export interface RedriveReport {
   readonly unlisted?: number;
 }
 
+/** The `ids` of a redrive, after custom ids were resolved. */
+export interface ResolvedIds {
+  /** By the id to select: the id that the caller passed. */
+  readonly ids: Map<string, string>;
+  /** The dead letters that have a requested custom id, but are not the job that it names. */
+  readonly left: LeftDeadLetter[];
+  unlisted: number;
+}
+
+/** Reports a dead letter whose custom id names another job. */
+export class SupersededError extends FlowMQError {
+  constructor(id: string, customId: string) {
+    super(
+      `${id} was not redriven, because its custom id ${customId} names another job. ` +
+        "To run it anyway, pass its own id",
+      { code: ErrorCode.messageNotFound },
+    );
+  }
+}
+
 export class RedriveTally {
   moved = 0;
   unlisted = 0;
   readonly left: LeftDeadLetter[] = [];
+  readonly #resolved: ResolvedIds | undefined;
   /** The requested ids that were not found yet; `undefined` if all dead letters are selected. */
   readonly #wanted: Set<string> | undefined;
   readonly #limit: number;
 
-  constructor({ ids, limit = Infinity }: {
-    readonly ids?: readonly string[] | undefined;
-    readonly limit?: number | undefined;
-  }) {
-    this.#wanted = ids && new Set(ids);
+  constructor(resolved: ResolvedIds | undefined, limit: number = Infinity) {
+    this.#resolved = resolved;
+    this.#wanted = resolved && new Set(resolved.ids.keys());
     this.#limit = limit;
   }
 
@@ -84,23 +103,30 @@ export class RedriveTally {
   }
 
   report(): RedriveReport {
-    const { moved, unlisted } = this;
+    const { ids, left: superseded = [] } = this.#resolved ?? {};
+    const unlisted = this.unlisted + (this.#resolved?.unlisted ?? 0);
     // If the limit was reached, the remaining ids were not searched for, so do not report them as
     // missing.
-    const missing = Array.from(this.remaining === 0 ? [] : this.#wanted ?? [], (id) => {
-      const problem = "the dead letter does not exist, or is leased to a consumer";
+    const missing = Array.from(this.remaining === 0 ? [] : this.#wanted ?? [], (wanted) => {
+      const id = ids!.get(wanted)!;
+      const subject = id === wanted ? "the dead letter" : `it names ${wanted}, whose dead letter`;
+      const problem = `${subject} does not exist, or is leased to a consumer`;
       return { id, error: redriveError(id, problem, ErrorCode.messageNotFound) };
     });
-    return { moved, left: [...this.left, ...missing], ...(unlisted > 0 ? { unlisted } : {}) };
+    const left = [...this.left, ...missing, ...superseded];
+    return { moved: this.moved, left, ...(unlisted > 0 ? { unlisted } : {}) };
   }
 }
 
 /**
  * Returns the first error that makes a redrive count as failed. A leased dead letter does so only
- * if it was selected by id, because other consumers may legitimately read a dead-letter queue.
+ * if it was selected by id, because other consumers may legitimately read a dead-letter queue. A
+ * superseded one was not selected.
  */
 export function redriveFailure({ left }: RedriveReport, isById: boolean): Error | undefined {
-  return left.find(({ error }) => isById || !hasCode(error, ErrorCode.messageLeased))?.error;
+  return left.find(({ error }) =>
+    !(error instanceof SupersededError) && (isById || !hasCode(error, ErrorCode.messageLeased))
+  )?.error;
 }
 
 function redriveError(id: string, problem: string, code: number): FlowMQError {
