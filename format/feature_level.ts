@@ -268,6 +268,8 @@ export const FEATURES = {
   skippedRuns: 6,
   /** Partitions share the slices while due work is left over (`ShardTables.advanceTime`). */
   deadlineTurns: 6,
+  /** A later message of a key ends the burst of its debounced message (`debounce_order.ts`). */
+  orderedDebounce: 6,
   /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */
   trimmedEntries: 6,
   /** No full table or throttle rejects the progress or the checkpoint of a running job (`job_commands.ts`). */

@@ -178,6 +178,8 @@ export type PartitionContent =
   | CopiesPart & { readonly kind: "copies" }
   /** In the order in which they end. From feature level 5. */
   | { readonly kind: "cooldowns"; readonly cooldowns: readonly Cooldown[] }
+  /** Ascending: see `debounce_order.ts`. From feature level 6. */
+  | { readonly kind: "openBursts"; readonly offset: Float64Array }
   /** In log order: see `checkpoints.ts`. From feature level 5. */
   | CheckpointPlaces & {
     readonly kind: "checkpoints";

@@ -223,6 +223,11 @@ export interface QueueSettings {
    * @default {""}
    */
   readonly uniqueHeader: string;
+  /**
+   * With key order, a later message of a key makes the key's debounced message ready, instead of overtaking it.
+   * @default {false}
+   */
+  readonly orderedDebounce: boolean;
 }
 
 /** The settings that the SQS and AMQP ports maintain. */
@@ -311,6 +316,7 @@ export const QUEUE_SETTINGS = {
   deletionProtection: since("deletionProtection", booleanSetting()),
   keyHeader: since("keyHeaders", headerName()),
   uniqueHeader: since("keyHeaders", headerName()),
+  orderedDebounce: since("orderedDebounce", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

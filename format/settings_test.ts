@@ -28,7 +28,7 @@ Deno.test("The default of a setting never changes, because snapshots omit it", (
     Object.values(queueSettings()).join(" "),
     "1 30000 0 reject 10 100 60000 2 20 0 false 0 0 fifo 0 0 false 0 0 0  false  false 0 " +
       "[object Object] 0 0 0 false false false 0 65536 0 0 false -1 -1 false   {routingKey} false false 15 " +
-      "[object Object] [object Object] false  ",
+      "[object Object] [object Object] false   false",
   );
   const settings = queueSettings({ leaseMs: 500, fairKeys: true });
   assertEquals(nonDefaultSettings(settings), { leaseMs: 500, fairKeys: true });

@@ -99,6 +99,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "fairKeys",
     show: (on) => on ? "round-robin across keys" : "no round-robin across keys",
   },
+  orderedDebounce: {
+    flag: "orderedDebounce",
+    show: (on) => on ? "debounce keeps key order" : "debounce ignores key order",
+  },
   keyHeader: {
     flag: "keyHeader",
     valueName: "NAME",

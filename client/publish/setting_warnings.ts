@@ -1,6 +1,6 @@
 /**
  * Warns of message options that the settings of the queue defeat: a TTL that ends before the delay
- * does, or a job id in a queue without records. They are not rejected, because released versions accept them.
+ * does, a job id in a queue without records, or a debounce that loses its key's order. They are not rejected, because released versions accept them.
  *
  * @module
  */
@@ -31,6 +31,14 @@ export function warnOfSettings(
         "keeps no job records. Set its resultTtlMs.",
     );
   }
+  const losesOrder = settings?.order === "key" && !settings.orderedDebounce;
+  if (losesOrder && message.debounceMs !== undefined && message.key !== undefined) {
+    warnOnce(
+      "debounce without order",
+      `publishes a debounced message to ${JSON.stringify(queue)} that later messages of its key ` +
+        "can overtake. Set the queue's orderedDebounce, which needs nodes of version 0.7.0.",
+    );
+  }
   const ttlMs = Math.min(message.ttlMs || Infinity, settings?.ttlMs || Infinity);
   const at = message.at ?? message.atMs;
   const dueInMs = message.debounceMs ?? message.delayMs ??
@@ -54,8 +62,8 @@ export function withSettingWarnings<Result>(
 ): (result: Result) => void {
   // The caller may reuse its objects.
   const timings = messages.map((message) => {
-    const { delayMs, at, atMs, debounceMs, ttlMs } = message;
-    return { delayMs, at, atMs, debounceMs, ttlMs, jobId: ownJobId(message) };
+    const { delayMs, at, atMs, debounceMs, ttlMs, key } = message;
+    return { delayMs, at, atMs, debounceMs, ttlMs, key, jobId: ownJobId(message) };
   });
   return (result) => {
     for (const timing of timings) warnOfSettings(core, queue, timing);

@@ -31,6 +31,8 @@ export interface ModelMessage {
   isUniqueUntilDelivery: boolean;
   /** If it is debounced: when its burst began. */
   burstAtMs?: number | undefined;
+  /** With `orderedDebounce`: it is debounced, and no later message has its key. */
+  isOpenBurst?: boolean;
   term: number;
   /** The due time, if delayed. */
   dueMs: number;

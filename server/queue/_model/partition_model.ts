@@ -377,10 +377,20 @@ export class PartitionModel {
       const expiresAtMs = earlier === undefined ? nowMs + livesMs : Infinity;
       const offset = firstOffset + position;
       if (earlier !== undefined) repeats.push(earlier);
+      const followsBursts = this.settings.orderedDebounce && this.keys.usesKeys &&
+        key !== undefined && earlier === undefined;
+      for (const one of followsBursts ? this.messages : []) {
+        if (!one.isOpenBurst || one.key !== key) continue;
+        one.isOpenBurst = false;
+        const waits = one.state === "delayed" && one.deliveryCount === 0 && !isParked(one);
+        const isReplaced = replacements.some(([replaced]) => replaced === one);
+        if (waits && !isReplaced && !this.#outcomes.isLate(one)) this.#outcomes.requeue(one);
+      }
       this.messages.push({
         unique,
         isUniqueUntilDelivery: asked.uniqueUntil === "delivery" || burstAtMs !== undefined,
         burstAtMs,
+        isOpenBurst: followsBursts && burstAtMs !== undefined,
         term,
         offset,
         entryIndex: index,
@@ -492,6 +502,7 @@ export class PartitionModel {
       one.unique === keyIn(scope, unique) && isWaiting(one) && one.deliveryCount === 0 &&
       !isParked(one) &&
       !this.#outcomes.isLate(one) &&
+      (!this.settings.orderedDebounce || one.key === undefined || one.isOpenBurst) &&
       (one.state === "delayed" && one.dueMs > nowMs ||
         nowMs - (one.burstAtMs ?? nowMs) < debounceMaxMs)
     );
@@ -750,6 +761,7 @@ export class PartitionModel {
     const waiting = this.messages.filter(isWaiting);
     const low = this.messages.findIndex(isLive);
     for (const message of waiting) message.state = "purged";
+    for (const message of this.messages) message.isOpenBurst = false;
     this.keys.purge();
     for (const message of this.consumers.leased) this.keys.joinRun(this.messages, message);
     const count = this.messages.length - low;
@@ -854,6 +866,9 @@ export class PartitionModel {
     if (this.dispatcher.rate !== rate) this.dispatcher.resetRate();
     this.keys.update(this.messages, settings);
     if (!this.keys.usesKeys) this.keys.endCooldowns(this.messages, (key) => key !== undefined);
+    for (const message of settings.orderedDebounce ? [] : this.messages) {
+      message.isOpenBurst = false;
+    }
     this.jobs.applySettings();
     this.remember();
     if (settings.singleActiveConsumer !== before.singleActiveConsumer) consumers.updateTurns();

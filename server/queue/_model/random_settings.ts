@@ -58,6 +58,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   keyHeader: fc.constant(""),
   uniqueHeader: fc.constant(""),
   fairKeys: fc.boolean(),
+  orderedDebounce: fc.boolean(),
   singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),
   resultTtlMs: fc.constantFrom(0, 200, 3_000),

@@ -2,7 +2,7 @@
  * Debouncing: a new message replaces the waiting, never delivered message with its deduplication
  * key, and is delayed. The messages that replace each other are a **burst**.
  *
- * The only state is the burst's start time, in the key's entry in `dedup_key_table.ts`.
+ * The burst's start time is in the key's entry in `dedup_key_table.ts`.
  *
  * A message that is already due is replaced too, so that a backlog has one job per key. That ends
  * at the burst's maximum wait: a replacement joins the back of the queue, so a key that is published
@@ -14,6 +14,8 @@
 import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { DedupKeyOwner } from "../messages/dedup_key_table.ts";
+import { NO_KEY } from "../structures/key_hash.ts";
+import { DEBOUNCE_ORDER } from "./debounce_order.ts";
 import { DEDUPLICATION } from "./deduplication.ts";
 import type { FeatureHost } from "./feature.ts";
 import { LargeMap } from "../structures/large_collections.ts";
@@ -58,10 +60,14 @@ export class Debouncer {
 
   /** The message that a new one replaces, if any. */
   #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): DedupKeyOwner | undefined {
-    const { features, messages } = this.#host;
+    const { features, messages, identity } = this.#host;
     const nowMs = this.#nowMs;
     const earlier = features.get(DEDUPLICATION)?.undelivered(unique!, nowMs);
     if (earlier === undefined || this.#host.isParked(earlier.offset)) return undefined;
+    if (
+      identity.settings.orderedDebounce && messages.table.hashOf(earlier.offset) !== NO_KEY &&
+      !features.get(DEBOUNCE_ORDER)?.offsets.has(earlier.offset)
+    ) return undefined;
     const isDue = (messages.table.dueMsOf(earlier.offset) ?? nowMs) <= nowMs;
     const isBurstOver = nowMs >= (earlier.burstAtMs ?? nowMs) + debounceMaxMs;
     return isDue && isBurstOver ? undefined : earlier;

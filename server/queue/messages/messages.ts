@@ -390,7 +390,8 @@ export class Messages {
   /**
    * Applies the delay, priority, TTL and key of each new message. `isDuplicate` returns whether
    * deduplication discards a message, `debounce` when a debounced message is due, and
-   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay.
+   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay. `keyed` is called for
+   * each stored message whose key counts, before that message enters a state.
    */
   applyDetails(
     firstOffset: number,
@@ -401,6 +402,7 @@ export class Messages {
     isDuplicate: (offset: number, unique: string, options: MessageDetails) => boolean,
     debounce: (offset: number, options: MessageDetails) => number,
     startsTtlWhenDue: (offset: number) => boolean,
+    keyed?: (offset: number, options: MessageDetails) => void,
   ): void {
     if (this.#keyed !== undefined) this.#keyed.nowMs = nowMs;
     countStep(this.nextOffset - firstOffset);
@@ -428,7 +430,10 @@ export class Messages {
       let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       if (debounceMs !== undefined) dueMs = debounce(offset, options);
       const hasKey = this.#usesKeys && key !== undefined;
-      if (hasKey) this.#table.setHash(offset, hashKey(key));
+      if (hasKey) {
+        this.#table.setHash(offset, hashKey(key));
+        keyed?.(offset, options);
+      }
       if (dueMs > nowMs) {
         this.delay(offset, dueMs, 0, priority, atMs !== undefined && hasFeature(level, "calendar"));
       } else if (hasKey || priority > 0 || (this.#isHolding && key === undefined)) {

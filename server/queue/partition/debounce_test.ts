@@ -149,3 +149,41 @@ Deno.test("the state does not grow with the length of a burst", () => {
   const late = sizeAfter(5_000);
   assert(late < 1.5 * early, `${late} bytes, and at most ${early} earlier`);
 });
+
+const UPDATE = { key: "k", unique: "u", debounceMs: 100 };
+
+function orderedBench(orderedDebounce = true): Bench {
+  const bench = new Bench({ order: "key" });
+  bench.apply({ kind: "raiseLevel", level: FEATURES.orderedDebounce });
+  const settings = queueSettings({ order: "key", orderedDebounce });
+  bench.apply({ kind: "updatePartition", partitionId: 1, revision: 1, paused: false, settings });
+  return bench;
+}
+
+Deno.test("with orderedDebounce, a later message of the key ends the burst", () => {
+  assertEquals(orderedBench(false).after(0, UPDATE, { key: "k" }), "0 in 100, 1 ready");
+  const bench = orderedBench();
+  assertEquals(bench.after(0, UPDATE, UPDATE, { key: "other" }), "1 in 100, 2 ready");
+  bench.restart();
+  assertEquals(bench.after(10, { key: "k" }), "1 ready, 2 ready, 3 ready");
+  // A replacement of message 1 would run after message 3.
+  assertEquals(bench.after(10, UPDATE), "1 ready, 2 ready, 3 ready, 4 in 100");
+  assertEquals(bench.after(10, UPDATE), "1 ready, 2 ready, 3 ready, 5 in 100");
+});
+
+Deno.test("orderedDebounce orders the messages of one batch, and ignores duplicates", () => {
+  assertEquals(orderedBench().after(0, UPDATE, { key: "k" }, UPDATE), "0 ready, 1 ready, 2 in 100");
+  assertEquals(orderedBench().after(0, UPDATE, { ...UPDATE, unique: "v" }), "0 ready, 1 in 100");
+  assertEquals(orderedBench().after(0, UPDATE, { key: "k", unique: "u" }), "0 in 100");
+});
+
+Deno.test("a later message ends a burst that began before its partition moved", () => {
+  const [from, to] = [orderedBench(), new Bench(undefined, 1)];
+  to.apply({ kind: "raiseLevel", level: FEATURES.orderedDebounce });
+  from.after(0, UPDATE);
+  const { settings } = from.machine.partition(1)!.identity;
+  const update = { revision: 2, settings, paused: false, movingTo: 1 };
+  from.apply({ kind: "updatePartition", partitionId: 1, ...update });
+  movePartition(from, to, 1);
+  assertEquals(to.after(10, { key: "k" }), "0 ready, 1 ready");
+});

@@ -9,6 +9,7 @@ import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
+import { DEBOUNCE_ORDER } from "../features/debounce_order.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type {
@@ -47,6 +48,7 @@ const TABLE = [
   { feature: CHECKPOINTS },
   // It ends when no other work is due.
   { feature: BULK_CHANGE, deadlines: Number.MAX_SAFE_INTEGER },
+  { feature: DEBOUNCE_ORDER },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

@@ -19,6 +19,7 @@ import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS, recordCancellation } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
+import { DEBOUNCE_ORDER } from "../features/debounce_order.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import type {
   EndDetails,
@@ -318,8 +319,21 @@ export class Lifecycle implements FeatureHost {
       isDuplicate,
       debounce,
       startsTtlWhenDue,
+      settings.orderedDebounce
+        ? (offset, options) => this.#followBurst(offset, options, nowMs, debouncer)
+        : undefined,
     );
     batch.replacements = debouncer?.replacements;
+  }
+
+  /** Makes the debounced message that a new message of its key would overtake ready. */
+  #followBurst(offset: number, options: MessageDetails, nowMs: number, by?: Debouncer): void {
+    const last = this.features.get(DEBOUNCE_ORDER)?.endForKeyOf(offset);
+    if (options.debounceMs !== undefined) this.features.ensure(DEBOUNCE_ORDER).add(offset);
+    if (last === undefined || by?.replacements.has(last)) return;
+    // A retry keeps its backoff, which already blocks the key.
+    if (this.stateOf(last) !== "delayed" || this.messages.deliveryCountOf(last) > 0) return;
+    if (!this.ranges.isExpired(last, nowMs)) this.messages.requeue(last, 0, nowMs);
   }
 
   /** Ends a message that a debounced one has replaced. */
