@@ -274,6 +274,8 @@ export const FEATURES = {
   trimmedEntries: 6,
   /** No full table or throttle rejects the progress or the checkpoint of a running job (`job_commands.ts`). */
   reservedSteps: 6,
+  /** A consumer's extension of a message that has ended fails (`lifecycle.ts`). */
+  strictExtensions: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

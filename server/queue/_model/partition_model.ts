@@ -579,7 +579,9 @@ export class PartitionModel {
     const statuses = offsets.map((offset, at) => {
       const message = this.messages[offset];
       if (this.cancellations.find(offset)) return 3;
-      if (message !== undefined && (!isLive(message) || isParked(message))) return 0;
+      if (message !== undefined && (!isLive(message) || isParked(message))) {
+        return operation === 2 && this.#shard.level >= 6 ? 1 : 0;
+      }
       if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) return 1;
       const held = message!;
       if (operation === 0) this.ack(held);

@@ -422,13 +422,22 @@ export class Lifecycle implements FeatureHost {
       const status = this.lostStatus(offset);
       const isOk = ownership === "expired"
         ? this.#settleExpiredLease(offset, request, nowMs)
-        // A retry of a settle that was applied succeeds.
-        : status !== SettleStatus.canceled && this.isSettled(offset) && (isFinal || !isSessionless);
+        : status !== SettleStatus.canceled && this.isSettled(offset) &&
+          (isFinal || !isSessionless && this.#isRepeatable(operation));
       if (!isOk) (statuses ??= new Uint8Array(offsets.length))[at] = status;
     }
     if (consumer !== undefined) this.#consumers.refresh(consumer);
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
     return statuses ?? allOk(offsets.length);
+  }
+
+  /**
+   * Whether a consumer's operation on an ended message succeeds, because it may be the retry of a
+   * settle that was applied. A successful extension would tell a handler that the job is still its own.
+   */
+  #isRepeatable(operation: SettleOperation): boolean {
+    return operation !== SettleOperation.extend ||
+      !hasFeature(this.shard.level, "strictExtensions");
   }
 
   /** Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number. */

@@ -578,6 +578,11 @@ export class ModelPartition {
     return this.#host.level >= 6;
   }
 
+  /** Whether a consumer's extension of an ended message fails. */
+  get hasStrictExtensions(): boolean {
+    return this.#host.level >= 6;
+  }
+
   /** Call before a delivery fails or is released. */
   leaseEnded(message: ModelMessage): void {
     if (this.reservesProgress && this.jobs.isThrottled) this.jobs.dropProgress(message);

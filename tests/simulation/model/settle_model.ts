@@ -79,7 +79,8 @@ export class SettleModel {
       if (isCanceled) return this.#host.count("queue: settles of canceled messages");
       const isShared = command.sessionId === 0 && command.consumerId === SHARED_CONSUMER_ID;
       const held = isShared ? sharedOf(partition, command, i) : holdsOf(partition, command, i);
-      const isDone = command.sessionId > 0 || endings.has(command.operation);
+      const isDone = endings.has(command.operation) || command.sessionId > 0 &&
+          !(command.operation === SettleOperation.extend && partition.hasStrictExtensions);
       const allowed = held !== undefined ||
         message !== undefined && !isUnsettled(message) && isDone;
       const ok = reply.statuses[i] === SettleStatus.ok;
