@@ -276,6 +276,10 @@ export const FEATURES = {
   reservedSteps: 6,
   /** A consumer's extension of a message that has ended fails (`lifecycle.ts`). */
   strictExtensions: 6,
+  /** A consumer whose lease expires gets no messages until it responds (`consumer.ts`). */
+  unresponsiveConsumers: 6,
+  /** A release that arrives after its lease was lost refunds the attempt (`lifecycle.ts`). */
+  lateReleases: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

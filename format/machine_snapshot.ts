@@ -512,6 +512,8 @@ export interface PartitionPart extends PartitionIdentity {
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
+  /** Pairs of a message's offset and the delivery count of its last lost lease. From feature level 6. */
+  readonly lostLeases?: Float64Array;
   /** Recent cancellations: see `cancellations.ts`. */
   readonly canceled?: Float64Array;
   /** Poison candidates, ascending: see `lifecycle.ts`. */
@@ -540,6 +542,8 @@ export interface ConsumerSnapshot {
   readonly exclusive?: boolean;
   readonly stopped?: boolean;
   readonly noIsolation?: boolean;
+  /** From feature level 6. */
+  readonly unresponsive?: boolean;
 }
 
 /** Batch rows: the first, then the deltas between rows (`step_codec.ts`). */

@@ -156,10 +156,12 @@ export function historyLine(
 /** Returns a blank line and the consumer table, or no lines if the queue has no consumers. */
 export function consumerTable(activity: readonly PartitionActivity[], paint: Paint): string[] {
   const rows = activity.flatMap(({ partition, nowMs, consumers }) =>
-    consumers.map(({ clientName, address, held, prefetch, heldSinceMs }) => [
+    consumers.map(({ clientName, address, receiving, held, prefetch, heldSinceMs }) => [
       String(partition),
       clientName === "" ? "-" : oneLine(clientName, 40),
-      address ?? paint.yellow("not connected"),
+      address === null
+        ? paint.yellow("not connected")
+        : address + (receiving ? "" : paint.yellow(" (unresponsive)")),
       formatCount(held),
       formatCount(prefetch),
       heldSinceMs === undefined ? "-" : formatMs(Math.max(0, nowMs - heldSinceMs)),

@@ -29,7 +29,7 @@ import { LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
  * - `delayed`: it is not due yet, or waits for its dead-letter queue to accept it;
  * - `paused`: the queue is paused;
  * - `noConsumer`: its partition has no consumer;
- * - `consumersAway`: the consumers of its partition are disconnected;
+ * - `consumersAway`: the consumers of its partition are disconnected or unresponsive;
  * - `keyLeased`: its key has as many leased messages as the queue allows;
  * - `keyReturned`: an earlier message with its key is waiting for a retry;
  * - `keyRate`: its key has reached the per-key rate limit;
@@ -420,14 +420,22 @@ function nameOf({ clientName, address }: ConsumerReport): string {
 function describeDisconnected(consumer: ConsumerReport, nowMs: number): string {
   const { sessionEndsAtMs } = consumer;
   return sessionEndsAtMs === undefined
-    ? `${nameOf(consumer)} is reconnecting`
+    ? `${nameOf(consumer)} ${absenceOf(consumer)}`
     : `the session of ${nameOf(consumer)} expires at ${at(sessionEndsAtMs, nowMs)}`;
 }
 
-function disconnectionNote({ receiving, sessionEndsAtMs }: ConsumerReport, nowMs: number): string {
+/** Why a consumer gets no messages although its session is not about to expire. */
+function absenceOf({ address }: ConsumerReport): string {
+  return address === null
+    ? "is reconnecting"
+    : "is unresponsive after an expired lease, or is reconnecting";
+}
+
+function disconnectionNote(consumer: ConsumerReport, nowMs: number): string {
+  const { receiving, sessionEndsAtMs } = consumer;
   if (receiving) return "";
   return sessionEndsAtMs === undefined
-    ? "; that consumer is reconnecting"
+    ? `; that consumer ${absenceOf(consumer)}`
     : `; that consumer is disconnected, and its session expires at ${at(sessionEndsAtMs, nowMs)}`;
 }
 

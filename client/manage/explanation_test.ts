@@ -177,6 +177,11 @@ Deno.test("a ready message, and no consumer that is connected", () => {
     "orders/0/17 is ready, but all consumers of its partition are disconnected: " +
       "printer is reconnecting",
   );
+  assertEquals(
+    explained({}, [{ ...attaching, address: "10.0.0.2:4000" }])[1],
+    "orders/0/17 is ready, but all consumers of its partition are disconnected: " +
+      "printer (10.0.0.2:4000) is unresponsive after an expired lease, or is reconnecting",
+  );
 });
 
 Deno.test("a ready message, and no consumer with credit", () => {

@@ -128,7 +128,7 @@ export interface ConsumerInfo {
   readonly held: number;
   /** The earliest `LeaseView.sinceMs` of its leases. An extension resets it, so it is not a job's start. */
   readonly heldSinceMs: number | undefined;
-  /** Whether it gets messages: it and its session are attached. */
+  /** Whether it gets messages: it and its session are attached, and it is not unresponsive. */
   readonly receiving: boolean;
 }
 

@@ -48,7 +48,10 @@ export interface ConsumerReport {
    * connected to the shard leader.
    */
   readonly address: string | null;
-  /** Whether the consumer can receive deliveries: both it and its session are attached. */
+  /**
+   * Whether the consumer can receive deliveries: both it and its session are attached, and it has
+   * responded since its last lease expired.
+   */
   readonly receiving: boolean;
   /** The maximum number of messages that it can lease. */
   readonly prefetch: number;

@@ -98,7 +98,10 @@ export const sessionPushes = {
   /** The session ended or must be reattached. */
   sessionEnded: [202, {
     sessionId: uint,
-    /** `timedOut`, `leaderChanged`, `attachedElsewhere`, `partitionMoved` or `messageTooLarge`. */
+    /**
+     * `timedOut`, `leaderChanged`, `attachedElsewhere`, `partitionMoved`, `messageTooLarge` or
+     * `leaseExpired`.
+     */
     reason: text,
   }],
   /** The cluster stopped a consumer. */

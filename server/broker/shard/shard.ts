@@ -561,6 +561,7 @@ export class Shard implements RunningShard {
     this.backups.close();
     this.#failPending();
     this.clients.longPolls.leadershipLost();
+    this.clients.probes.clear();
     this.access.check();
     this.#proposals.notifyUncongested(true);
   }

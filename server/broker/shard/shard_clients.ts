@@ -13,6 +13,7 @@ import { TimeShares } from "../common/slices.ts";
 import { DeliverySender } from "../clients/delivery_sender.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { LastUses } from "../clients/last_uses.ts";
+import { LivenessProbes } from "../clients/liveness_probes.ts";
 import { LongPolls } from "../clients/long_polls.ts";
 import { MovedPartitions } from "../clients/moved_partitions.ts";
 import type { Shard } from "./shard.ts";
@@ -32,6 +33,7 @@ export class ShardClients {
   readonly uses: LastUses;
   /** Serves requests for partitions that have moved to another shard. */
   readonly moved: MovedPartitions;
+  readonly probes: LivenessProbes;
   readonly #shard: Shard;
   /** Sessions of disconnected clients whose detach proposal was rejected. */
   #toDetach: Attachment[] = [];
@@ -44,6 +46,7 @@ export class ShardClients {
     this.longPolls = new LongPolls(shard, host.clock, this.bindings, waitsMax);
     this.jobWaiters = new JobWaiters(host.clock, waitsMax);
     this.jobNotices = new JobNotices(shard, this.bindings);
+    this.probes = new LivenessProbes(shard.id, this.bindings, host.clock);
     this.uses = new LastUses(shard, this.longPolls);
   }
 
@@ -58,6 +61,7 @@ export class ShardClients {
     for (const { sessionId, consumerId, partitionId } of effects.drained) {
       this.deliveries.drained(sessionId, consumerId, partitionId);
     }
+    for (const consumer of effects.unresponsive) this.probes.add(consumer);
     for (const { offset, ...consumer } of effects.canceled) {
       this.deliveries.canceled(consumer, offset);
     }
@@ -152,6 +156,7 @@ export class ShardClients {
     this.#shard.authorizer.clearCache();
     this.moved.leadershipLost();
     this.deliveries.clear();
+    this.probes.clear();
     this.longPolls.leadershipLost();
     this.jobWaiters.leadershipLost();
     this.#toDetach = [];

@@ -77,6 +77,7 @@ export class ConsumersModel {
     consumer.prefetch = consumer.stopped ? 0 : prefetch;
     consumer.draining = drain;
     consumer.attached = true;
+    consumer.unresponsive = false;
     this.updateTurns();
     return consumer;
   }
@@ -123,7 +124,8 @@ export class ConsumersModel {
     const held = this.held(consumer);
     const isStandby = this.#partition.settings.singleActiveConsumer && !consumer.stopped &&
       consumer !== this.counted[0];
-    const hasCredit = this.isReceiving(consumer) && !isStandby && held.length < consumer.prefetch &&
+    const hasCredit = this.isReceiving(consumer) && !consumer.unresponsive && !isStandby &&
+      held.length < consumer.prefetch &&
       (consumer.noIsolation || !held.some(({ isPoisonCandidate }) => isPoisonCandidate));
     const inLine = this.#turns.includes(consumer);
     if (hasCredit && !inLine) this.#turns.push(consumer);

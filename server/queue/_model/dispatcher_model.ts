@@ -125,6 +125,7 @@ export class DispatcherModel {
           offset === unseen[at] && deliveryCount === unseen[at + 1]
         );
       if (message !== undefined) this.#outcomes.withdraw(message);
+      else this.#outcomes.refundAttempt(unseen[at]!, unseen[at + 1]!);
     }
     consumers.updateTurn(consumer);
     if (!pull || !consumer.stopped) return;
@@ -166,7 +167,10 @@ export class DispatcherModel {
       const pending = held.find(({ isPending }) => isPending);
       if (pending === undefined) continue;
       const isPaused = paused || cooldowns.has(undefined) || cooldowns.has(pending.key);
-      if (isPaused || !consumers.isReceiving(consumer) || consumer.prefetch === 0) {
+      if (
+        isPaused || !consumers.isReceiving(consumer) || consumer.unresponsive ||
+        consumer.prefetch === 0
+      ) {
         this.#outcomes.withdraw(pending);
         consumers.updateTurn(consumer);
       } else if (held.length === 1) {

@@ -20,6 +20,8 @@ export interface ModelMessage {
   deliveryCount: number;
   /** How many of these deliveries ended without a failure. */
   unfailed?: number;
+  /** The delivery count of the last lease that a consumer lost, until it is refunded. */
+  lostLease?: number | undefined;
   checkpoint?: { entryIndex: number; bytes: number; deliveryCount: number; sequence: number };
   /** A poison candidate, which is delivered alone. */
   isPoisonCandidate?: boolean;
@@ -61,6 +63,8 @@ export interface ModelConsumer {
   exclusive?: boolean;
   stopped?: boolean;
   noIsolation?: boolean;
+  /** One of its leases has expired, and it has neither settled nor attached since. */
+  unresponsive?: boolean;
 }
 
 export function isLive({ state }: ModelMessage): boolean {

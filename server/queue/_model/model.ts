@@ -692,6 +692,7 @@ export class Model implements ModelShard {
     }
     for (const offset of offsets) partition.ack(partition.messages[offset]!);
     session.settled.add(command.sequence);
+    consumer!.unresponsive = false;
     partition.consumers.updateTurn(consumer!);
     return { kind: "settled", statuses: offsets.map(() => 0) };
   }

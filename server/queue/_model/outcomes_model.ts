@@ -71,10 +71,21 @@ export class OutcomesModel {
     this.return(message);
   }
 
+  /** Counts a lost lease as a release, once. */
+  refundAttempt(offset: number, deliveryCount: number): void {
+    const message = this.#owner.messages[offset];
+    if (message?.lostLease !== deliveryCount) return;
+    message.lostLease = undefined;
+    message.unfailed = (message.unfailed ?? 0) + 1;
+  }
+
   /** Handles a lost lease. Another message may have caused the failure. */
   failLease(message: ModelMessage, how: string, delayMs?: number): void {
     const { maxDeliveries } = this.#owner.settings;
     const failures = message.deliveryCount - (message.unfailed ?? 0);
+    if (this.#shard.level >= 6 && message.holder!.sessionId !== 0) {
+      message.lostLease = message.deliveryCount;
+    }
     const wasAlone = message.isPoisonCandidate === true;
     const canTryAlone = this.#shard.level >= 1 && maxDeliveries > 1 && !this.#isDeadLetterQueue;
     if (canTryAlone && failures >= maxDeliveries - 1) message.isPoisonCandidate = true;

@@ -582,7 +582,10 @@ export class PartitionModel {
       if (message !== undefined && (!isLive(message) || isParked(message))) {
         return operation === 2 && this.#shard.level >= 6 ? 1 : 0;
       }
-      if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) return 1;
+      if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) {
+        if (operation === 4) this.#outcomes.refundAttempt(offset, deliveryCounts[at]!);
+        return 1;
+      }
       const held = message!;
       if (operation === 0) this.ack(held);
       else if (operation === 1) {
@@ -600,6 +603,7 @@ export class PartitionModel {
       }
       return 0;
     });
+    if (consumer !== undefined && operation !== 2) consumer.unresponsive = false;
     if (consumer !== undefined) this.consumers.updateTurn(consumer);
     return statuses;
   }
@@ -712,6 +716,7 @@ export class PartitionModel {
     } else if (operation === 2) {
       if (this.#isKeyBusy(message) || this.dispatcher.isAtConcurrencyLimit) return 1;
       this.#outcomes.takeOut(message);
+      message.lostLease = undefined;
       // The delivery is undone and made again. A first one is outside its key's run meanwhile.
       message.deliveryCount--;
       this.#outcomes.requeue(message);
@@ -1074,6 +1079,7 @@ export class PartitionModel {
       else {
         this.noteLease(HistoryEventKind.leaseExpired, message);
         this.#outcomes.failLease(message, "leaseExpired");
+        consumer.unresponsive = this.#shard.level >= 6 && consumer.sessionId !== 0;
       }
       this.consumers.updateTurn(consumer);
     }

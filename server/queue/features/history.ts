@@ -28,6 +28,7 @@ import {
 import type { TopicShard } from "../fanout/topic_copies.ts";
 import { DEFAULT_LIMITS, type MachineLimits } from "../../../format/limits.ts";
 import { HistoryBudget } from "./history_budget.ts";
+import type { Consumer } from "../messages/consumer.ts";
 import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
 import type {
@@ -77,6 +78,7 @@ export interface PartitionShard extends TopicShard {
   readonly tally: Tally;
   readonly effects: JobShard["effects"] & {
     readonly canceled: { push(delivery: CanceledDelivery): unknown };
+    readonly unresponsive: { push(consumer: Consumer): unknown };
   };
 }
 
@@ -105,7 +107,11 @@ export const NO_SHARD: PartitionShard = {
   },
   sessions: new LargeMap(),
   tally: NULL_TALLY,
-  effects: { jobsEnded: { push: () => {} }, canceled: { push: () => {} } },
+  effects: {
+    jobsEnded: { push: () => {} },
+    canceled: { push: () => {} },
+    unresponsive: { push: () => {} },
+  },
 };
 
 /** A captured history. */

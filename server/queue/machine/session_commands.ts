@@ -212,6 +212,7 @@ export function attachConsumer(
   if (isStopping) partition.stopConsumer(consumer);
   consumer.prefetch = consumer.isStopped ? 0 : prefetch;
   consumer.attached = true;
+  consumer.isUnresponsive = false;
   partition.setLease(consumer, leaseMs, tables.nowMs);
   partition.setDraining(consumer, drain === true);
   setReceiving(tables, consumer, session.state === "attached");
@@ -242,7 +243,7 @@ function changeLeases(
     const offset = unseen[at]!;
     if (partition.lifecycle.ownership(consumer, offset, unseen[at + 1]!) === "held") {
       partition.lifecycle.withdraw(offset, nowMs);
-    }
+    } else partition.lifecycle.refundAttempt(offset, unseen[at + 1]!);
   }
   if (unseen.length > 0) {
     partition.refresh(consumer);

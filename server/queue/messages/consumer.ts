@@ -9,6 +9,9 @@
  * With `singleActiveConsumer`, only the oldest consumer that has not stopped gets credit. It keeps
  * that role while it is disconnected, so a failover does not change it.
  *
+ * A consumer that lets a lease expire may be frozen, and every further delivery would fail too. It
+ * is **unresponsive**, and has no credit, until its client settles a message or attaches it again.
+ *
  * @module
  */
 
@@ -64,6 +67,8 @@ export class Consumer {
   attached = true;
   /** It gets deliveries: both it and its session are attached. */
   receiving = false;
+  /** One of its leases has expired, and its client has shown no sign of life since. */
+  isUnresponsive = false;
 
   /** No other consumer may attach until it stops. */
   isExclusive = false;
@@ -96,8 +101,13 @@ export class Consumer {
     this.prefetch = prefetch;
   }
 
+  /** Whether its client can be expected to process a delivery. */
+  get isReachable(): boolean {
+    return this.receiving && !this.isUnresponsive;
+  }
+
   get hasCredit(): boolean {
-    return this.receiving && this.held < this.prefetch && !this.isStandby &&
+    return this.isReachable && this.held < this.prefetch && !this.isStandby &&
       this.poisonCandidate === NO_POISON_CANDIDATE;
   }
 }
@@ -242,6 +252,7 @@ export class PartitionConsumers {
     invariant(wasAttached, "Only an attached consumer is detached");
     consumer.attached = false;
     consumer.receiving = false;
+    consumer.isUnresponsive = false;
     this.setDraining(consumer, false);
     this.refresh(consumer);
     if (consumer.isStopped) this.#stoppedCount--;
@@ -332,5 +343,6 @@ function snapshotOf(consumer: Consumer, place: number): ConsumerSnapshot {
     ...(consumer.isExclusive ? { exclusive: true } : {}),
     ...(consumer.isStopped ? { stopped: true } : {}),
     ...(consumer.isolatesPoison ? {} : { noIsolation: true }),
+    ...(consumer.isUnresponsive ? { unresponsive: true } : {}),
   };
 }

@@ -78,6 +78,8 @@ export interface Effects {
   readonly consumersEnded: readonly ConsumerRef[];
   /** Consumers of a queue that gained partitions. Their clients are notified. */
   readonly queuesGrown: readonly ConsumerRef[];
+  /** Consumers that became unresponsive. The leader probes those that still are a moment later. */
+  readonly unresponsive: readonly Readonly<Pick<Consumer, "sessionId" | "isUnresponsive">>[];
   /** Deliveries that were canceled. Their consumers are notified. */
   readonly canceled: readonly CanceledDelivery[];
   /** Consumers of a queue whose `JobSettings` changed. Their clients are notified. */
@@ -118,6 +120,7 @@ export class EffectBuffer implements Effects {
   readonly sessionsMoved: { readonly sessionId: number }[] = [];
   readonly consumersEnded: ConsumerRef[] = [];
   readonly queuesGrown: ConsumerRef[] = [];
+  readonly unresponsive: Consumer[] = [];
   readonly canceled: CanceledDelivery[] = [];
   readonly jobSettingsChanged: ConsumerRef[] = [];
   readonly jobsEnded: number[] = [];
@@ -134,6 +137,7 @@ export class EffectBuffer implements Effects {
     if (this.sessionsMoved.length > 0) this.sessionsMoved.length = 0;
     if (this.consumersEnded.length > 0) this.consumersEnded.length = 0;
     if (this.queuesGrown.length > 0) this.queuesGrown.length = 0;
+    if (this.unresponsive.length > 0) this.unresponsive.length = 0;
     if (this.canceled.length > 0) this.canceled.length = 0;
     if (this.jobSettingsChanged.length > 0) this.jobSettingsChanged.length = 0;
     if (this.jobsEnded.length > 0) this.jobsEnded.length = 0;

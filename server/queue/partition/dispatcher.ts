@@ -294,7 +294,7 @@ export class Dispatcher {
       if (!consumer.isCandidatePending) continue;
       const isPaused = this.#partition.identity.paused ||
         this.#lifecycle.features.get(COOLDOWNS)?.covers(consumer.poisonCandidate);
-      if (isPaused || !consumer.receiving || consumer.prefetch === 0) {
+      if (isPaused || !consumer.isReachable || consumer.prefetch === 0) {
         this.#lifecycle.withdraw(consumer.poisonCandidate, nowMs);
         this.#consumers.refresh(consumer);
         isWithdrawn = true;

@@ -123,6 +123,9 @@ export const ENDINGS = {
 /** Expiry is never postponed while a partition has at most this many delayed and parked messages. */
 const PROMPT_EXPIRIES_MAX = 16_384;
 
+/** The most messages of a partition whose lost lease can still be refunded. */
+const LOST_LEASES_MAX = 10_000;
+
 /** Who claims a lease. Session 0 stands for sessionless leases. */
 export interface Claimant {
   readonly sessionId: number;
@@ -141,7 +144,7 @@ export type SettleRequest =
 /** The fields of the partition's snapshot header for failures and ended messages. */
 type LifecyclePart = Pick<
   PartitionPart,
-  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
+  "unfailed" | "lostLeases" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
 >;
 
 interface Owner {
@@ -175,6 +178,8 @@ export class Lifecycle implements FeatureHost {
   poisonCandidates: Set<number> = NO_SET;
   /** By offset: the number of deliveries that were released without a failure. Few have any. */
   #releaseCounts = NO_RELEASES;
+  /** By offset: the delivery count of the last lease that a consumer lost, until it is refunded. */
+  #lostLeases = NO_RELEASES;
 
   readonly features: Features = new Features(this);
   readonly shard: PartitionShard;
@@ -196,7 +201,8 @@ export class Lifecycle implements FeatureHost {
   }
 
   get memoryBytes(): number {
-    return this.#releaseCounts.memoryBytes + this.poisonCandidates.size * 60 +
+    return this.#releaseCounts.memoryBytes + this.#lostLeases.memoryBytes +
+      this.poisonCandidates.size * 60 +
       this.features.memoryBytes;
   }
 
@@ -419,6 +425,9 @@ export class Lifecycle implements FeatureHost {
         this.#settleLease(offset, holder, request, nowMs, request.results?.[at]);
         continue;
       }
+      if (operation === SettleOperation.return && !isSessionless) {
+        this.refundAttempt(offset, deliveryCounts[at]!);
+      }
       const status = this.lostStatus(offset);
       const isOk = ownership === "expired"
         ? this.#settleExpiredLease(offset, request, nowMs)
@@ -426,7 +435,11 @@ export class Lifecycle implements FeatureHost {
           (isFinal || !isSessionless && this.#isRepeatable(operation));
       if (!isOk) (statuses ??= new Uint8Array(offsets.length))[at] = status;
     }
-    if (consumer !== undefined) this.#consumers.refresh(consumer);
+    if (consumer !== undefined) {
+      // An extension is no sign of life, because the leader also extends leases for its clients.
+      if (operation !== SettleOperation.extend) consumer.isUnresponsive = false;
+      this.#consumers.refresh(consumer);
+    }
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
     return statuses ?? allOk(offsets.length);
   }
@@ -443,6 +456,7 @@ export class Lifecycle implements FeatureHost {
   /** Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number. */
   #ackRun(consumer: Consumer, { offsets, deliveryCounts }: SettleRequest): number {
     if (!this.isPlain || this.#releaseCounts.size + this.poisonCandidates.size > 0) return 0;
+    if (this.#lostLeases.size > 0) return 0;
     const count = this.messages.endLeases(consumer, offsets, deliveryCounts);
     this.#partition.tally.acked += count;
     return count;
@@ -484,6 +498,8 @@ export class Lifecycle implements FeatureHost {
     if (operation === SettleOperation.extend) {
       if (this.#partition.dispatcher.isAtConcurrencyLimit) return false;
       if (messages.keyed?.mayLeaseAgain(offset) === false) return false;
+      // The delivery is resumed, so it is no longer a failure that could be refunded.
+      this.#lostLeases.delete(offset);
       messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
       this.deliver(offset, by, nowMs, leaseMs);
       return true;
@@ -514,17 +530,43 @@ export class Lifecycle implements FeatureHost {
   /** Counts a failure for a message whose consumer was lost, or whose lease expired. */
   loseLease(offset: number, by: Consumer, nowMs: number, event: Failure, delayMs?: number): void {
     this.#failed(offset, { event, by });
+    if (
+      by.sessionId !== 0 && this.#lostLeases.size < LOST_LEASES_MAX &&
+      hasFeature(this.shard.level, "lateReleases")
+    ) this.#setLostLease(offset, this.messages.deliveryCountOf(offset));
     this.#retry(offset, nowMs, { detail: event, delayMs, isLost: true });
+  }
+
+  /**
+   * Counts a lost lease as a release instead of a failure, because its consumer has released the
+   * delivery too late. The message stays where it is, and a repeated call has no effect.
+   */
+  refundAttempt(offset: number, deliveryCount: number): void {
+    if (this.#lostLeases.get(offset) !== deliveryCount) return;
+    this.#lostLeases.delete(offset);
+    this.#countRelease(offset);
+  }
+
+  #expireLease(offset: number, holder: Consumer, nowMs: number): void {
+    this.loseLease(offset, holder, nowMs, "leaseExpired");
+    if (holder.sessionId === 0 || holder.isUnresponsive) return;
+    if (!hasFeature(this.shard.level, "unresponsiveConsumers")) return;
+    holder.isUnresponsive = true;
+    this.shard.effects.unresponsive.push(holder);
   }
 
   /** Requeues a delivered message without counting a failure. */
   #release(offset: number, by: Consumer, nowMs: number, reason?: string, delayMs = 0): void {
     this.#released(offset, by, reason);
+    this.#countRelease(offset);
+    this.#requeueAfter(offset, nowMs, delayMs);
+  }
+
+  #countRelease(offset: number): void {
     const count = this.releasesOf(offset);
     if (count > 0 || this.#hasFreeRow(this.#releaseCounts)) {
       this.#setReleaseCount(offset, count + 1);
     }
-    this.#requeueAfter(offset, nowMs, delayMs);
   }
 
   #released(offset: number, by: Consumer, reason: string | undefined): void {
@@ -599,7 +641,7 @@ export class Lifecycle implements FeatureHost {
       const consumer = leases.holderAt(lease);
       const offset = leases.offsetAt(lease);
       if (this.stateOf(offset) === "reserved") this.withdraw(offset, nowMs);
-      else this.loseLease(offset, consumer, nowMs, "leaseExpired");
+      else this.#expireLease(offset, consumer, nowMs);
       this.#consumers.refresh(consumer);
     }
     messages.resumeThrottledKeys(nowMs);
@@ -864,9 +906,12 @@ export class Lifecycle implements FeatureHost {
     return waiting + held.length;
   }
 
-  /** Drops the release counts and poison candidates of the messages that a purge has ended. */
+  /** Drops the release counts, lost leases and poison candidates of the messages that a purge has ended. */
   #keepOnlyLeased(): void {
     const { messages } = this;
+    for (const offset of this.#lostLeases.keys()) {
+      if (!messages.has(offset)) this.#lostLeases.delete(offset);
+    }
     const [counts, candidates] = [this.#releaseCounts, this.poisonCandidates];
     if (!hasFeature(this.shard.level, "slicedPurges")) {
       // The order of the release counts is part of the state.
@@ -899,6 +944,7 @@ export class Lifecycle implements FeatureHost {
     }
     this.messages.end(offset);
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
+    if (this.#lostLeases.size > 0) this.#lostLeases.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
   }
 
@@ -931,9 +977,11 @@ export class Lifecycle implements FeatureHost {
     const { dead, expired, dropped, purged, repeated, poisonCandidates: suspects } = this;
     const unfailed = this.#releaseCounts;
     const ended = dead + expired + dropped + purged + repeated;
-    if (ended + unfailed.size + suspects.size === 0) return NOTHING_ENDED;
+    const lostLeases = this.#lostLeases;
+    if (ended + unfailed.size + lostLeases.size + suspects.size === 0) return NOTHING_ENDED;
     return {
       ...(unfailed.size === 0 ? {} : { unfailed: unfailed.pairs() }),
+      ...(lostLeases.size === 0 ? {} : { lostLeases: lostLeases.pairs() }),
       ...(dead === 0 ? {} : { dead }),
       ...(expired === 0 ? {} : { expired }),
       ...(dropped === 0 ? {} : { dropped }),
@@ -945,7 +993,10 @@ export class Lifecycle implements FeatureHost {
 
   restore(part: LifecyclePart): void {
     const { dead = 0, expired = 0, dropped = 0, purged = 0, repeated = 0, suspects = [] } = part;
-    const { unfailed = [] } = part;
+    const { unfailed = [], lostLeases = [] } = part;
+    for (let at = 0; at < lostLeases.length; at += 2) {
+      this.#setLostLease(lostLeases[at]!, lostLeases[at + 1]!);
+    }
     for (let at = 0; at < unfailed.length; at += 2) {
       this.#setReleaseCount(unfailed[at]!, unfailed[at + 1]!);
     }
@@ -960,6 +1011,9 @@ export class Lifecycle implements FeatureHost {
   checkInvariants(): void {
     for (const offset of this.#releaseCounts.keys()) {
       invariant(this.messages.has(offset), "Only live messages have a release count");
+    }
+    for (const offset of this.#lostLeases.keys()) {
+      invariant(this.messages.has(offset), "Only live messages have a lost lease");
     }
     for (const offset of this.poisonCandidates) {
       invariant(this.messages.has(offset), "Only live messages are poison candidates");
@@ -997,6 +1051,11 @@ export class Lifecycle implements FeatureHost {
   #setReleaseCount(offset: number, count: number): void {
     if (this.#releaseCounts === NO_RELEASES) this.#releaseCounts = new OffsetMap();
     this.#releaseCounts.set(offset, count);
+  }
+
+  #setLostLease(offset: number, deliveryCount: number): void {
+    if (this.#lostLeases === NO_RELEASES) this.#lostLeases = new OffsetMap();
+    this.#lostLeases.set(offset, deliveryCount);
   }
 
   #markPoisonCandidate(offset: number): void {

@@ -79,6 +79,7 @@ export class PartitionRestorer {
     consumer.isExclusive = saved.exclusive === true;
     consumer.isStopped = saved.stopped === true;
     consumer.isolatesPoison = saved.noIsolation !== true;
+    consumer.isUnresponsive = saved.unresponsive === true;
     consumers.add(consumer);
     consumers.setDraining(consumer, draining);
     messages.leases.setDuration(consumer, leaseMs || settings.leaseMs, 0);

@@ -439,7 +439,7 @@ export class PartitionView {
   }
 
   #info(consumer: Consumer): ConsumerInfo {
-    const { sessionId, consumerId, held, receiving } = consumer;
+    const { sessionId, consumerId, held, isReachable: receiving } = consumer;
     const prefetch = consumer.isStandby ? 0 : consumer.prefetch;
     const { clientName } = this.#lifecycle.shard.sessions.get(sessionId)!;
     const oldest = this.#lifecycle.messages.leases.oldestOf(consumer);

@@ -88,6 +88,9 @@ export class DeliveryChecker {
       if (!consumer.attached || !this.#sessions.isAttached(consumer.sessionId)) {
         this.#host.violated("only attached consumers are served", entry, what);
       }
+      if (consumer.unresponsive) {
+        this.#host.violated("a consumer gets no message after its lease has expired", entry, what);
+      }
       if (partition.settings.singleActiveConsumer && !consumer.stopped) {
         if (consumer !== partition.activeConsumers[0]) {
           this.#host.violated("the single active consumer is the oldest", entry, what);
@@ -244,8 +247,8 @@ export class DeliveryChecker {
     this.#host.count("queue: poison candidates delivered");
   }
 
-  #isReceiving({ attached, sessionId }: ModelConsumer): boolean {
-    return attached && this.#sessions.isAttached(sessionId);
+  #isReceiving({ attached, unresponsive, sessionId }: ModelConsumer): boolean {
+    return attached && !unresponsive && this.#sessions.isAttached(sessionId);
   }
 
   /**

@@ -91,6 +91,8 @@ export interface ModelMessage
   }[];
   /** Number of deliveries that ended without a failure. */
   unfailed: number;
+  /** The delivery count of the last lease that a consumer lost, until it is refunded. */
+  lostLease?: number | undefined;
   /** A poison candidate may have crashed its consumers, and must be delivered alone. */
   isPoisonCandidate: boolean;
   /** The entry that delivered it last. */
@@ -128,6 +130,8 @@ export interface ModelConsumer {
   leaseMs: number;
   /** False while its session has no connection. */
   attached: boolean;
+  /** One of its leases has expired, and it has neither settled nor attached since. */
+  unresponsive?: boolean;
   stopped?: boolean;
   exclusive?: boolean;
   /** Number of messages that it has leased. */

@@ -22,6 +22,7 @@ import { KeyChecker } from "../checkers/key_checker.ts";
 import { RateChecker } from "../checkers/rate_checker.ts";
 import {
   isAlive,
+  isUnsettled,
   type Lease,
   type MessageState,
   type ModelConsumer,
@@ -518,6 +519,7 @@ export class ModelPartition {
     const { unseen = [], stopped, pull } = command;
     for (let at = 0; at < unseen.length; at += 2) {
       const message = this.messageAt(unseen[at]!);
+      this.refundAttempt(unseen[at]!, unseen[at + 1]!);
       if (message?.lease?.consumer !== consumer) continue;
       if (message.deliveryCount === unseen[at + 1]) this.#withdraw(message);
     }
@@ -573,6 +575,15 @@ export class ModelPartition {
     this.#comeBack(message, delayMs);
   }
 
+  /** Counts a lost lease as a release, once. */
+  refundAttempt(offset: number, deliveryCount: number): void {
+    const message = this.messageAt(offset);
+    if (message?.lostLease !== deliveryCount || !isUnsettled(message)) return;
+    this.#host.count("queue: attempts refunded");
+    message.lostLease = undefined;
+    message.unfailed++;
+  }
+
   /** Whether a lease has memory for its job's progress, which a throttle drops with that lease. */
   get reservesProgress(): boolean {
     return this.#host.level >= 6;
@@ -602,6 +613,11 @@ export class ModelPartition {
   lose(message: ModelMessage, delayMs?: number, error = "leaseExpired"): void {
     this.leaseEnded(message);
     this.jobs.failed(message, error);
+    const { consumer } = message.lease!;
+    if (this.#host.level >= 6 && consumer.sessionId !== 0) {
+      message.lostLease = message.deliveryCount;
+      if (error === "leaseExpired") consumer.unresponsive = true;
+    }
     const { maxDeliveries } = this.settings;
     const isUnclear = this.#host.level >= 1 && maxDeliveries > 1 &&
       !isDeadLetterQueue(this.queue, this.settings);

@@ -447,6 +447,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         } else {
           consumer.prefetch = prefetch;
           consumer.attached = true;
+          consumer.unresponsive = false;
         }
         if (command.kind === "controlConsumer") partition.control(consumers.get(name)!, command);
         return;

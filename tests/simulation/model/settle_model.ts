@@ -68,6 +68,7 @@ export class SettleModel {
       this.#host.violated("a settle returns its statuses", entry, JSON.stringify(reply));
     }
     const partition = this.#host.partition(entry, command.partitionId);
+    if (command.operation !== SettleOperation.extend) noteAlive(partition, command);
     command.offsets.forEach((offset, i) => {
       const message = partition.messageAt(offset);
       const isCanceled = reply.statuses[i] === SettleStatus.canceled;
@@ -110,8 +111,11 @@ export class SettleModel {
         );
       }
       if (!ok) this.#host.count("queue: settles too late");
-      if (held === undefined) return;
       const { operation } = command;
+      if (held === undefined && operation === SettleOperation.return && command.sessionId > 0) {
+        partition.refundAttempt(offset, command.deliveryCounts[i]!);
+      }
+      if (held === undefined) return;
       if (failures.has(operation) || operation === SettleOperation.return) {
         partition.leaseEnded(held);
       }
@@ -163,6 +167,7 @@ export class SettleModel {
     }
     if (!isOk) return this.#host.count("queue: acks that publish too late");
     posts.add(name);
+    noteAlive(partition, command);
     for (const offset of command.offsets) ack(partition, partition.messageAt(offset)!, command);
     if (storeReplies()) return this.#host.count("queue: replies stored directly");
     const comesBack = isDeadLetterQueue(partition.queue, partition.settings);
@@ -240,6 +245,14 @@ export class SettleModel {
         return command.operation satisfies never;
     }
   }
+}
+
+function noteAlive(
+  partition: ModelPartition,
+  sender: SettleCommand | SettleAndPublishCommand,
+): void {
+  const consumer = partition.consumers.get(nameOfConsumer(sender));
+  if (consumer !== undefined) consumer.unresponsive = false;
 }
 
 /** Acks a message for its lease holder. */

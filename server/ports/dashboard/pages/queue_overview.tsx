@@ -236,7 +236,8 @@ function ConsumerRow(group: WorkerGroup) {
       <td>
         {receiving ? <Badge mood="good">connected</Badge> : (
           <Badge mood="warn">
-            disconnected{sessionEndsAt && (
+            {sessionEndsAt ? "disconnected" : "unresponsive"}
+            {sessionEndsAt && (
               <>
                 , session expires <RelativeTime at={sessionEndsAt} isAhead />
               </>
