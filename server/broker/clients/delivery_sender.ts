@@ -168,6 +168,7 @@ export class DeliverySender {
       const hasWaited = link !== undefined && this.#hasWaited(link);
       // Checking is wasted on a client that would wait again at once.
       if (hasWaited && this.#withhold(link, this.#readTimes.of(link.tokenHash).pause())) continue;
+      if (hasWaited) { for (const batch of batches.all) this.#refundUnsent(batch); }
       for (const batch of batches.all) if (hasWaited || batch.repeats) this.#dropStale(batch);
       if (link === undefined || link.closed) this.#batches.delete(sessionId);
       else if (!this.#sendAll(link, sessionId, batches) && !this.#withheld.has(link)) {
@@ -305,6 +306,23 @@ export class DeliverySender {
       if (offsets.length === settleCountMax) propose();
     }
     if (offsets.length > 0) propose();
+  }
+
+  /** Releases the deliveries whose leases expired before they were sent, so that they use no attempt. */
+  #refundUnsent(batch: DeliveryBatch): void {
+    const { sessionId, consumerId, partitionId } = batch;
+    const partition = this.#shard.machine.partition(partitionId);
+    const offsets: number[] = [];
+    const deliveryCounts: number[] = [];
+    for (let i = batch.next; i < batch.count; i++) {
+      if (!partition?.isRefundable(batch.offset(i), batch.deliveryCount(i))) continue;
+      offsets.push(batch.offset(i));
+      deliveryCounts.push(batch.deliveryCount(i));
+    }
+    if (offsets.length === 0) return;
+    const leases = { sessionId, consumerId, partitionId, offsets, deliveryCounts };
+    const operation = SettleOperation.return;
+    this.#shard.propose(encodeCommand({ kind: "settle", operation, ...leases }));
   }
 
   /** Drops the deliveries that have been settled or whose leases have expired. */

@@ -1,7 +1,14 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
+import {
+  type Command,
+  FEATURES,
+  queueSettings,
+  SettleOperation,
+  ShardMachine,
+} from "../../queue/mod.ts";
 import {
   decodeFrame,
+  encodeCommand,
   encodePublishCommand,
   PushType,
   visitDeliveries,
@@ -21,6 +28,9 @@ class Rig {
   /** The offset and delivery count of each delivery sent since the last check. */
   #sent: [number, number][] = [];
   #index = 0;
+  nowMs = 1_000;
+  /** The commands that the leader has proposed. */
+  readonly proposed: Uint8Array[] = [];
 
   /** `link` overrides parts of the default link, which accepts each frame immediately. */
   constructor(link: Partial<ClientLink> = {}, isBound = true) {
@@ -40,8 +50,12 @@ class Rig {
       store,
       dateOf,
       wake,
+      propose: (command: Uint8Array) => this.proposed.push(command),
     } as unknown as Shard;
-    this.#clients = new ShardClients(shard, {} as ShardHost);
+    this.#clients = new ShardClients(
+      shard,
+      { clock: { setTimeout: () => 0 } } as unknown as ShardHost,
+    );
     const settings = queueSettings({ backoffFirstMs: 0 });
     const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
     this.apply({ kind: "createPartition", partitionId: 5, ...identity });
@@ -57,7 +71,7 @@ class Rig {
 
   apply(command: Command, answer = () => {}): void {
     const index = ++this.#index;
-    this.#machine.apply({ index, term: 1, timestampMs: 1_000 }, command);
+    this.#machine.apply({ index, term: 1, timestampMs: this.nowMs }, command);
     answer();
     this.#clients.execute(this.#machine.effects);
   }
@@ -121,6 +135,22 @@ Deno.test("a leader that replays its log sends no old deliveries to a client tha
   rig.settle(0, 0);
   rig.bind();
   assertEquals(rig.endTurn(), []);
+});
+
+Deno.test("a delivery whose lease expires before it is sent is released, and uses no attempt", async () => {
+  const { promise: flushed, resolve } = Promise.withResolvers<void>();
+  const rig = new Rig({ waitingBytes: Infinity, flushed: () => flushed });
+  rig.apply({ kind: "raiseLevel", level: FEATURES.lateReleases });
+  rig.attach([]);
+  rig.publish(0);
+  rig.nowMs += queueSettings({}).leaseMs;
+  rig.apply({ kind: "tick" });
+  assertEquals([rig.endTurn(), rig.proposed], [[], []]);
+  resolve();
+  await flushed;
+  const release = { operation: SettleOperation.return, offsets: [0], deliveryCounts: [1] };
+  assertEquals(rig.endTurn(), []);
+  assertEquals(rig.proposed, [encodeCommand({ kind: "settle", ...consumer, ...release })]);
 });
 
 /**

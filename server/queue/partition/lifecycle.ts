@@ -542,9 +542,14 @@ export class Lifecycle implements FeatureHost {
    * delivery too late. The message stays where it is, and a repeated call has no effect.
    */
   refundAttempt(offset: number, deliveryCount: number): void {
-    if (this.#lostLeases.get(offset) !== deliveryCount) return;
+    if (!this.isRefundable(offset, deliveryCount)) return;
     this.#lostLeases.delete(offset);
     this.#countRelease(offset);
+  }
+
+  /** Whether a delivery is a lost lease that still counts as a failure, and can be refunded. */
+  isRefundable(offset: number, deliveryCount: number): boolean {
+    return this.#lostLeases.get(offset) === deliveryCount;
   }
 
   #expireLease(offset: number, holder: Consumer, nowMs: number): void {

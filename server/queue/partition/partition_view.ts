@@ -194,6 +194,11 @@ export class PartitionView {
     return this.#lifecycle.releasesOf(offset);
   }
 
+  /** See `Lifecycle.isRefundable`. */
+  isRefundable(offset: number, deliveryCount: number): boolean {
+    return this.#lifecycle.isRefundable(offset, deliveryCount);
+  }
+
   /** Whether a message was canceled recently. */
   isCanceled(offset: number): boolean {
     return this.features.get(CANCELLATIONS)?.get(offset) !== undefined;
