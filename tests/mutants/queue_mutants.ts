@@ -298,8 +298,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a consumer never exceeds its prefetch limit",
     edits: [{
       file: "server/queue/messages/consumer.ts",
-      find: "return this.receiving && this.held < this.prefetch &&",
-      replace: "return this.receiving && this.held <= this.prefetch &&",
+      find: "return this.isReachable && this.held < this.prefetch &&",
+      replace: "return this.isReachable && this.held <= this.prefetch &&",
     }, {
       file: "server/queue/messages/consumer.ts",
       find: "if (head.held < head.prefetch) this.rotate();",
