@@ -58,6 +58,14 @@ Deno.test("consumerTable() shows each consumer's leases, and marks disconnected 
   );
 });
 
+Deno.test("consumerTable() marks a connected consumer that gets no messages", () => {
+  const lines = consumerTable(
+    [activity({ consumers: [{ ...consumer, receiving: false }] })],
+    paint,
+  );
+  assertEquals(lines[2]!.split(/ {2,}/)[3], "10.0.0.1:4000 (unresponsive)");
+});
+
 Deno.test("consumerTable() truncates a long table, and is empty without consumers", () => {
   assertEquals(consumerTable([activity()], paint), []);
   const consumers = Array.from({ length: 60 }, () => consumer);
