@@ -167,6 +167,8 @@ export class FakeServer {
   isPartitioned = false;
   /** Whether the server accepts connections and bytes but never responds, like a paused process. */
   isPaused = false;
+  /** The `leftMs` of the `leaseNotice` before each delivery. A server before 0.7.0 sends none. */
+  leaseLeftMs: number | undefined = 86_400_000;
   readonly behavior: Behavior;
 
   constructor(network: FakeNetwork, nodeId: number) {
@@ -281,6 +283,10 @@ export class FakeServer {
         end,
       );
     }
+    const { leaseLeftMs: leftMs } = this;
+    if (leftMs !== undefined) {
+      this.push(encodePush({ kind: "leaseNotice", consumerId, partitionId, leftMs }, shard));
+    }
     this.push(builder.finish());
   }
 
@@ -326,7 +332,7 @@ export class FakeServer {
     if (request === undefined) throw new TypeError(`unknown request type ${frame.type}`);
     const { shard, correlationId } = frame;
     const received: ReceivedRequest = { connection, request, shard, correlationId };
-    if (request.kind !== "ping") this.requests.push(received);
+    if (!request.kind.startsWith("ping")) this.requests.push(received);
     const reply = this.#replyTo(received);
     this.respond(received, reply);
   }
@@ -411,6 +417,8 @@ export class FakeServer {
         const next = remaining.length > 2 ? { next: remaining[1]!.name } : {};
         return { kind: "queueList", queues: remaining.slice(0, 2), ...next };
       }
+      case "pingLeader":
+        return { kind: "pong" };
       case "queueStats":
         return { kind: "queueStatsReply", partitions: [] };
       default:

@@ -71,14 +71,15 @@ export interface ConnectionEvents {
 const noopHandler: ReplyHandler = { replied() {}, lost() {} };
 
 /**
- * A long poll is never overdue. A probe is a ping or a leader lookup, which the node answers itself
- * even if its shards are stalled.
+ * A long poll is never overdue. A probe is a ping or a leader lookup, which is answered even if the
+ * shards are stalled.
  */
 type Purpose = "work" | "longPoll" | "probe";
 
 const PURPOSES: Partial<Record<RequestKind, Purpose>> = {
   awaitMessages: "longPoll",
   ping: "probe",
+  pingLeader: "probe",
   metadata: "probe",
 };
 

@@ -45,6 +45,8 @@ export interface PushTarget {
   grown(grown: PushOf<"queueGrown">): void;
   /** Called with what the consumer needs to run jobs. */
   noticed(notice: PushOf<"jobNotice">): void;
+  /** Called with the state of the leases that are delivered next. */
+  leasesNoticed(notice: PushOf<"leaseNotice">): void;
   /** Called when a delivered message was canceled. */
   canceled(canceled: PushOf<"jobCanceled">): void;
   /** Called when deliveries wait for a message that no node can read. */
@@ -160,6 +162,8 @@ export class ClientCore {
         return this.#target(frame, push.consumerId)?.canceled(push);
       case "jobNotice":
         return this.#target(frame, push.consumerId)?.noticed(push);
+      case "leaseNotice":
+        return this.#target(frame, push.consumerId)?.leasesNoticed(push);
       case "sessionEnded":
         return this.sessions.find(frame.shard, push.sessionId)?.detached(
           connection,

@@ -18,6 +18,7 @@
 
 import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { soon } from "../../lib/runtime/soon.ts";
+import { ElapsedClock } from "../common/elapsed_clock.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
 
@@ -53,6 +54,7 @@ type Sweep = (nowMs: number) => void;
 const eventLoops = new WeakMap<Clock, EventLoop>();
 
 export class EventLoop {
+  readonly elapsed: ElapsedClock;
   readonly #clock: Clock;
   /** Each client's sweep, and the timer that `addSweep` started for it. */
   readonly #sweeps = new Map<Sweep, TimerId>();
@@ -69,6 +71,7 @@ export class EventLoop {
 
   private constructor(clock: Clock) {
     this.#clock = clock;
+    this.elapsed = new ElapsedClock(clock);
   }
 
   /** Returns the instance for all clients that use this clock. */

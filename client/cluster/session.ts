@@ -35,8 +35,16 @@ import {
 import { Backoff, sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
+import { EventLoop } from "./event_loop.ts";
+import type { ElapsedClock } from "../common/elapsed_clock.ts";
 import { Deadline } from "../common/deadline.ts";
-import { asFlowMQError, FlowMQError, isForbidden, NotLeaderError } from "../common/errors.ts";
+import {
+  asFlowMQError,
+  FlowMQError,
+  hasCode,
+  isForbidden,
+  NotLeaderError,
+} from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 
 /** A producer or a consumer of one partition. */
@@ -119,6 +127,14 @@ export class Session {
    * consumers, leases and temporary queues were lost.
    */
   onLost: SessionLostListener | undefined;
+  readonly elapsed: ElapsedClock;
+  /**
+   * When, on `elapsed`, the newest request was sent that the shard's leader has answered. The leader
+   * sent every delivery that arrives from now on after that time.
+   */
+  contactMs = -Infinity;
+  #probeIntervalMs = Infinity;
+  #isProbing = false;
   readonly #cluster: Cluster;
   readonly #producer: string | undefined;
   readonly #members = new Set<SessionMember>();
@@ -158,6 +174,7 @@ export class Session {
   ) {
     this.#producer = producer;
     this.#cluster = cluster;
+    this.elapsed = EventLoop.of(cluster.runtime.clock).elapsed;
     this.#backoff = new Backoff(clientLimits.backoff, cluster.runtime.random);
   }
 
@@ -250,6 +267,30 @@ export class Session {
 
   remove(member: SessionMember): void {
     this.#members.delete(member);
+    if (this.#members.size === 0) this.#probeIntervalMs = Infinity;
+  }
+
+  /** Records a response from `shard` to a request that was sent at `sentMs`; see `contactMs`. */
+  noteContact(shard: number, sentMs: number): void {
+    if (shard === this.shard) this.contactMs = Math.max(this.contactMs, sentMs);
+  }
+
+  /** Keeps `contactMs` about this recent, for as long as the session has members. */
+  keepContact(intervalMs: number): void {
+    this.#probeIntervalMs = Math.min(this.#probeIntervalMs, intervalMs);
+  }
+
+  /** A ping would not do: the connection's node answers it, ahead of deliveries that it relays. */
+  probeIfDue(): void {
+    if (this.#probeIntervalMs === Infinity || this.#isProbing || !this.#connection) return;
+    const sentMs = this.elapsed.now();
+    if (sentMs - this.contactMs < this.#probeIntervalMs) return;
+    this.#isProbing = true;
+    const answered = () => this.noteContact(this.shard, sentMs);
+    this.#connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
+      // From an older node, this is as good as a pong.
+      if (hasCode(error, ErrorCode.unknownRequest)) answered();
+    }).finally(() => this.#isProbing = false);
   }
 
   /**

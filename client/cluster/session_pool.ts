@@ -91,9 +91,11 @@ export class SessionPool {
     return [...this.#all()].filter(({ id, onLost }) => id !== 0 && onLost !== undefined);
   }
 
-  /** Closes sessions in `#others` that have no members. Runs on every sweep. */
+  /** Probes leaders, and closes sessions in `#others` that have no members. Runs on every sweep. */
   sweep(signal: AbortSignal): void {
+    for (const session of this.#current.consumers.values()) session.probeIfDue();
     for (const session of this.#others) {
+      session.probeIfDue();
       if (session.memberCount > 0 || session.isAdoptedElsewhere) continue;
       this.#others.delete(session);
       void session.close(signal);

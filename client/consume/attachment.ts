@@ -221,16 +221,20 @@ export class Attachment {
     const { held, jobs } = this.#owner.leases;
     // Older nodes know only `attachConsumer`.
     const isPlain = prefetch > 0 && stopped === undefined && this.#options.exclusive !== true;
+    const { session } = this;
+    const sentMs = session.elapsed.now();
     try {
       await connection.request(
         {
           ...(isPlain ? this.#attachRequest() : this.#controlRequest()),
           partitionCount: this.#share.partitionCount,
           jobSettings: jobs.settings,
+          leaseNotices: true,
           held: [...held],
         },
         shard,
         (_reply, home) => {
+          session.noteContact(home, sentMs);
           if (this.partition.shard === shard) this.#latestShard = home;
         },
       );

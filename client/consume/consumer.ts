@@ -87,6 +87,7 @@ export class Consumer<Value = unknown>
   };
   readonly #events: PartitionConsumerEvents = {
     received: (delivery) => this.#received(delivery),
+    restored: (deliveries) => this.#restored(deliveries),
     drained: (partition) => this.#drained(partition),
     corrupt: (partition, error) => {
       if (!this.#options.drain) return;
@@ -200,7 +201,9 @@ export class Consumer<Value = unknown>
   async #takeValid(taker: LoopState): Promise<IteratorResult<Delivery, undefined>> {
     for (;;) {
       const result = await this.#take(taker);
-      if (result.done || await this.#validate(result.value)) return result;
+      if (result.done) return result;
+      // Validation can take long, so the delivery is claimed again.
+      if (await this.#validate(result.value) && result.value.claim() === "granted") return result;
     }
   }
 
@@ -287,7 +290,7 @@ export class Consumer<Value = unknown>
 
   async #filterValid(deliveries: readonly Delivery[]): Promise<Delivery[]> {
     const fits = await Promise.all(deliveries.map((delivery) => this.#validate(delivery)));
-    return deliveries.filter((_delivery, at) => fits[at]);
+    return deliveries.filter((delivery, at) => fits[at] && delivery.claim() === "granted");
   }
 
   /**
@@ -402,7 +405,21 @@ export class Consumer<Value = unknown>
 
   #received(delivery: Delivery): void {
     this.#core.parts.wake(this.#part);
-    if (this.#waiters.length === 0) return this.#buffer.push(delivery);
+    if (this.#waiters.length === 0) this.#buffer.push(delivery);
+    else if (delivery.claim() === "granted") this.#handOut(delivery);
+  }
+
+  #restored(deliveries: readonly Delivery[]): void {
+    if (this.#isEnded) return deliveries.forEach((delivery) => delivery.releaseOnDetach());
+    this.#buffer.restore(deliveries);
+    while (this.#waiters.length > 0) {
+      const delivery = this.#buffer.take();
+      if (delivery === undefined) return this.#endIfDrained();
+      this.#handOut(delivery);
+    }
+  }
+
+  #handOut(delivery: Delivery): void {
     const waiter = this.#waiters.shift()!;
     waiter.taker.current = delivery;
     waiter.resolve({ done: false, value: delivery });
@@ -410,6 +427,10 @@ export class Consumer<Value = unknown>
 
   #drained(partition: PartitionConsumer): void {
     this.#notDrained.delete(partition);
+    this.#endIfDrained();
+  }
+
+  #endIfDrained(): void {
     if (!this.#isDrained || this.#waiters.length === 0) return;
     if (this.#drainError !== undefined) this.#waiters.shift()!.reject(this.#drainError);
     this.#linger();
@@ -432,7 +453,8 @@ export class Consumer<Value = unknown>
     const attached = this.#partitions.length;
     // Partitions that the consumer has not attached to yet may have messages.
     const hasAll = attached > 0 && attached >= (wanted?.length ?? this.#watch.partitionCount);
-    return drain && hasAll && this.#notDrained.size === 0;
+    return drain && hasAll && this.#notDrained.size === 0 &&
+      !this.#partitions.some(({ leases }) => leases.hasDeferred);
   }
 
   /** Attaches to any new partitions, and divides the prefetch among all of them. */

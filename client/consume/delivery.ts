@@ -93,6 +93,9 @@ export interface CooldownResult extends NackResult {
   readonly untilMs: number | undefined;
 }
 
+/** The result of `Delivery.claim()`. */
+export type Claim = "granted" | "deferred" | "lost";
+
 /** Consecutive deliveries in one settle batch. */
 export interface SettlePart {
   readonly deliveries: readonly Delivery[];
@@ -113,6 +116,9 @@ export interface DeliverySource {
   pause(ms: number): Promise<void>;
   isCurrent(incarnation: number): boolean;
   holds(incarnation: number, delivery: Delivery): boolean;
+  claim(delivery: Delivery, provenUntilMs: number): Claim;
+  verify(delivery: Delivery, provenUntilMs: number): boolean;
+  giveUp(delivery: Delivery): void;
   releaseOnDetach(delivery: Delivery): void;
   isCanceled(offset: number): boolean;
   cancelSignalOf(offset: number): AbortSignal;
@@ -170,6 +176,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   readonly #source: DeliverySource;
   /** The consumer's incarnation at the time of delivery; see `PartitionLeases`. */
   readonly #incarnation: number;
+  /** See `LeaseProofs.delivered()`. */
+  readonly #provenUntilMs: number;
   /** Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result. */
   #requestedOperation: SettleOperation | undefined;
   /**
@@ -187,6 +195,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   constructor(
     source: DeliverySource,
     incarnation: number,
+    provenUntilMs: number,
     offset: number,
     deliveryCount: number,
     term: number,
@@ -199,6 +208,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     super(memory, start, end);
     this.#source = source;
     this.#incarnation = incarnation;
+    this.#provenUntilMs = provenUntilMs;
     this.offset = offset;
     this.deliveryCount = deliveryCount;
     this.term = term;
@@ -578,6 +588,34 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    */
   get isHeld(): boolean {
     return this.#source.holds(this.#incarnation, this);
+  }
+
+  /**
+   * Call immediately before passing the message to the application, which may have it only if the
+   * claim is granted. The caller forgets a deferred delivery until the event `restored`.
+   *
+   * @ignore
+   */
+  claim(): Claim {
+    return this.isHeld ? this.#source.claim(this, this.#provenUntilMs) : "lost";
+  }
+
+  /**
+   * Returns `false` if the lease of a held message is in doubt, and then asks the cluster.
+   *
+   * @ignore
+   */
+  verify(): boolean {
+    return this.#source.verify(this, this.#provenUntilMs);
+  }
+
+  /**
+   * Treats the lease as lost. If it is not, the message is released without counting a failure.
+   *
+   * @ignore
+   */
+  giveUp(): void {
+    this.#source.giveUp(this);
   }
 
   /**

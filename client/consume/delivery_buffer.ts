@@ -22,17 +22,21 @@ export class DeliveryBuffer {
     this.#deliveries.push(delivery);
   }
 
+  /** Puts messages back, ahead of the others. */
+  restore(deliveries: readonly Delivery[]): void {
+    this.#deliveries = [...deliveries, ...this.empty()];
+  }
+
   /**
-   * Takes the oldest message that is still leased, unless `isWanted` rejects it. Drops messages
-   * whose leases have ended.
+   * Takes the oldest message whose lease is still running, unless `isWanted` rejects it. Drops the
+   * messages before it; see `Delivery.claim()`.
    */
   take(isWanted?: (delivery: Delivery) => boolean): Delivery | undefined {
     while (this.#first < this.#deliveries.length) {
       const delivery = this.#deliveries[this.#first]!;
-      const { isHeld } = delivery;
-      if (isHeld && isWanted?.(delivery) === false) return undefined;
+      if (isWanted?.(delivery) === false && delivery.isHeld) return undefined;
       this.#drop();
-      if (isHeld) return delivery;
+      if (delivery.claim() === "granted") return delivery;
     }
     return undefined;
   }

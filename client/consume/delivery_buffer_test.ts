@@ -9,7 +9,7 @@ Deno.test("DeliveryBuffer does not retain a taken message while others remain", 
   const collectGarbage = runInNewContext("gc") as () => void;
   const buffer = new DeliveryBuffer();
   const memories = Array.from({ length: 3 }, (_, offset) => {
-    const delivery = { offset, isHeld: true } as Delivery;
+    const delivery = { offset, claim: () => "granted" } as Delivery;
     buffer.push(delivery);
     return new WeakRef(delivery);
   });

@@ -21,6 +21,7 @@ const tooOldMax = 1_000;
 
 /** Decides which leases to extend, and when. */
 export class LeaseRenewer {
+  readonly leaseMs: number;
   readonly extendForMs: number;
   readonly #intervalMs: number;
   readonly #roundsMax: number;
@@ -32,6 +33,7 @@ export class LeaseRenewer {
 
   /** `extendForMs` is approximately how long one message's lease is extended. */
   constructor(leaseMs: number, extendForMs: number) {
+    this.leaseMs = leaseMs;
     this.extendForMs = extendForMs;
     this.#intervalMs = leaseMs / 3;
     this.#roundsMax = extendForMs / this.#intervalMs;

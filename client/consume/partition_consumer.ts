@@ -179,6 +179,7 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
   ready(): void {
     const connection = this.#attachment.session.connection!;
     this.#attachment.ready(connection);
+    this.#keepContact();
     this.leases.jobs.resend();
     // Settles are checked against the leases in the log, so they need not wait for the attach
     // response.
@@ -239,6 +240,18 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
     if (notice.partitionId === this.partition.partitionId) this.leases.noticed(notice);
   }
 
+  leasesNoticed(notice: PushOf<"leaseNotice">): void {
+    if (notice.partitionId !== this.partition.partitionId) return;
+    this.leases.proofs.noticed(notice);
+    this.#keepContact();
+  }
+
+  /** An owner that takes no deliveries back claims none, and so needs no proofs. */
+  #keepContact(): void {
+    if (this.#events.restored === undefined) return;
+    this.#attachment.session.keepContact(this.leases.proofs.probeIntervalMs);
+  }
+
   canceled({ partitionId, offset }: PushOf<"jobCanceled">): void {
     if (partitionId === this.partition.partitionId) this.leases.canceled(offset);
   }
@@ -280,6 +293,7 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
     const { queue, number } = this.partition;
     this.leases.settler.fail((offset) => new LeaseExpiredError(queue, number, offset));
     this.#attachment.dispose();
+    this.leases.restore();
     for (const resolve of this.#onClosed.splice(0)) resolve();
   }
 

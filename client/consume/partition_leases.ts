@@ -4,6 +4,9 @@
  * Both the cluster and the consumer track the leased messages. Duplicates are detected by offset and
  * delivery count, and dropped. Unconfirmed acks are resent, because acks are idempotent.
  *
+ * A delivery reaches the application only through `claim()`, which requires a proof that its lease
+ * is still running (`lease_proofs.ts`).
+ *
  * When all leases are lost, a new incarnation starts. Deliveries from an earlier incarnation can no
  * longer be settled, and buffered ones are dropped.
  *
@@ -43,7 +46,14 @@ import type { MessageSchema } from "../typed/message_schema.ts";
 import type { Attachment, ConsumerChange, ConsumerShare, ConsumerState } from "./attachment.ts";
 import { CanceledDeliveries } from "./canceled_deliveries.ts";
 import { ConsumerJobs } from "./consumer_jobs.ts";
-import { Delivery, type DeliverySource, type MessageToQueue, type SettlePart } from "./delivery.ts";
+import {
+  type Claim,
+  Delivery,
+  type DeliverySource,
+  type MessageToQueue,
+  type SettlePart,
+} from "./delivery.ts";
+import { LeaseProofs } from "./lease_proofs.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
 import { prepareMessages } from "./messages_with_ack.ts";
@@ -60,6 +70,8 @@ import { Settler, type SettlerEvents } from "./settler.ts";
 /** Callbacks from the leases to the queue consumer. */
 export interface LeaseEvents {
   received(delivery: Delivery): void;
+  /** Hands back, in order, the deliveries that `claim()` has deferred. Their leases may be lost. */
+  restored?(deliveries: Delivery[]): void;
   /** Called when a delivery was canceled. */
   canceled?(): void;
   /** Called when a settle begins, which can happen even if no message is leased anymore. */
@@ -95,11 +107,14 @@ export interface LeaseOwner {
 
 const CHECKPOINT_RETRY_MS = 100;
 
+const UNPROVEN: SettleOptions = { reason: "the client could not confirm its lease" };
+
 export class PartitionLeases implements DeliverySource, SettlerEvents {
   readonly held = new LeasedOffsets();
   readonly core: ClientCore;
   readonly jobs: ConsumerJobs;
   readonly settler: Settler;
+  readonly proofs: LeaseProofs;
   /** Why the application closed the consumer, if it did. */
   end: LeaseEnd | undefined;
   readonly #attachment: Attachment;
@@ -114,6 +129,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** Deliveries that left `held` while the cluster may still lease them, and so resend them. */
   #abandoned: LeasedOffsets | undefined;
   #canceled: CanceledDeliveries | undefined;
+  /** The deliveries that `claim()` has deferred, oldest first. */
+  #deferred: Delivery[] | undefined;
+  /** The deliveries whose leases are in doubt, and whose extensions are pending. */
+  #verifying: Set<Delivery> | undefined;
   #incarnation = 1;
   /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
   #preparing = 0;
@@ -150,6 +169,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
       options.resultSchema,
     );
     this.settler = new Settler(core, attachment.session, attachment.partition, this);
+    const { elapsed } = attachment.session;
+    const { sessionTimeoutMs } = core.settings;
+    this.proofs = new LeaseProofs(elapsed, this.held, options.renewer.leaseMs, sessionTimeoutMs);
   }
 
   get partition(): PartitionLocation {
@@ -163,7 +185,11 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   /** Whether a sweep would have no lease to extend and no settle to time out. */
   get isIdle(): boolean {
-    return this.held.size === 0 && !this.isSettling;
+    return this.held.size === 0 && !this.isSettling && !this.hasDeferred;
+  }
+
+  get hasDeferred(): boolean {
+    return this.#deferred !== undefined;
   }
 
   /** Whether a detach would lose no settle. */
@@ -187,9 +213,57 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     return this.isCurrent(incarnation) && this.held.get(offset) === deliveryCount;
   }
 
+  /** See `Delivery.claim()`. */
+  claim(delivery: Delivery, provenUntilMs: number): Claim {
+    const proof = this.proofs.check(delivery.offset, provenUntilMs);
+    if (proof === "running" && this.#deferred === undefined) return "granted";
+    if (proof === "unknowable") {
+      this.giveUp(delivery);
+      return "lost";
+    }
+    if (proof === "unknown") this.#verify(delivery);
+    // A delivery with a proof waits too, because it must not overtake an earlier one.
+    (this.#deferred ??= []).push(delivery);
+    return "deferred";
+  }
+
+  /** See `Delivery.verify()`. */
+  verify(delivery: Delivery, provenUntilMs: number): boolean {
+    const isInDoubt = this.proofs.check(delivery.offset, provenUntilMs) === "unknown";
+    if (isInDoubt) this.#verify(delivery);
+    return !isInDoubt;
+  }
+
+  #verify(delivery: Delivery): void {
+    const verifying = this.#verifying ??= new Set();
+    if (verifying.has(delivery)) return;
+    verifying.add(delivery);
+    const answered = () => verifying.delete(delivery);
+    // After a failure, the sweep restores the deliveries, so that retries are paced.
+    this.#addToBatch(SettleOperation.extend, delivery, plainSettle).then(() => {
+      answered();
+      this.restore();
+    }, answered);
+  }
+
+  /** Hands the deferred deliveries back, unless an extension is still pending for them. */
+  restore(): void {
+    const deferred = this.#deferred;
+    if (deferred === undefined || this.#verifying!.size > 0 && !this.isClosed) return;
+    this.#deferred = undefined;
+    this.#events.restored?.(deferred);
+  }
+
+  /** See `Delivery.giveUp()`. */
+  giveUp(delivery: Delivery): void {
+    this.settleOffset(SettleOperation.return, delivery.offset, delivery.deliveryCount, UNPROVEN);
+    this.releaseOnDetach(delivery);
+  }
+
   /** Records the deliveries of a push, and passes the new ones on. */
   receive(payload: Uint8Array): void {
     const memory = new MessageMemory(payload);
+    const provenUntilMs = this.proofs.delivered(this.#attachment.session.contactMs);
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
       if (this.#abandoned?.get(offset) === deliveryCount) return;
       if (!this.held.receive(offset, deliveryCount)) return;
@@ -197,6 +271,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
         new Delivery(
           this,
           this.#incarnation,
+          provenUntilMs,
           offset,
           deliveryCount,
           term,
@@ -458,6 +533,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   /** Extends leases and times out acks. Runs ten times per second. */
   sweep(nowMs: number): void {
+    this.restore();
     this.#extendLeases(nowMs);
     this.jobs.sweep(nowMs);
     this.settler.sweep(nowMs);
@@ -467,16 +543,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     if (this.#owner.state !== "open" && this.#owner.state !== "lingering") return;
     // Without a connection, extensions would only queue up and arrive too late.
     if (this.#attachment.session.connection === undefined) return;
-    const incarnation = this.#incarnation;
     const due = this.#options.renewer.due(nowMs, this.held);
     if (due.length > 0) this.#releaseSurplus();
     for (const offset of due) {
-      const deliveryCount = this.held.get(offset)!;
-      const held = { offset, deliveryCount };
-      this.#addToBatch(SettleOperation.extend, held, plainSettle).catch((error) => {
-        const isLost = error instanceof LeaseExpiredError && incarnation === this.#incarnation;
-        if (isLost) this.held.remove(offset, deliveryCount);
-      });
+      this.settleOffset(SettleOperation.extend, offset, this.held.get(offset)!, plainSettle);
     }
   }
 
@@ -504,7 +574,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     for (let i = 0; i < batch.count; i++) {
       if (settled.statuses[i] === SettleStatus.canceled) this.#cancel(batch.offsets[i]!);
     }
-    if (batch.operation !== SettleOperation.extend) {
+    if (batch.operation === SettleOperation.extend) this.#extended(batch, settled);
+    else {
       for (let i = 0; i < batch.count; i++) {
         this.held.remove(batch.offsets[i]!, batch.deliveryCounts[i]!);
         this.jobs.settled(batch.offsets[i]!);
@@ -515,6 +586,13 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.#owner.closeIfLingeringDone();
     this.#afterSettle();
     if (this.isIdle) this.#events.idle?.();
+  }
+
+  #extended({ offsets, deliveryCounts, sentMs }: SettleBatch, { statuses }: Settled): void {
+    for (const [i, offset] of offsets.entries()) {
+      if (statuses[i] === SettleStatus.ok) this.proofs.extended(offset, sentMs);
+      else this.held.remove(offset, deliveryCounts[i]!);
+    }
   }
 
   rejected(batch: SettleBatch, error: FlowMQError): void {

@@ -113,6 +113,8 @@ export function unsettled(errorOf: (position: number) => FlowMQError): SettleOut
 export class SettleBatch extends SettleList {
   /** The number of send attempts that may have taken effect. */
   attemptsInDoubt = 0;
+  /** When the attempt that the cluster has answered was sent, on `Session.elapsed`. */
+  sentMs = -Infinity;
   /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
   isDeferred = false;
   /** Set when releases must be sent as nacks, because some nodes do not support releases. */

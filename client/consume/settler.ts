@@ -61,6 +61,8 @@ class Attempt implements ReplyHandler {
     readonly settler: Settler,
     readonly batch: SettleBatch,
     readonly connection: Connection,
+    readonly session: Session,
+    readonly sentMs: number = session.elapsed.now(),
   ) {}
 
   replied(frame: Frame): void {
@@ -71,6 +73,8 @@ class Attempt implements ReplyHandler {
           `Invalid response: ${settled.statuses.length} statuses for ${this.batch.count} messages`,
         );
       }
+      this.session.noteContact(frame.shard, this.sentMs);
+      this.batch.sentMs = this.sentMs;
       this.settler.confirmed(this.batch, settled);
       return;
     }
@@ -285,7 +289,8 @@ export class Settler {
     batch.isDeferred = false;
     const { partitionId } = this.#partition;
     const { shard } = this.#session;
-    const correlationId = connection.expect(new Attempt(this, batch, connection), shard);
+    const attempt = new Attempt(this, batch, connection, this.#session);
+    const correlationId = connection.expect(attempt, shard);
     const head = { sessionId: this.#session.id, consumerId: batch.consumerId, partitionId };
     if (batch.publishGroup === undefined) {
       const frame = frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId);

@@ -16,6 +16,12 @@ import { MessageInvalidError } from "../typed/message_schema.ts";
 /** How long a handler may keep running after its signal is aborted. After that, it is abandoned. */
 export const unwindMs = 5_000;
 
+/**
+ * For how many sweeps (about ten seconds) a job runs on while its lease is in doubt. That outlasts an
+ * election, which restarts the lease. Sweeps do not count the time for which the client has stalled.
+ */
+const DOUBT_SWEEPS_MAX = 100;
+
 /** Why the signal of a job was aborted. */
 export type JobEnd = "canceled" | "leaseLost" | "timeUp" | "workerEnds";
 
@@ -48,6 +54,8 @@ export interface JobHost {
   /** Set when the worker has stopped waiting for the cluster. */
   readonly isOver: boolean;
   readonly hasResultSchema: boolean;
+  /** Set if the handler takes no signal. */
+  readonly sharesSignals: boolean;
   /** Called when the handler has ended or was abandoned, so that another job can start. */
   handled(): void;
   /** Called when the message is settled, or is left to be redelivered. */
@@ -65,6 +73,7 @@ export class Job implements SettleObserver {
   #endedMs = Infinity;
   #isSettling = false;
   #shutdown: AbortController | undefined;
+  #doubtSweeps = 0;
   /**
    * The settle calls that the handler has made. It may not await them, so the job does. They never
    * reject.
@@ -124,13 +133,23 @@ export class Job implements SettleObserver {
     if (nowMs >= this.#endedMs + unwindMs) return this.abandon();
     if (this.#end !== undefined) return;
     const { delivery } = this;
-    if (delivery.settleOperation === undefined && !delivery.isHeld) {
+    if (delivery.settleOperation === undefined && !this.#keepsLease()) {
       const { queue, partition, offset } = delivery;
       this.end("leaseLost", new LeaseExpiredError(queue, partition, offset), nowMs);
     } else if (nowMs >= this.#startedMs + timeoutMs) {
       const text = `The job timed out after ${timeoutMs} ms`;
       this.end("timeUp", new DOMException(text, "TimeoutError"), nowMs);
     }
+  }
+
+  #keepsLease(): boolean {
+    const { delivery } = this;
+    if (!delivery.isHeld) return false;
+    this.#doubtSweeps = delivery.verify() ? 0 : this.#doubtSweeps + 1;
+    // A handler without a signal would run on, so giving up could only repeat its job.
+    if (this.#doubtSweeps <= DOUBT_SWEEPS_MAX || this.#host.sharesSignals) return true;
+    delivery.giveUp();
+    return false;
   }
 
   /** Aborts the signal, at most once. */

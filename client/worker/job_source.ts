@@ -60,6 +60,8 @@ export interface JobSourceEvents {
    * leased.
    */
   received(delivery: Delivery, partition: number): void;
+  /** See `LeaseEvents.restored`. */
+  restored(deliveries: Delivery[], partition: number): void;
   /** Called when a message that the worker has received is canceled. */
   canceled(): void;
   /** Called when `isIdle` may have become false. */
@@ -121,6 +123,11 @@ export class JobSource {
   /** Whether a settle is awaiting its response. */
   get isSettling(): boolean {
     return [...this.#all].some((consumer) => consumer.leases.isSettling);
+  }
+
+  /** Whether a message waits for the confirmation of its lease. */
+  get hasDeferred(): boolean {
+    return [...this.#all].some((consumer) => consumer.leases.hasDeferred);
   }
 
   /** Whether a sweep would have nothing to do. Slots move only between several partitions. */
@@ -299,6 +306,7 @@ export class JobSource {
         this.#unfilled.delete(id);
         this.#events.received(delivery, id);
       },
+      restored: (deliveries) => this.#events.restored(deliveries, id),
       drained: (consumer) => {
         if (!isCurrent(consumer)) return;
         this.#slots.drained(id);

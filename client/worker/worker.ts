@@ -24,7 +24,7 @@ import { soon } from "../../lib/runtime/soon.ts";
 import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
-import { ClientClosedError } from "../common/errors.ts";
+import { ClientClosedError, LeaseExpiredError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -71,6 +71,9 @@ export async function work<Value>(
   return await core.keepAlive.during(() => worker.run());
 }
 
+/** How often a validated job checks whether its lease is confirmed. */
+const VERIFY_POLL_MS = 20;
+
 /**
  * Wraps a handler with schema validation. An invalid message is settled without calling the
  * handler, and the reason is thrown for `onFailure`.
@@ -82,7 +85,12 @@ function validating<Value>(
 ): JobHandler<Value> {
   return async (job, signal) => {
     const rejection = await validationFailureOf(core, job, schema);
-    if (rejection === undefined) return await handler(job, signal);
+    if (rejection === undefined) {
+      // Validation can take long, so the lease is checked again.
+      while (job.isHeld && !job.verify()) await core.pause(VERIFY_POLL_MS, signal);
+      if (!job.isHeld) throw new LeaseExpiredError(job.queue, job.partition, job.offset);
+      return await handler(job, signal);
+    }
     const { operation, reason } = rejection;
     // No `await` is needed: the `Job` observes this call and waits for its result.
     void (operation === "nack" ? job.nack({ reason }) : job.reject(reason));
@@ -198,6 +206,13 @@ class Worker implements ClientPart, JobHost {
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
       },
+      restored: (deliveries, partition) => {
+        if (this.#isStopping) return deliveries.forEach((delivery) => delivery.releaseOnDetach());
+        const sinceMs = core.nowMs;
+        const restored = deliveries.map((delivery) => ({ delivery, partition, sinceMs }));
+        this.#waiting = [...restored, ...this.#waiting];
+        this.#startSoon();
+      },
       canceled: () => {
         // One pass for all notices that arrive together, as when a batch is canceled.
         if (!this.#isCanceling) this.#context.run(() => this.#endCanceled());
@@ -286,11 +301,10 @@ class Worker implements ClientPart, JobHost {
   #start({ delivery, partition }: WaitingMessage, nowMs: number): void {
     // The previous handler may have stopped the worker.
     if (this.#isStopping) delivery.releaseOnDetach();
-    // The lease may have been lost while the message waited.
-    if (!delivery.isHeld) {
-      this.#source.ended(partition);
-      return this.handled();
-    }
+    // The lease may have been lost while the message waited, or while the previous handler blocked.
+    const claim = delivery.claim();
+    if (claim === "lost") this.#source.ended(partition);
+    if (claim !== "granted") return this.handled();
     const aborter = this.#unusedAborters.pop() ?? new AbortController();
     const job = new Job(this, delivery, partition, aborter, nowMs);
     this.#jobs.add(job);
@@ -344,7 +358,8 @@ class Worker implements ClientPart, JobHost {
   }
 
   get #isIdle(): boolean {
-    return this.#jobs.size === 0 && this.#running === 0 && this.#waiting.length === 0;
+    return this.#jobs.size === 0 && this.#running === 0 && this.#waiting.length === 0 &&
+      !this.#source.hasDeferred;
   }
 
   /** Stops the worker if no message is ready or in transit. */

@@ -227,6 +227,7 @@ const requests: ClientRequest[] = [
     held: [],
   },
   { kind: "detachConsumer", sessionId: 3, consumerId: 4, partitionId: 5 },
+  { kind: "pingLeader" },
   { kind: "receive", partitionId: 5, countMax: 10, leaseMs: 60_000 },
   { kind: "receive", partitionId: 5, countMax: 1, leaseMs: 0, shared: true, keyRuns: true },
   { kind: "awaitMessages", waitId: 3, partitions: [5, 6], waitMs: 20_000 },

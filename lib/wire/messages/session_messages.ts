@@ -42,6 +42,8 @@ export const sessionRequests = {
     "partitionCount?": uint,
     /** The settings that the client knows. If they are outdated, it gets a `jobNotice`. */
     "jobSettings?": jobSettings,
+    /** Requests the push `leaseNotice` for the consumers of this connection and shard. */
+    "leaseNotices?": boolean,
     /** The deliveries from this partition that the client has received and not yet settled. */
     held: [heldDelivery],
   }, "done"],
@@ -62,6 +64,7 @@ export const sessionRequests = {
       "pull?": boolean,
       "partitionCount?": uint,
       "jobSettings?": jobSettings,
+      "leaseNotices?": boolean,
       /** Absent if the consumer has already been attached over this attachment of its session. */
       "held?": [heldDelivery],
     },
@@ -69,6 +72,8 @@ export const sessionRequests = {
     { needs: "consumerControl" },
   ],
   detachConsumer: [23, { sessionId: uint, consumerId: u32, partitionId: u32 }, "done"],
+  /** Like `ping`, but answered by the shard's leader. It does not wake a quiesced shard. */
+  pingLeader: [91, {}, "pong", "reads"],
 } as const;
 
 export const sessionReplies = {
@@ -125,4 +130,13 @@ export const sessionPushes = {
   jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
   /** The consumer's next message is corrupt, and its repair has failed. Since 0.5.0. */
   deliveryCorrupt: [207, { consumerId: uint, partitionId: uint, offset: uint }],
+  /** Describes the leases of the consumer's next `deliver` frame. From feature level 6. */
+  leaseNotice: [208, {
+    consumerId: uint,
+    partitionId: uint,
+    /** The least time that one of them has left. */
+    leftMs: uint,
+    /** The duration of the consumer's leases. May be absent if `leftMs` is 0. */
+    "leaseMs?": uint,
+  }],
 } as const;

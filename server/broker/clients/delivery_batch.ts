@@ -24,6 +24,8 @@ export class DeliveryBatch {
   drained = false;
   /** Some deliveries may be resends, so only those that are still leased are sent. */
   repeats = false;
+  /** No lease ends before the first one. Resends and extensions break that order. */
+  isInLeaseOrder = true;
   /** If the next message is in a corrupt segment, the log time of the next attempt. Otherwise 0. */
   stalledUntilMs = 0;
   /** The offset at which the consumer was last notified of a failed repair, or -1. */
@@ -43,6 +45,7 @@ export class DeliveryBatch {
     this.partitionId = partitionId;
     this.drained = false;
     this.repeats = false;
+    this.isInLeaseOrder = true;
     this.corruptOffset = -1;
     this.count = 0;
     this.next = 0;

@@ -24,6 +24,7 @@ import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
 import { FramePool } from "./frame_pool.ts";
+import { LeaseNotices } from "./lease_notices.ts";
 import { MessageCopier } from "./message_copier.ts";
 import { OutdatedConsumers } from "./outdated_consumers.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
@@ -69,6 +70,7 @@ interface Barrier {
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
   readonly outdated: OutdatedConsumers;
+  readonly leaseNotices: LeaseNotices;
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
   /** By token: the time spent reading messages from the disk. */
@@ -92,6 +94,7 @@ export class DeliverySender {
     this.#shard = shard;
     this.#bindings = bindings;
     this.outdated = new OutdatedConsumers(shard);
+    this.leaseNotices = new LeaseNotices(shard);
   }
 
   /**
@@ -332,7 +335,7 @@ export class DeliverySender {
     const leases = partition?.leases(sessionId, consumerId) ?? [];
     const held = new Map(leases.map((one) => [one.offset, one.deliveryCount]));
     batch.keepUnsent((offset, deliveryCount) => held.get(offset) === deliveryCount);
-    batch.repeats = false;
+    batch.repeats = batch.isInLeaseOrder = false;
   }
 
   #batch(sessionId: number, consumerId: number, partitionId: number): DeliveryBatch {
@@ -384,7 +387,10 @@ export class DeliverySender {
       const builder = new DeliverBuilder({ shard, term, consumerId, partitionId }, count, memory);
       const first = batch.next;
       this.#fill(builder, batch, copier, count, bytesMax);
-      if (batch.next > first) link.send(builder.finish());
+      if (batch.next > first) {
+        this.leaseNotices.sending(link, batch, first);
+        link.send(builder.finish());
+      }
       if (memory !== undefined) void link.flushed().then(() => FRAMES.release(memory));
       if (batch.stalledUntilMs > 0) return true;
     }

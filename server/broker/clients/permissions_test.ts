@@ -116,6 +116,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     attachConsumer: "consume admin",
     controlConsumer: "consume admin",
     detachConsumer: everybody,
+    pingLeader: everybody,
     publish: "publish admin",
     settle: "consume admin",
     settleAndPublish: "admin",

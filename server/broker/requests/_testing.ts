@@ -90,6 +90,7 @@ export function requestsOf(
     attachConsumer: { kind: "attachConsumer", ...consumer, prefetch: 1, drain: false, held: [] },
     controlConsumer: { kind: "controlConsumer", ...consumer, prefetch: 0, drain: false },
     detachConsumer: { kind: "detachConsumer", ...consumer },
+    pingLeader: { kind: "pingLeader" },
     publish: { kind: "publish", command: publish },
     settle: { kind: "settle", command: encodeCommand({ ...settle, ...consumer }) },
     settleAndPublish: settleAndPublish(sessionId, "orders"),

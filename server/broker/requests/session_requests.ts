@@ -38,6 +38,7 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
     serve: controlConsumer,
   },
   detachConsumer: { permission: ["login"], isAudited: false, serve: detachConsumer },
+  pingLeader: { permission: ["login"], serve: (call) => call.respond({ kind: "pong" }) },
 };
 
 /**
@@ -140,18 +141,19 @@ function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void
 }
 
 function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
-  const { held: _, partitionCount: __, jobSettings: ___, ...command } = request;
+  const { held: _, partitionCount: __, jobSettings: ___, leaseNotices: ____, ...command } = request;
   proposeAttach(call, command, request, (done) => call.respondDone(done));
 }
 
 function proposeAttach(
   call: ShardCall,
   command: CommandOf<"attachConsumer" | "controlConsumer">,
-  { held, partitionCount, jobSettings }: RequestOf<"attachConsumer" | "controlConsumer">,
+  request: RequestOf<"attachConsumer" | "controlConsumer">,
   respond: (done: Applied) => void,
 ): void {
   const { link, frame, shard: { clients } } = call;
   const { sessionId, consumerId, partitionId } = command;
+  const { held, partitionCount, jobSettings, leaseNotices } = request;
   // Another connection may be attaching the session. This command would then lease new messages to
   // the consumer before the client has reported its leases over that connection.
   if (!clients.bindings.isServedBy(sessionId, link)) {
@@ -169,6 +171,7 @@ function proposeAttach(
   call.propose({ ...command, prefetch }, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);
+    if (leaseNotices === true) clients.deliveries.leaseNotices.enable(link);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);
     if (jobSettings !== undefined) clients.jobNotices.sendSettings(command, jobSettings);
@@ -197,7 +200,8 @@ function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">)
 
 function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
-  const { held: _, partitionCount: __, jobSettings: ___, noIsolation, ...common } = request;
+  const { held: _, partitionCount: __, jobSettings: ___, leaseNotices: ____, ...rest } = request;
+  const { noIsolation, ...common } = rest;
   // Older nodes do not know `noIsolation`.
   const command = noIsolation && hasFeature(shard.machine.level, "consumersWithoutIsolation")
     ? { ...common, noIsolation }

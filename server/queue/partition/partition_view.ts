@@ -335,6 +335,19 @@ export class PartitionView {
     return omitted.size === consumer.held ? [] : this.heldBy(consumer, omitted);
   }
 
+  /** The current term of a delivery's lease; `undefined` if the lease has ended. */
+  leaseTerm(
+    offset: number,
+    deliveryCount: number,
+  ): { holder: object; leaseMs: number; endsAtMs: number } | undefined {
+    const { messages, messages: { leases } } = this.#lifecycle;
+    if (this.#lifecycle.stateOf(offset) !== "leased") return undefined;
+    if (messages.deliveryCountOf(offset) !== deliveryCount) return undefined;
+    const slot = messages.leaseOf(offset);
+    const holder = leases.holderAt(slot);
+    return { holder, leaseMs: leases.durationAt(slot), endsAtMs: leases.deadlineAt(slot) };
+  }
+
   /** The messages delivered to a consumer and not yet settled, sorted by offset. */
   heldBy(consumer: Consumer, omitted?: OffsetSet): HeldMessage[] {
     const { messages } = this.#lifecycle;

@@ -117,6 +117,7 @@ export class PartitionReader {
     };
     this.#consumer = new PartitionConsumer(core, partition, options, {
       received: (delivery) => this.#received(delivery),
+      restored: (deliveries) => this.#restored(deliveries),
       drained: () => {},
       returned: () => this.#loseLeases(),
       failed: (_consumer, error) => {
@@ -291,6 +292,14 @@ export class PartitionReader {
     this.bufferedCount++;
     this.#account(delivery.recordBytes);
     this.#events.buffered();
+  }
+
+  /** A pause does not wait for deferred deliveries, so it may have returned the others already. */
+  #restored(deliveries: readonly Delivery[]): void {
+    for (const delivery of deliveries.filter(({ isHeld }) => isHeld)) {
+      if (this.#pausing === undefined) this.#received(delivery);
+      else delivery.giveUp();
+    }
   }
 
   #account(bytes: number): void {
