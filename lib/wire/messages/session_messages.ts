@@ -73,7 +73,7 @@ export const sessionRequests = {
   ],
   detachConsumer: [23, { sessionId: uint, consumerId: u32, partitionId: u32 }, "done"],
   /** Like `ping`, but answered by the shard's leader. It does not wake a quiesced shard. */
-  pingLeader: [91, {}, "pong", "reads"],
+  pingLeader: [42, {}, "pong", "reads"],
 } as const;
 
 export const sessionReplies = {
