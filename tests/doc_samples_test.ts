@@ -15,6 +15,7 @@ const PAGES = [
   "clients/deno-kv",
   "guide/deduplication",
   "guide/getting-started",
+  "guide/guarantees",
   "guide/jobs",
   "guide/ordering-and-rate-limits",
   "guide/publishing",

@@ -6,6 +6,9 @@
 
 import type { Clock } from "../../lib/runtime/runtime.ts";
 
+/** Log time, in which leases expire, can run faster than this clock by a sixteenth. */
+export const CLOCK_RATE_MIN = 15 / 16;
+
 /** The two clocks are not read at the same instant, so smaller differences are noise. */
 const NOISE_MS = 10;
 

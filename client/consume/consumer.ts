@@ -115,6 +115,8 @@ export class Consumer<Value = unknown>
     abandon: () => this.#abandon(),
   };
   readonly #buffer = new DeliveryBuffer();
+  /** Deliveries that were deferred after validation. A schema may not accept its own output. */
+  #validated: WeakSet<Delivery> | undefined;
   #waiters: {
     readonly taker: LoopState;
     resolve(result: IteratorResult<Delivery, undefined>): void;
@@ -201,14 +203,22 @@ export class Consumer<Value = unknown>
   async #takeValid(taker: LoopState): Promise<IteratorResult<Delivery, undefined>> {
     for (;;) {
       const result = await this.#take(taker);
-      if (result.done) return result;
-      // Validation can take long, so the delivery is claimed again.
-      if (await this.#validate(result.value) && result.value.claim() === "granted") return result;
+      if (result.done || await this.#validate(result.value) && this.#claimAgain(result.value)) {
+        return result;
+      }
     }
   }
 
   async #validate(delivery: Delivery): Promise<boolean> {
-    return this.#schema === undefined || await validateDelivery(this.#core, delivery, this.#schema);
+    if (this.#schema === undefined || this.#validated?.has(delivery)) return true;
+    return await validateDelivery(this.#core, delivery, this.#schema);
+  }
+
+  /** Validation can take longer than the lease. */
+  #claimAgain(delivery: Delivery): boolean {
+    const claim = delivery.claim();
+    if (claim === "deferred") (this.#validated ??= new WeakSet()).add(delivery);
+    return claim === "granted";
   }
 
   #take(taker: LoopState): Promise<IteratorResult<Delivery, undefined>> {
@@ -290,7 +300,7 @@ export class Consumer<Value = unknown>
 
   async #filterValid(deliveries: readonly Delivery[]): Promise<Delivery[]> {
     const fits = await Promise.all(deliveries.map((delivery) => this.#validate(delivery)));
-    return deliveries.filter((delivery, at) => fits[at] && delivery.claim() === "granted");
+    return deliveries.filter((delivery, at) => fits[at] && this.#claimAgain(delivery));
   }
 
   /**

@@ -6,11 +6,8 @@
  */
 
 import { deliveredLeaseShareMin, type PushOf } from "../../lib/wire/mod.ts";
-import type { ElapsedClock } from "../common/elapsed_clock.ts";
+import { CLOCK_RATE_MIN, type ElapsedClock } from "../common/elapsed_clock.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
-
-/** Log time can run faster than the client's clock, by a sixteenth. */
-const CLOCK_RATE_MIN = 15 / 16;
 
 /** The leader is probed this often per lease, so a delivery arrives with most of its proof left. */
 const PROBES_PER_LEASE = 8;

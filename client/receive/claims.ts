@@ -17,15 +17,22 @@ import {
 } from "../../lib/wire/mod.ts";
 import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { EventLoop } from "../cluster/event_loop.ts";
+import { CLOCK_RATE_MIN } from "../common/elapsed_clock.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { LeasedMessage } from "./leased_message.ts";
 
+/** A shorter lease may never outlast a round trip, and is used to read messages without hiding them. */
+const CHECKED_LEASE_MS_MIN = 1_000;
+
 /** The options of one `take()` call. */
 export interface ClaimOptions {
   readonly max: number;
   readonly leaseMs: number;
+  /** The queue's setting, which applies if `leaseMs` is 0. */
+  readonly queueLeaseMs: number;
   readonly shared: boolean;
   readonly keyRuns: boolean;
   readonly wait: WaitOptions & { readonly timeoutMs: number };
@@ -137,11 +144,19 @@ export class Claims {
     const request = { kind: "receive", partitionId, countMax, leaseMs, ...flags } as const;
     const what = `receive from queue ${JSON.stringify(this.#queue)}`;
     const read = (reply: ReplyTo<"receive">) => this.#read(partition, options, reply);
+    const { elapsed } = EventLoop.of(this.#core.runtime.clock);
+    const sentMs = elapsed.now();
     const reply = await this.#core.shards.request(what, request, wait, shard, {
       moved: () => this.#core.queues.evict(this.#queue),
       late: (reply) => this.#release(partition, read(reply)),
     });
-    return { messages: read(reply), usualMs: reply.waitMs ?? 0 };
+    const messages = read(reply);
+    const durationMs = leaseMs || options.queueLeaseMs;
+    const isInDoubt = elapsed.now() - sentMs >= durationMs * CLOCK_RATE_MIN;
+    if (isInDoubt && durationMs >= CHECKED_LEASE_MS_MIN && !shared) {
+      this.#release(partition, messages.splice(0));
+    }
+    return { messages, usualMs: reply.waitMs ?? 0 };
   }
 
   #read(
@@ -171,7 +186,7 @@ export class Claims {
     return messages;
   }
 
-  /** Releases messages that were leased for callers that have stopped waiting. */
+  /** Releases messages that were leased, but will not reach a caller. */
   #release({ id, shard }: PartitionInfo, messages: readonly LeasedMessage[]): void {
     if (messages.length === 0) return;
     const command = encodeSettle({

@@ -135,7 +135,9 @@ export class Receiver {
           (isOnly || waitMs === undefined ? this.#rotate(queue)[0] : undefined);
         polledId = undefined;
         if (partition !== undefined) {
-          const share = await this.#claims.take(partition, { max, leaseMs, shared, keyRuns, wait });
+          const queueLeaseMs = queue.settings.leaseMs;
+          const wish = { max, leaseMs, queueLeaseMs, shared, keyRuns, wait };
+          const share = await this.#claims.take(partition, wish);
           if (share === undefined) {
             polledId = partition.id;
             continue;

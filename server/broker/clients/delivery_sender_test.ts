@@ -8,6 +8,7 @@ import {
 } from "../../queue/mod.ts";
 import {
   decodeFrame,
+  decodePush,
   encodeCommand,
   encodePublishCommand,
   PushType,
@@ -28,6 +29,9 @@ class Rig {
   /** The offset and delivery count of each delivery sent since the last check. */
   #sent: [number, number][] = [];
   #index = 0;
+  /** How far the leader's log time is ahead of the last command, as after a slow commit. */
+  lateMs = 0;
+  readonly notices: unknown[] = [];
   nowMs = 1_000;
   /** The commands that the leader has proposed. */
   readonly proposed: Uint8Array[] = [];
@@ -52,6 +56,7 @@ class Rig {
       wake,
       propose: (command: Uint8Array) => this.proposed.push(command),
     } as unknown as Shard;
+    Object.defineProperty(shard, "nowMs", { get: () => this.nowMs + this.lateMs });
     this.#clients = new ShardClients(
       shard,
       { clock: { setTimeout: () => 0 } } as unknown as ShardHost,
@@ -67,6 +72,10 @@ class Rig {
 
   bind(): void {
     this.#clients.bind(consumer.sessionId, this.#link, this.#index);
+  }
+
+  requestLeaseNotices(): void {
+    this.#clients.deliveries.leaseNotices.enable(this.#link);
   }
 
   apply(command: Command, answer = () => {}): void {
@@ -110,6 +119,7 @@ class Rig {
 
   #see(bytes: Uint8Array): void {
     const { type, payload } = decodeFrame(bytes);
+    if (type === PushType.leaseNotice) return void this.notices.push(decodePush(type, payload));
     assertEquals(type, PushType.deliver);
     visitDeliveries(payload, (offset, count) => this.#sent.push([offset, count]));
   }
@@ -250,4 +260,27 @@ Deno.test("the consumers of a connection take turns at its credit", async () => 
   const ofSecond = offsets.findIndex((offset, i) => offset > i);
   assert(ofSecond === 1 || ofSecond === 2, `${offsets}`);
   assertEquals(offsets.toSorted(), [0, 1, 2, 3, 4]);
+});
+
+Deno.test("a lease notice precedes a first, a late and a shortened delivery, and no other", () => {
+  const rig = new Rig();
+  let sequence = 0;
+  const noticesOfNext = () => {
+    rig.publish(sequence++);
+    assertEquals(rig.endTurn().length, 1);
+    return rig.notices.splice(0);
+  };
+  const notice = { kind: "leaseNotice", consumerId: 1, partitionId: 5 };
+  rig.attach([]);
+  rig.requestLeaseNotices();
+  assertEquals(noticesOfNext(), [], "an extension proves nothing below level 6");
+  rig.apply({ kind: "raiseLevel", level: 6 });
+  assertEquals(noticesOfNext(), [{ ...notice, leftMs: 30_000, leaseMs: 30_000 }]);
+  rig.lateMs += 3_750;
+  assertEquals(noticesOfNext(), []);
+  rig.lateMs += 1;
+  assertEquals(noticesOfNext(), [{ ...notice, leftMs: 26_249, leaseMs: 30_000 }]);
+  rig.lateMs = 0;
+  rig.apply({ kind: "attachConsumer", ...consumer, prefetch: 10, drain: false, leaseMs: 500 });
+  assertEquals(noticesOfNext(), [{ ...notice, leftMs: 500, leaseMs: 500 }]);
 });

@@ -197,3 +197,14 @@ Deno.test("a quiesced cluster keeps serving after any single-node fault, and qui
     await stage.end();
   }
 });
+
+Deno.test("an idle worker with a short lease lets its shard quiesce", async () => {
+  const { stage, client, heartbeats } = await setUp(1);
+  const report = client.queue("queue").work(() => {}, { leaseMs: 1_000, maxJobs: 1 });
+  await stage.pass(QUIET_MS);
+  const before = heartbeats();
+  await stage.pass(5_000);
+  assertEquals(heartbeats() - before, 0);
+  await stage.wait(stage.publish(client, "queue"));
+  assertEquals((await stage.wait(report)).acked, 1);
+});

@@ -1,0 +1,260 @@
+import { assertEquals, assertInstanceOf } from "@std/assert";
+import {
+  DeliverBuilder,
+  encodePush,
+  ErrorCode,
+  frameHeaderBytes,
+  SettleOperation,
+} from "../../lib/wire/mod.ts";
+import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
+import { errorReply } from "../_server_testing.ts";
+import { FakeNetwork } from "../_testing.ts";
+import { LeaseExpiredError } from "../common/errors.ts";
+import type { ConnectOptions } from "../common/options.ts";
+import type { StandardSchemaV1 } from "../typed/standard_schema.ts";
+import { loseLeases } from "./_consumer_testing.ts";
+import type { Consumer } from "./consumer.ts";
+
+const { ack, extend, return: release } = SettleOperation;
+
+/** A client whose clocks can jump without running a timer, as they do in a stall. */
+async function start(options: ConnectOptions = {}, partitions = 1) {
+  const network = new FakeNetwork(1, partitions);
+  network.addQueue("orders", partitions);
+  const { clock, servers } = network;
+  const server = servers[0]!;
+  const ahead = { wallMs: 0, monotonicMs: 0 };
+  const stalling = {
+    now: () => clock.now() + ahead.wallMs,
+    monotonic: () => clock.monotonic() + ahead.monotonicMs,
+    setTimeout: clock.setTimeout.bind(clock),
+    clearTimeout: clock.clearTimeout.bind(clock),
+  };
+  const client = await network.connect({
+    ...options,
+    runtime: { ...network.runtime, clock: stalling },
+  });
+  const consumerId = (at = 0) => server.requestsOf("attachConsumer")[at]!.consumerId;
+  return {
+    clock,
+    server,
+    client,
+    queue: client.queue("orders"),
+    consumerId,
+    block: (ms: number) => void (ahead.wallMs += ms, ahead.monotonicMs += ms),
+    suspend: (ms: number) => void (ahead.wallMs += ms),
+    deliver: (...offsets: number[]) =>
+      server.deliver(consumerId(), 100, offsets.map((offset) => ({ offset, body: "1" }))),
+    settles: () => server.settles.map(({ command }) => [command.operation, ...command.offsets]),
+    [Symbol.asyncDispose]: async () => {
+      const closed = client.close({ timeoutMs: 1 });
+      await clock.advance(100);
+      await closed;
+    },
+  };
+}
+
+/** Collects the offsets that a consumer hands out. */
+async function collect(consumer: Consumer): Promise<number[]> {
+  const offsets: number[] = [];
+  outcomeOf((async () => {
+    for await (const { offset } of consumer) offsets.push(offset);
+  })());
+  await runMicrotasks();
+  return offsets;
+}
+
+for (const stall of ["block", "suspend"] as const) {
+  Deno.test(`after a ${stall}, a consumer hands out only the messages that it still leases`, async () => {
+    await using rig = await start();
+    const offsets = await collect(rig.queue.consume());
+    rig.deliver(1, 2, 3);
+    rig[stall](31_000);
+    loseLeases(rig.server, [2]);
+    await rig.clock.advance(100);
+    assertEquals([offsets, rig.settles()], [[1, 3], [[extend, 1, 2, 3]]]);
+  });
+}
+
+Deno.test("a worker starts no job whose lease ended while the previous handler blocked", async () => {
+  await using rig = await start();
+  const started: number[] = [];
+  outcomeOf(rig.queue.work(({ offset }) => {
+    if (started.push(offset) === 1) rig.block(31_000);
+  }, { concurrency: 3 }));
+  await runMicrotasks();
+  loseLeases(rig.server, [2]);
+  rig.deliver(1, 2, 3);
+  await rig.clock.advance(100);
+  assertEquals(started, [1, 3]);
+});
+
+Deno.test("a batch omits a prefetched message whose lease has ended", async () => {
+  await using rig = await start();
+  const batches = rig.queue.consume().batches(10);
+  await runMicrotasks();
+  rig.deliver(1, 2, 3);
+  await runMicrotasks();
+  rig.block(31_000);
+  loseLeases(rig.server, [1]);
+  const next = outcomeOf(batches.next());
+  await rig.clock.advance(100);
+  assertEquals(next.value?.value?.deliveries.map(({ offset }) => offset), [2, 3]);
+});
+
+Deno.test("a lease is checked again after a slow validation, which is not repeated", async () => {
+  for (const isWorker of [false, true]) {
+    await using rig = await start();
+    let validations = 0;
+    const validate = (value: unknown) => {
+      validations++;
+      rig.block(31_000);
+      return { value };
+    };
+    const schema: StandardSchemaV1 = { "~standard": { version: 1, vendor: "test", validate } };
+    const queue = rig.client.queue("orders", { schema });
+    const offsets: number[] = isWorker ? [] : await collect(queue.consume());
+    if (isWorker) outcomeOf(queue.work(({ offset }) => void offsets.push(offset)));
+    await runMicrotasks();
+    loseLeases(rig.server, [1]);
+    for (const offset of [1, 2]) {
+      rig.deliver(offset);
+      await rig.clock.advance(300);
+    }
+    assertEquals([offsets, validations], [[2], 2]);
+  }
+});
+
+Deno.test("a worker that was idle for many short leases starts a job without a round trip", async () => {
+  for (const isOlderNode of [false, true]) {
+    await using rig = await start();
+    if (isOlderNode) {
+      rig.server.leaseLeftMs = undefined;
+      rig.server.behavior.other = ({ request }) =>
+        request.kind === "pingLeader" ? errorReply(ErrorCode.unknownRequest, "unknown") : undefined;
+    }
+    outcomeOf(rig.queue.work(() => {}, { leaseMs: 300 }));
+    await rig.clock.advance(3_099);
+    rig.deliver(1);
+    await runMicrotasks();
+    assertEquals(rig.settles(), [[ack, 1]]);
+  }
+});
+
+Deno.test("the pongs of a node that relays prove nothing about the leader's deliveries", async () => {
+  await using rig = await start();
+  const offsets = await collect(rig.queue.consume({ leaseMs: 5_000 }));
+  rig.server.behavior.other = ({ request }) =>
+    request.kind === "pingLeader" ? "silence" : undefined;
+  await rig.clock.advance(6_000);
+  loseLeases(rig.server, [1]);
+  rig.deliver(1);
+  await rig.clock.advance(100);
+  assertEquals([offsets, rig.settles()], [[], [[extend, 1]]]);
+});
+
+Deno.test("a notice of a late delivery, or of a shorter lease, shortens the proof", async () => {
+  await using rig = await start();
+  const consumer = rig.queue.consume({ extendForMs: 0 });
+  await runMicrotasks();
+  loseLeases(rig.server, [1, 2]);
+  rig.server.leaseLeftMs = 0;
+  rig.deliver(1);
+  const next = outcomeOf(consumer.next());
+  await rig.clock.advance(100);
+  rig.server.leaseLeftMs = undefined;
+  const notice = { consumerId: rig.consumerId(), partitionId: 100, leftMs: 30_000, leaseMs: 1_000 };
+  rig.server.push(encodePush({ kind: "leaseNotice", ...notice }, 0));
+  rig.deliver(2);
+  rig.block(1_000);
+  await rig.clock.advance(100);
+  assertEquals([next, rig.settles()], [{}, [[extend, 1], [extend, 2]]]);
+});
+
+Deno.test("a long lease is in doubt once the session may have timed out", async () => {
+  await using rig = await start({ sessionTimeoutMs: 5_000 });
+  const offsets = await collect(rig.queue.consume({ leaseMs: 3_600_000 }));
+  loseLeases(rig.server, [1]);
+  rig.deliver(1);
+  rig.block(5_000);
+  await rig.clock.advance(100);
+  assertEquals(offsets, []);
+});
+
+Deno.test("a lease in doubt is released on an older node, which confirms any extension", async () => {
+  await using rig = await start();
+  rig.server.leaseLeftMs = undefined;
+  const consumer = rig.queue.consume({ leaseMs: 3_000 });
+  await runMicrotasks();
+  rig.deliver(1, 2);
+  // Extensions that were confirmed in time do prove the lease.
+  await rig.clock.advance(10_000);
+  assertEquals((await consumer.next()).value?.offset, 1);
+  rig.block(3_000);
+  const offsets = await collect(consumer);
+  await rig.clock.advance(100);
+  assertEquals([offsets, rig.settles().filter(([one]) => one !== extend)], [[], [[release, 2]]]);
+});
+
+Deno.test("a lease in doubt delays neither other partitions nor ends a drain", async () => {
+  await using rig = await start({}, 2);
+  const offsets = await collect(rig.queue.consume({ drain: true }));
+  const { settle } = rig.server.behavior;
+  rig.server.behavior.settle = () => "silence";
+  rig.server.leaseLeftMs = 0;
+  rig.deliver(1);
+  rig.server.leaseLeftMs = undefined;
+  rig.deliver(2);
+  rig.server.deliver(rig.consumerId(1), 101, [{ offset: 7, body: "x" }]);
+  for (const at of [0, 1]) rig.server.drained(rig.consumerId(at), 100 + at);
+  await rig.clock.advance(200);
+  assertEquals(offsets, [7]);
+  rig.server.respond(rig.server.settles[0]!, settle(rig.server.settles[0]!));
+  await runMicrotasks();
+  assertEquals(offsets, [7, 1, 2]);
+});
+
+Deno.test("a job outlasts an election, but is aborted if its lease stays in doubt", async () => {
+  await using rig = await start();
+  const stop = new AbortController();
+  let aborted: unknown;
+  const report = outcomeOf(rig.queue.work(async (_job, signal) => {
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    aborted = signal.reason;
+  }, { leaseMs: 1_000, signal: stop.signal }));
+  await runMicrotasks();
+  rig.deliver(1);
+  await runMicrotasks();
+  // Time in which the client did not run says nothing about the cluster.
+  rig.block(60_000);
+  rig.server.stop();
+  await rig.clock.advance(5_000);
+  rig.server.start();
+  await rig.clock.advance(7_000);
+  assertEquals(aborted, undefined);
+
+  rig.server.stop();
+  await rig.clock.advance(11_500);
+  assertInstanceOf(aborted, LeaseExpiredError);
+  rig.server.start();
+  await rig.clock.advance(3_000);
+  stop.abort();
+  await rig.clock.advance(100);
+  assertEquals([report.value?.lost, rig.settles().at(-1)], [1, [release, 1]]);
+});
+
+Deno.test("receive() releases the messages of a response that has outlasted their lease", async () => {
+  await using rig = await start();
+  const builder = new DeliverBuilder({ shard: 0, term: 1, consumerId: 0, partitionId: 100 });
+  builder.add(1, 1, 1, 1, 0, new Uint8Array([0, 65]), 0, 2);
+  const deliveries = builder.finish().subarray(frameHeaderBytes);
+  rig.server.behavior.other = ({ request }) => {
+    if (request.kind !== "receive") return undefined;
+    rig.suspend(30_000);
+    return { kind: "received", endsAtMs: 1, deliveries };
+  };
+  assertEquals(await rig.queue.receive({ waitMs: 0 }), []);
+  await runMicrotasks();
+  assertEquals(rig.settles(), [[release, 1]]);
+  assertEquals((await rig.queue.receive({ waitMs: 0, leaseMs: 1 })).length, 1);
+});
