@@ -76,6 +76,8 @@ export class PostHandler implements JobHandler, Disposable {
       signal.throwIfAborted();
       throw new ReleaseError("not sent, because the worker is shutting down", {});
     }
+    // The process may have stalled while the circuit breaker was open.
+    await job.confirmLease(signal);
     const headers = requestHeaders(
       job,
       coreOf(this.#client).cluster.identity,

@@ -6,7 +6,7 @@
 
 import { warnOnce } from "../common/warnings.ts";
 import { emptyBytes, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
-import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { FlowMQError, hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -153,6 +153,9 @@ export interface SettleObserver {
 
 /** How often a worker repeats an ack while the memory for job records is full. */
 const FULL_RETRY_MS = 1_000;
+
+/** How often `confirmLease()` checks for the cluster's response. */
+const VERIFY_POLL_MS = 20;
 
 const LOOP_EXITED: SettleOptions = {
   reason: "the consume loop exited before the message was settled, probably on an error",
@@ -597,7 +600,22 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @ignore
    */
   claim(): Claim {
-    return this.isHeld ? this.#source.claim(this, this.#provenUntilMs) : "lost";
+    if (this.isHeld) return this.#source.claim(this, this.#provenUntilMs);
+    this.giveUp();
+    return "lost";
+  }
+
+  /**
+   * For a handler that has waited before its actual work: resolves once the lease is proven again.
+   *
+   * @throws {LeaseExpiredError} when the lease is lost.
+   * @ignore
+   */
+  async confirmLease(signal: AbortSignal): Promise<void> {
+    while (this.isHeld && !this.verify()) await this.#source.core.pause(VERIFY_POLL_MS, signal);
+    if (this.isHeld) return;
+    this.giveUp();
+    throw new LeaseExpiredError(this.queue, this.partition, this.offset);
   }
 
   /**
@@ -610,12 +628,13 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Treats the lease as lost. If it is not, the message is released without counting a failure.
+   * Treats the lease as lost, and releases the message without counting a failure. If the lease has
+   * expired, that refunds the attempt, and shows the cluster that the consumer is alive.
    *
    * @ignore
    */
   giveUp(): void {
-    this.#source.giveUp(this);
+    if (this.isCurrent && !this.isCanceled) this.#source.giveUp(this);
   }
 
   /**

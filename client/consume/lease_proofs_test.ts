@@ -72,7 +72,7 @@ for (const stall of ["block", "suspend"] as const) {
     rig[stall](31_000);
     loseLeases(rig.server, [2]);
     await rig.clock.advance(100);
-    assertEquals([offsets, rig.settles()], [[1, 3], [[extend, 1, 2, 3]]]);
+    assertEquals([offsets, rig.settles()], [[1, 3], [[extend, 1, 2, 3], [release, 2]]]);
   });
 }
 
@@ -150,7 +150,7 @@ Deno.test("the pongs of a node that relays prove nothing about the leader's deli
   loseLeases(rig.server, [1]);
   rig.deliver(1);
   await rig.clock.advance(100);
-  assertEquals([offsets, rig.settles()], [[], [[extend, 1]]]);
+  assertEquals([offsets, rig.settles()], [[], [[extend, 1], [release, 1]]]);
 });
 
 Deno.test("a notice of a late delivery, or of a shorter lease, shortens the proof", async () => {
@@ -168,7 +168,7 @@ Deno.test("a notice of a late delivery, or of a shorter lease, shortens the proo
   rig.deliver(2);
   rig.block(1_000);
   await rig.clock.advance(100);
-  assertEquals([next, rig.settles()], [{}, [[extend, 1], [extend, 2]]]);
+  assertEquals([next, rig.settles()], [{}, [[extend, 1], [release, 1], [extend, 2], [release, 2]]]);
 });
 
 Deno.test("a long lease is in doubt once the session may have timed out", async () => {

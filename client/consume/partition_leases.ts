@@ -256,7 +256,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   /** See `Delivery.giveUp()`. */
   giveUp(delivery: Delivery): void {
-    this.settleOffset(SettleOperation.return, delivery.offset, delivery.deliveryCount, UNPROVEN);
+    const { offset, deliveryCount } = delivery;
+    if (this.#abandoned?.get(offset) === deliveryCount) return;
+    this.settleOffset(SettleOperation.return, offset, deliveryCount, UNPROVEN);
     this.releaseOnDetach(delivery);
   }
 

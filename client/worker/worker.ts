@@ -24,7 +24,7 @@ import { soon } from "../../lib/runtime/soon.ts";
 import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
-import { ClientClosedError, LeaseExpiredError } from "../common/errors.ts";
+import { ClientClosedError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -71,9 +71,6 @@ export async function work<Value>(
   return await core.keepAlive.during(() => worker.run());
 }
 
-/** How often a validated job checks whether its lease is confirmed. */
-const VERIFY_POLL_MS = 20;
-
 /**
  * Wraps a handler with schema validation. An invalid message is settled without calling the
  * handler, and the reason is thrown for `onFailure`.
@@ -87,8 +84,7 @@ function validating<Value>(
     const rejection = await validationFailureOf(core, job, schema);
     if (rejection === undefined) {
       // Validation can take long, so the lease is checked again.
-      while (job.isHeld && !job.verify()) await core.pause(VERIFY_POLL_MS, signal);
-      if (!job.isHeld) throw new LeaseExpiredError(job.queue, job.partition, job.offset);
+      await job.confirmLease(signal);
       return await handler(job, signal);
     }
     const { operation, reason } = rejection;
