@@ -19,6 +19,7 @@ export class ElapsedClock {
   #wallAheadMs = Infinity;
   #skippedMs = 0;
   #ms = 0;
+  #isHeld = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -26,6 +27,7 @@ export class ElapsedClock {
 
   /** Never decreases. It is read for every message, so it usually reads only one clock. */
   now(): number {
+    if (this.#isHeld) return this.#ms;
     const wallMs = this.#clock.now();
     if (wallMs === this.#wallMs) return this.#ms;
     this.#wallMs = wallMs;
@@ -36,5 +38,16 @@ export class ElapsedClock {
     // Fake timers can set the monotonic clock back.
     this.#skippedMs = Math.max(this.#skippedMs, this.#ms - monotonicMs);
     return this.#ms = monotonicMs + this.#skippedMs;
+  }
+
+  /** Reads the clock once for all of `task`, which must be brief and call no application code. */
+  withOneReading(task: () => void): void {
+    this.now();
+    this.#isHeld = true;
+    try {
+      task();
+    } finally {
+      this.#isHeld = false;
+    }
   }
 }

@@ -16,6 +16,7 @@ import {
 } from "./consume_options.ts";
 import { ConsumerBatch } from "./consumer_batch.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { EventLoop } from "../cluster/event_loop.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import type { Delivery } from "./delivery.ts";
 import { DeliveryBuffer } from "./delivery_buffer.ts";
@@ -270,6 +271,7 @@ export class Consumer<Value = unknown>
   }
 
   async *#batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
+    const { elapsed } = EventLoop.of(this.#core.runtime.clock);
     let isExited = true;
     let current: ConsumerBatch<Value> | undefined;
     try {
@@ -280,11 +282,13 @@ export class Consumer<Value = unknown>
           return;
         }
         const deliveries = [first];
-        while (deliveries.length < countMax && this.#canShareBatch(first)) {
-          const next = this.#buffer.take(this.#canShareBatch);
-          if (next === undefined) break;
-          deliveries.push(next);
-        }
+        elapsed.withOneReading(() => {
+          while (deliveries.length < countMax && this.#canShareBatch(first)) {
+            const next = this.#buffer.take(this.#canShareBatch);
+            if (next === undefined) break;
+            deliveries.push(next);
+          }
+        });
         const valid = this.#schema === undefined ? deliveries : await this.#filterValid(deliveries);
         if (valid.length === 0) continue;
         current = new ConsumerBatch(valid as Delivery<Value>[]);
