@@ -11,7 +11,7 @@ import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import type { ConnectOptions } from "../common/options.ts";
-import type { StandardSchemaV1 } from "../typed/standard_schema.ts";
+import type { StandardSchema } from "../typed/standard_schema.ts";
 import { loseLeases } from "./_consumer_testing.ts";
 import type { Consumer } from "./consumer.ts";
 
@@ -111,7 +111,7 @@ Deno.test("a lease is checked again after a slow validation, which is not repeat
       rig.block(31_000);
       return { value };
     };
-    const schema: StandardSchemaV1 = { "~standard": { version: 1, vendor: "test", validate } };
+    const schema: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };
     const queue = rig.client.queue("orders", { schema });
     const offsets: number[] = isWorker ? [] : await collect(queue.consume());
     if (isWorker) outcomeOf(queue.work(({ offset }) => void offsets.push(offset)));
