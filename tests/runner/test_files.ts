@@ -44,6 +44,7 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/commands/cluster/cluster_recover_test.ts",
   "tests/cluster/file_damage_test.ts",
   "tests/cluster/nodes_test.ts",
+  "tests/cluster/stalled_consumer_test.ts",
   "tests/cluster/threads_test.ts",
   "tests/cluster/upgrade_test.ts",
   // These fill memory, disks or buffers.
