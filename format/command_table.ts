@@ -163,7 +163,7 @@ export const COMMANDS = {
   /** Pause the deliveries of a key, or else of the partition. It never shortens a cooldown. */
   setCooldown: {
     code: 198,
-    from: ["client"],
+    from: ["client", "node"],
     level: FEATURES.cooldowns,
     fields: {
       partitionId: "uint",
@@ -598,6 +598,11 @@ export const COMMANDS = {
       texts: "rememberedTexts",
       /** Whether the keys are fingerprints (`Deduplicator.hashedWindows`). From feature level 4. */
       isHashed: "boolean?",
+      /**
+       * The old partition has drained, except for these keys. Such a command has no entries. From
+       * feature level 6.
+       */
+      awaitedKeys: "texts?",
     },
   },
   /** End the deduplication windows of some keys within `forMs`. Unknown keys are ignored. */

@@ -270,6 +270,8 @@ export const FEATURES = {
   deadlineTurns: 6,
   /** A later message of a key ends the burst of its debounced message (`debounce_order.ts`). */
   orderedDebounce: 6,
+  /** New partitions inherit cooldowns, and hold back only the paused keys (`partition_growth.ts`). */
+  awaitedKeys: 6,
   /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */
   trimmedEntries: 6,
   /** No full table or throttle rejects the progress or the checkpoint of a running job (`job_commands.ts`). */

@@ -501,6 +501,11 @@ export interface PartitionPart extends PartitionIdentity {
   readonly drainTo?: number;
   /** While its queue grows: the old partitions whose deduplication windows it has inherited. */
   readonly inheritedFrom?: Uint32Array;
+  /**
+   * While its queue grows: the old partitions that have drained, except for the keys with these
+   * hashes. From feature level 6.
+   */
+  readonly awaitedKeys?: readonly (readonly [from: number, hashes: readonly number[]])[];
   /** The number of consecutive deliveries that skipped an older message. */
   readonly passedOver?: number;
   /** The most recently expired range of messages: its expiry time and first offset. */

@@ -48,8 +48,9 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     breaks: "a partition is drained only when its leased messages are acked",
     edits: [{
       file: "server/queue/partition/partition_growth.ts",
-      find: "const isExempt = ",
-      replace: "const isExempt = table.stateOf(offset) === MessageState.leased || ",
+      find: "    return table.stateOf(offset) === ",
+      replace:
+        "    return table.stateOf(offset) === MessageState.leased || table.stateOf(offset) === ",
     }],
     foundBy: "cluster",
     needs: ["management", "keyOrder"],

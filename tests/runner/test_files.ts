@@ -67,6 +67,7 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/backup/in_transit_test.ts",
   "cli/backup/round_trip_test.ts",
   "tests/cluster/custom_id_agreement_test.ts",
+  "tests/cluster/growth_cooldown_test.ts",
   "tests/cluster/redrives_test.ts",
   "tests/cluster/trimmed_entries_test.ts",
   // These try every crash point, every corrupt byte or many generated inputs.

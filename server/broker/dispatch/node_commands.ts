@@ -44,7 +44,11 @@ export function proposeForNode(
   }
   if (shard.backups.defer(() => proposeForNode(link, frame, shard, host))) return;
   const isHashed = command.kind === "inheritTexts" && command.isHashed;
-  if (isHashed && !hasFeature(shard.machine.level, "windowFingerprints")) {
+  const hasAwaitedKeys = command.kind === "inheritTexts" && command.awaitedKeys !== undefined;
+  if (
+    isHashed && !hasFeature(shard.machine.level, "windowFingerprints") ||
+    hasAwaitedKeys && !hasFeature(shard.machine.level, "awaitedKeys")
+  ) {
     const refused = `Shard ${shard.id} has not finished its upgrade`;
     return link.send(encodeCommandReply(frame.correlationId, { refused }));
   }

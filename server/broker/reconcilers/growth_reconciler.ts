@@ -9,6 +9,9 @@
  * and reports them to shard 0 with `partitionDone` and the action `drain`. When the growth
  * completes, the new partitions therefore have all keys.
  *
+ * The handover includes cooldowns. An old partition that has drained except for its paused keys
+ * reports them to the new partitions, which then deliver the other keys.
+ *
  * @module
  */
 
@@ -20,7 +23,7 @@ import {
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
-import { partitionOfHash } from "../../../lib/wire/mod.ts";
+import { partitionOfHash, partitionOfKey } from "../../../lib/wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Slices } from "../common/slices.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";
@@ -32,6 +35,14 @@ import { CostlyFailure, Reconciler } from "./reconciler.ts";
 interface Task {
   readonly partitionId: number;
   readonly revision?: number;
+  /** Set if the task is to report these keys to the new partitions instead. */
+  readonly undrained?: UndrainedKeys;
+}
+
+/** The only keys that an old partition has yet to drain, in the growth that `identity` describes. */
+interface UndrainedKeys {
+  readonly identity: PartitionIdentity;
+  readonly keys: readonly string[];
 }
 
 /** The shortest interval between two polls. */
@@ -56,6 +67,8 @@ export class GrowthReconciler extends Reconciler<Task> {
   readonly #reported = new Map<number, number>();
   /** By partition: the queue's former partition count at the time of the handover. */
   readonly #handedOver = new Map<number, number>();
+  /** By partition: the last report to the new partitions. */
+  readonly #undrained = new Map<number, UndrainedKeys>();
   /** When the last retry of a handover is due. */
   #retriesUntilMs = 0;
 
@@ -79,11 +92,15 @@ export class GrowthReconciler extends Reconciler<Task> {
     const drained = machine.drained(this.#reported).filter((one) =>
       !pendingHandover.has(one.partitionId)
     );
+    const busy = new Set([...pendingHandover, ...drained.map((one) => one.partitionId)]);
+    const reports = machine.draining().flatMap((one) =>
+      busy.has(one.id) ? [] : this.#reportOf(one)
+    );
     const tookMs = clock.monotonic() - beganMs;
     const hasMore = machine.draining().some(({ id }) => machine.partition(id)?.isDrainCheckPending);
     this.checkIn(hasMore ? tookMs : Math.max(POLL_MS, POLL_COST_FACTOR * tookMs));
     const handovers = [...pendingHandover].filter((id) => this.#isWithinConcurrencyShare(id));
-    return [...handovers.map((partitionId) => ({ partitionId })), ...drained];
+    return [...handovers.map((partitionId) => ({ partitionId })), ...drained, ...reports];
   }
 
   protected override keyOf({ partitionId }: Task): number {
@@ -91,9 +108,10 @@ export class GrowthReconciler extends Reconciler<Task> {
   }
 
   protected override async execute(
-    { partitionId, revision }: Task,
+    { partitionId, revision, undrained }: Task,
     term: AbortSignal,
   ): Promise<void> {
+    if (undrained !== undefined) return await this.#reportUndrained(undrained);
     if (revision === undefined) {
       await this.#handOverKeys(partitionId, term);
       // Check again at once, because the partition may already be drained.
@@ -111,6 +129,7 @@ export class GrowthReconciler extends Reconciler<Task> {
   #forget(): void {
     this.#reported.clear();
     this.#handedOver.clear();
+    this.#undrained.clear();
     this.#retriesUntilMs = 0;
   }
 
@@ -132,17 +151,80 @@ export class GrowthReconciler extends Reconciler<Task> {
     return concurrency === undefined || concurrency.leased <= concurrency.share;
   }
 
+  /** The report that is due if fewer keys than before keep an old partition from draining. */
+  #reportOf(identity: PartitionIdentity): Task[] {
+    const { machine } = this.shard;
+    // The old partitions have the whole rate limit, so keys in the new ones would exceed it.
+    if (!hasFeature(machine.level, "awaitedKeys") || identity.settings.ratePerSecond > 0) return [];
+    const keys = machine.partition(identity.id)?.undrainedKeys();
+    const last = this.#undrained.get(identity.id);
+    const isReported = last?.identity.growingFrom === identity.growingFrom &&
+      last?.keys.length === keys?.length;
+    return !keys || isReported ? [] : [{ partitionId: identity.id, undrained: { identity, keys } }];
+  }
+
+  async #reportUndrained(undrained: UndrainedKeys): Promise<void> {
+    const { identity, keys } = undrained;
+    const byPartition = Map.groupBy(
+      keys,
+      (key) => partitionOfKey(key, identity.settings.partitions),
+    );
+    await Promise.all(
+      (await this.#newPartitionsOf(identity)).map(({ id, number, shard }) =>
+        this.host.client.submit(shard, {
+          kind: "inheritTexts",
+          partitionId: id,
+          from: identity.number,
+          atMs: 0,
+          isLast: false,
+          texts: columnsOf([]),
+          awaitedKeys: byPartition.get(number) ?? [],
+        })
+      ),
+    );
+    this.#undrained.set(identity.id, undrained);
+  }
+
+  /** The partitions that the growth of an old partition adds, without those of a later growth. */
+  async #newPartitionsOf(old: PartitionIdentity): Promise<readonly PartitionInfo[]> {
+    const { partitions = [] } = await this.host.client.findQueue(old.queueName) ?? {};
+    if (!partitions.some(({ id }) => id === old.id)) {
+      throw new Error(`Queue ${JSON.stringify(old.queueName)} was deleted`);
+    }
+    return partitions.slice(old.growingFrom, old.settings.partitions);
+  }
+
+  /** Starts the cooldown of each moved key in its new partition, and that of the queue in all. */
+  async #handOverCooldowns(
+    { id, number, growingFrom, settings }: PartitionIdentity,
+    newPartitions: readonly PartitionInfo[],
+    term: AbortSignal,
+  ): Promise<void> {
+    const { machine } = this.shard;
+    if (!hasFeature(machine.level, "awaitedKeys")) return;
+    for (const { key } of machine.partition(id)?.cooldowns?.list() ?? []) {
+      if (partitionOfKey(key ?? "", growingFrom!) !== number) continue;
+      const target = key === undefined ? undefined : partitionOfKey(key, settings.partitions);
+      for (const one of newPartitions.filter((one) => one.number === (target ?? one.number))) {
+        term.throwIfAborted();
+        // Read it again, because it may have been lifted during the earlier commands.
+        const { untilMs = 0 } = machine.partition(id)?.cooldowns?.get(key) ?? {};
+        const forMs = Math.ceil(untilMs - this.shard.nowMs);
+        const command = { partitionId: one.id, forMs, ...key !== undefined && { key } };
+        if (forMs > 0) {
+          await this.host.client.submit(one.shard, { kind: "setCooldown", ...command });
+        }
+      }
+    }
+  }
+
   /** Sends the new partitions the deduplication keys that have moved to them. */
   async #handOverKeys(partitionId: number, term: AbortSignal): Promise<void> {
     const partition = this.shard.machine.partition(partitionId);
     if (partition?.identity.growingFrom === undefined) return;
-    const { queueName, number, growingFrom } = partition.identity;
+    const { identity, identity: { number, growingFrom, settings } } = partition;
     const { texts, hashed } = partition.dedupWindows();
-    const { partitions = [] } = await this.host.client.findQueue(queueName) ?? {};
-    if (!partitions.some(({ id }) => id === partitionId)) {
-      throw new Error(`Queue ${JSON.stringify(queueName)} was deleted`);
-    }
-    const newPartitions = partitions.filter((one) => one.number >= growingFrom);
+    const newPartitions = await this.#newPartitionsOf(identity);
     const shares = new Map(
       newPartitions.map((newPartition) => [newPartition.number, [] as DedupWindow[]]),
     );
@@ -162,7 +244,7 @@ export class GrowthReconciler extends Reconciler<Task> {
       if (placeHash === EVERY_PLACE) return shares.keys();
       // This key moved in an earlier growth, so another partition hands it over.
       if (partitionOfHash(placeHash, growingFrom) !== number) return [];
-      return [partitionOfHash(placeHash, partitions.length)];
+      return [partitionOfHash(placeHash, settings.partitions)];
     };
     const { clock } = this.host;
     const slices = new Slices(clock);
@@ -188,6 +270,7 @@ export class GrowthReconciler extends Reconciler<Task> {
       this.#retriesUntilMs = Math.max(nowMs, this.#retriesUntilMs) + seen / RETRY_KEYS_PER_MS;
       throw new CostlyFailure(error, Math.ceil(this.#retriesUntilMs - nowMs));
     }
+    await this.#handOverCooldowns(identity, newPartitions, term);
     this.#handedOver.set(partitionId, growingFrom);
   }
 }

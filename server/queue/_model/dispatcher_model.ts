@@ -98,12 +98,15 @@ export class DispatcherModel {
       return undefined;
     }
     const ready = messages.filter(({ state }) => state === "ready");
+    // The round-robin skips awaited keys by itself.
+    const holdsAllKeys = isHolding && keys.awaited === undefined;
     const awaitsGrowth = ({ key, isInOrder }: ModelMessage) =>
-      isHolding && (key !== undefined || isInOrder);
+      key === undefined ? isHolding && isInOrder : holdsAllKeys;
     if (ready.every(awaitsGrowth) || this.isAtConcurrencyLimit || !this.#rateAllows()) {
       return undefined;
     }
-    const turn = isHolding ? { key: undefined } : keys.next(messages, this.#shard.nowMs);
+    const inLine = messages.filter((one) => one.state !== "ready" || !awaitsGrowth(one));
+    const turn = holdsAllKeys ? { key: undefined } : keys.next(inLine, this.#shard.nowMs);
     if (turn === "nobody") return undefined;
     const free = ready.filter((message) => message.key === undefined && !awaitsGrowth(message));
     return turn.key === undefined ? this.#choose(free) : keys.first(ready, turn.key);

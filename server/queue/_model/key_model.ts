@@ -44,6 +44,8 @@ export class KeyModel {
   rests = new Map<string, number>();
   /** When each cooldown ends. That of `undefined` pauses the whole partition. */
   readonly cooldowns = new Map<Key, number>();
+  /** The only keys that a growth holds back, once every old partition has reported its own. */
+  awaited: readonly string[] | undefined;
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
   /** The delivered messages that belong to their key's run. */
@@ -208,6 +210,12 @@ export class KeyModel {
     return ended.length;
   }
 
+  setAwaited(messages: Messages, awaited: readonly string[] | undefined): void {
+    const before = this.awaited ?? [];
+    this.awaited = awaited;
+    for (const key of before.toSorted((a, b) => hashKey(a) - hashKey(b))) this.wake(messages, key);
+  }
+
   purge(): void {
     this.turns = [];
     this.rests.clear();
@@ -234,7 +242,7 @@ export class KeyModel {
   #isDeliverable(messages: Messages, key: string): boolean {
     const own = messages.filter((message) => message.key === key);
     const { concurrency, order } = this.#limits;
-    if (this.cooldowns.has(key)) return false;
+    if (this.cooldowns.has(key) || this.awaited?.includes(key)) return false;
     if (this.begun(messages, key)[0]?.state === "ready") return true;
     const isBlocked = order === "key" &&
       own.some(({ state, deliveryCount }) => state === "delayed" && deliveryCount > 0);

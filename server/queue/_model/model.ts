@@ -368,6 +368,7 @@ export class Model implements ModelShard {
       case "inheritTexts": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
+        if (command.awaitedKeys && this.level < 6) return refused("overloaded");
         partition.inherit(command);
         return { kind: "ok" };
       }

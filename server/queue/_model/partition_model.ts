@@ -110,6 +110,7 @@ export class PartitionModel {
    * gone.
    */
   #drainTo: number | undefined;
+  readonly #awaitedKeys = new Map<number, readonly string[]>();
 
   constructor(command: CommandOf<"createPartition">, shard: ModelShard, isTopic = false) {
     const { partitionId, queueName, partitionNumber, settings } = command;
@@ -567,7 +568,22 @@ export class PartitionModel {
 
   /** Adds deduplication window entries from an old partition, up to its last batch. */
   inherit(command: CommandOf<"inheritTexts">): void {
-    if (this.isHolding) this.#texts.inherit(command);
+    const { from, awaitedKeys } = command;
+    if (!this.isHolding) return;
+    if (awaitedKeys === undefined) return this.#texts.inherit(command);
+    const reports = this.#awaitedKeys;
+    reports.set(
+      from,
+      (reports.get(from) ?? awaitedKeys).filter((key) => awaitedKeys.includes(key)),
+    );
+    if (reports.size !== this.growingFrom) return;
+    this.keys.setAwaited(this.messages, [...reports.values()].flat());
+  }
+
+  /** Whether a message waits for older messages of its key in other partitions. */
+  awaitsGrowth({ key, isInOrder }: Pick<ModelMessage, "key" | "isInOrder">): boolean {
+    return this.isHolding &&
+      (key === undefined ? !!isInOrder : this.keys.awaited?.includes(key) ?? true);
   }
 
   shortenWindows({ keys, forMs }: CommandOf<"shortenWindows">): void {
@@ -855,6 +871,8 @@ export class PartitionModel {
       const isOld = growingFrom !== undefined && this.number < growingFrom;
       this.#drainTo = isOld ? this.messages.length : undefined;
       this.#texts.inheritedFrom = [];
+      this.#awaitedKeys.clear();
+      this.keys.setAwaited(this.messages, undefined);
     }
     const { consumers, settings: before } = this;
     const lastedMs = consumers.all.map((consumer) => consumers.leaseMs(consumer));

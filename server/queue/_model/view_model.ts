@@ -54,8 +54,8 @@ function blockOf(
   { offset, key, isInOrder, deliveryCount }: ModelMessage,
   nowMs: number,
 ): KeyBlockView | undefined {
-  const { isHolding, messages, settings: { order, keyConcurrency } } = partition;
-  if (isHolding && (key !== undefined || isInOrder)) return { by: "growing" };
+  const { messages, settings: { order, keyConcurrency } } = partition;
+  if (partition.awaitsGrowth({ key, isInOrder })) return { by: "growing" };
   const { cooldowns } = partition.keys;
   if (cooldowns.has(undefined)) {
     return { by: "rate", untilMs: cooldowns.get(undefined)!, ofQueue: true, isCooldown: true };

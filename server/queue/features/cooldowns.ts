@@ -45,6 +45,11 @@ export class Cooldowns {
     return this.#byHash.get(hashOf(key));
   }
 
+  /** The key of a live message, if that key has a cooldown. */
+  keyOf(offset: number): string | undefined {
+    return this.#byHash.get(this.#messages.table.hashOf(offset))?.key;
+  }
+
   /** Whether a live message may not be delivered. */
   covers(offset: number): boolean {
     return this.#byHash.has(NO_KEY) || this.#byHash.has(this.#messages.table.hashOf(offset));

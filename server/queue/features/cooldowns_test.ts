@@ -1,8 +1,10 @@
 import { assertEquals } from "@std/assert";
+import type { MessageDetails } from "../../../format/commands.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { COMMAND_BOUNDS, type MachineLimits } from "../../../format/limits.ts";
 import { queueSettings } from "../../../format/settings.ts";
 import { JobsShard } from "../_model/jobs_shard.ts";
+import { columnsOf } from "../messages/dedup_windows.ts";
 
 function keyedShard(limits: Partial<MachineLimits> = {}): JobsShard {
   const shard = new JobsShard(limits);
@@ -49,4 +51,68 @@ Deno.test("cooldowns wait for the upgrade", () => {
   const shard = new JobsShard();
   shard.partition(1);
   assertEquals(shard.outcome(set(100)), "overloaded");
+});
+
+/** A shard whose partition is the given one of a queue that is about to grow from 2 to 3. */
+function growingShard(partitionNumber: number) {
+  const shard = new JobsShard();
+  shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  const settings = queueSettings({ order: "key", orderedDebounce: true, partitions: 3 });
+  const queue = { queueId: 1, queueName: "jobs", partitionNumber, settings };
+  shard.apply({ kind: "createPartition", partitionId: 1, ...queue });
+  const target = { sessionId: shard.session(), partitionId: 1 };
+  let [sequence, revision] = [0, 0];
+  return {
+    shard,
+    publish(...all: MessageDetails[]): void {
+      const details = { hasOptions: true, at: (at: number) => all[at]! };
+      const batch = { baseSequence: sequence, count: all.length, bytes: all.length, details };
+      shard.apply({ kind: "publish", ...target, ...batch });
+      sequence += all.length;
+    },
+    grow(growth: { growingFrom?: number }): void {
+      const update = { revision: ++revision, settings, paused: false, ...growth };
+      shard.apply({ kind: "updatePartition", partitionId: 1, ...update });
+    },
+    receive(): number[] {
+      const reply = shard.apply({ kind: "receive", partitionId: 1, countMax: 10, leaseMs: 0 });
+      return reply.kind === "received" ? reply.messages.map(({ offset }) => offset) : [-1];
+    },
+  };
+}
+
+Deno.test("a new partition holds back only the keys that every report awaits, through restarts", () => {
+  const { shard, publish, grow, receive } = growingShard(2);
+  grow({ growingFrom: 2 });
+  publish({ key: "a" }, { key: "b" }, { key: "c" }, { key: "d" });
+  const afterReport = (from: number, ...awaitedKeys: string[]) => {
+    const report = { from, atMs: 0, isLast: false, texts: columnsOf([]), awaitedKeys };
+    shard.apply({ kind: "inheritTexts", partitionId: 1, ...report });
+    shard.restart();
+    return receive();
+  };
+  assertEquals(afterReport(0, "a", "b"), []);
+  assertEquals(afterReport(1, "c"), [3]);
+  assertEquals(afterReport(0, "a"), [1]);
+  publish({ key: "e" });
+  // A late report cannot hold back a key again.
+  assertEquals(afterReport(0, "a", "b", "e"), [4]);
+  grow({});
+  assertEquals(receive().sort(), [0, 2]);
+});
+
+Deno.test("an old partition lists its paused keys only when no other key has ordered messages", () => {
+  const undrained = (other: MessageDetails) => {
+    const { shard, publish, grow } = growingShard(0);
+    shard.apply(set(1_000, "a"));
+    shard.apply(set(1_000, "without messages"));
+    publish({ key: "a" }, other);
+    grow({ growingFrom: 2 });
+    publish({ key: "later" });
+    return shard.machine.partition(1)!.undrainedKeys();
+  };
+  assertEquals(undrained({ key: "b", delayMs: 500 }), ["a"]);
+  assertEquals(undrained({ key: "b" }), undefined);
+  assertEquals(undrained({}), undefined);
+  assertEquals(undrained({ key: "b", unique: "b", debounceMs: 500 }), undefined);
 });

@@ -46,6 +46,8 @@ export type KeyBlock =
 export class KeyLine {
   /** By key hash. Call `wake` after removing one. */
   cooldowns: ReadonlyMap<number, Cooldown> | undefined;
+  /** The hashes of keys with older messages in another partition. Call `wake` after removing one. */
+  awaited: ReadonlySet<number> | undefined;
   readonly #keys: KeyTable;
   readonly #runs: KeyRuns;
   /** Key hashes, by turn number. */
@@ -258,7 +260,8 @@ export class KeyLine {
   }
 
   #isDeliverable(key: number): boolean {
-    return this.#keys.ready[key]! > 0 && !this.#isBlocked(key) && !this.#cooldownOf(key);
+    return this.#keys.ready[key]! > 0 && !this.#isBlocked(key) && !this.#cooldownOf(key) &&
+      !this.awaited?.has(this.#keys.hashes[key]!);
   }
 
   #cooldownOf(key: number): Cooldown | undefined {

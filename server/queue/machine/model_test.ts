@@ -33,6 +33,7 @@ import type { ModelReply } from "../_model/model_reply.ts";
 import type { ModelEffects } from "../_model/model_shard.ts";
 import type { PartitionModel } from "../_model/partition_model.ts";
 import { settings } from "../_model/random_settings.ts";
+import { columnsOf } from "../messages/dedup_windows.ts";
 import { step } from "../_model/random_steps.ts";
 import { setUp } from "../_model/set_up.ts";
 import { redriveStep } from "../_model/redrive_steps.ts";
@@ -545,6 +546,18 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
     runs,
     upgraded,
   );
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with awaited keys", () => {
+  const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
+  const report = (from: number) =>
+    fc.subarray(["a", "b", "c"]).map((awaitedKeys) => {
+      const empty = { atMs: 0, isLast: false, texts: columnsOf([]) };
+      return stepOf({ kind: "inheritTexts", partitionId: 3, from, awaitedKeys, ...empty });
+    });
+  const upgrade = fc.constant(stepOf({ kind: "raiseLevel", level: FEATURE_LEVEL }));
+  const steps = fc.oneof({ weight: 20, arbitrary: step }, report(0), report(1), cooldownStep);
+  compare(settings, steps, Math.ceil(RUNS / 10), fc.tuple(upgrade, report(0)));
 });
 
 Deno.test("ShardMachine.apply() matches the reference model with purges of many jobs", () => {

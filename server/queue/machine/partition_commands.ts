@@ -21,6 +21,7 @@ import {
 } from "../../../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
 import { extrasOf } from "../catalog/extras.ts";
@@ -367,7 +368,7 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   return OK;
 }
 
-/** Adds deduplication window entries from an old partition to a new one. */
+/** Passes deduplication window entries, or the keys to await, from an old partition to a new one. */
 export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTexts">): Reply {
   const { partitionId, from, atMs, isLast, isHashed = false } = command;
   const partition = tables.partition(partitionId);
@@ -376,7 +377,9 @@ export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTex
   // shorten it.
   const laterMs = tables.nowMs - atMs;
   const texts = entriesOf(command.texts).map((one) => ({ ...one, endsMs: one.endsMs + laterMs }));
-  partition.growth?.inherit(from, texts, isLast, isHashed);
+  if (command.awaitedKeys === undefined) partition.growth?.inherit(from, texts, isLast, isHashed);
+  else if (!hasFeature(tables.level, "awaitedKeys")) return tables.notUpgraded();
+  else partition.growth?.awaitOnly(from, command.awaitedKeys.map(hashKey));
   tables.touch(partition);
   return OK;
 }

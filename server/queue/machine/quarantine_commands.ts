@@ -106,7 +106,7 @@ function emptied(tables: ShardTables, partition: Partition, hasDamage: boolean):
     .stats();
   const header = partition.view().capture().next().value as PartitionPart;
   const { bytesPublished, redelivered, delivered = 0, skipped, gaps } = header;
-  const { drainTo, inheritedFrom } = header;
+  const { drainTo, inheritedFrom, awaitedKeys } = header;
   const endings = { purged: purged + ready + delayed + leased, dead, expired, dropped, repeated };
   return tables.restorePartition({
     kind: "partition",
@@ -118,5 +118,6 @@ function emptied(tables: ShardTables, partition: Partition, hasDamage: boolean):
     ...(gaps !== undefined && { gaps }),
     ...(drainTo !== undefined && { drainTo }),
     ...(inheritedFrom !== undefined && { inheritedFrom }),
+    ...(awaitedKeys !== undefined && { awaitedKeys }),
   });
 }

@@ -16,6 +16,8 @@ import { restoredId } from "../../../format/rules/foreign_ids.ts";
 import { ShardMachine } from "./machine.ts";
 import { isFeaturePart, rulesOf } from "../partition/features.ts";
 
+const AWAITED_KEYS = { feature: "awaitedKeys", subject: "Paused keys of a growing queue" } as const;
+
 /**
  * The result of a dry run. `behind` means that the shard has not applied the preceding state yet,
  * so the command should be retried later.
@@ -41,7 +43,11 @@ export class RestoreDryRun {
   try(command: ArriveStateCommand): DryRunResult {
     try {
       for (const part of command.parts) {
-        const needs = isFeaturePart(part) ? rulesOf(part).needs : null;
+        const needs = isFeaturePart(part)
+          ? rulesOf(part).needs
+          : part.kind === "partition" && part.awaitedKeys
+          ? AWAITED_KEYS
+          : null;
         if (needs === null || hasFeature(this.#shard.level, needs.feature)) continue;
         const level = FEATURES[needs.feature];
         return {

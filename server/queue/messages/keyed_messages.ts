@@ -22,7 +22,7 @@ import { OffsetSet } from "../structures/offset_set.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
 import { PRIORITY_MAX } from "./ready_lists.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
-import { LargeMap } from "../structures/large_collections.ts";
+import { LargeMap, sortedNumbers } from "../structures/large_collections.ts";
 
 /** The snapshot parts for keys. */
 export type KeysPart = Extract<
@@ -52,6 +52,7 @@ export type VisibleKeys = Pick<
   | "freeUnusedKeys"
   | "setCooldowns"
   | "wake"
+  | "hasMessages"
 >;
 
 /** Fewer keys without messages are left to the sweep that new keys cause. */
@@ -69,7 +70,8 @@ export class KeyedMessages {
   /** A lower bound for the ready offsets. */
   #oldest = 0;
 
-  constructor(table: MessageTable) {
+  constructor(table: MessageTable, awaited?: ReadonlySet<number>) {
+    this.#line.awaited = awaited;
     this.#table = table;
     this.#links = new KeyLinks(this.#keys, table);
   }
@@ -131,6 +133,20 @@ export class KeyedMessages {
   /** Sets the table of blocked keys, by hash. Call `wake` for each key that leaves it. */
   setCooldowns(cooldowns: ReadonlyMap<number, Cooldown>): void {
     this.#line.cooldowns = cooldowns;
+  }
+
+  /** Sets the hashes of the keys that a growth holds back, and wakes those that it releases. */
+  setAwaited(awaited: ReadonlySet<number> | undefined): void {
+    const before = this.#line.awaited;
+    this.#line.awaited = awaited;
+    for (const hash of sortedNumbers(before ?? [])) this.wake(hash);
+  }
+
+  /** Whether a key has live messages. */
+  hasMessages(hash: number): boolean {
+    const key = this.#keys.find(hash);
+    const { ready, leased, delayed } = this.#keys;
+    return key !== NO_SLOT && ready[key]! + leased[key]! + delayed[key]! > 0;
   }
 
   /** Queues a key for a turn, if it is deliverable. */

@@ -143,6 +143,8 @@ export class Messages {
   #keyed: KeyedMessages | undefined;
   #usesKeys = false;
   #isHolding = false;
+  /** While holding: the hashes of the only keys that must still wait, once they are known. */
+  #awaited: ReadonlySet<number> | undefined;
 
   constructor(ranges: MessageRanges) {
     this.#ranges = ranges;
@@ -192,6 +194,11 @@ export class Messages {
   /** The oldest ready message, which must exist. */
   get oldestReady(): number {
     return Math.min(this.#fresh.oldest, this.#lines.oldest, this.#keyed?.oldest ?? Infinity);
+  }
+
+  /** The oldest message that is not in `table`; `Infinity` if there is none. */
+  get oldestFresh(): number {
+    return this.#fresh.oldest;
   }
 
   /** The lowest offset of each list of ready messages. */
@@ -259,7 +266,7 @@ export class Messages {
 
   /** Whether `next` would return a message, unless the queued keys turn out to be blocked. */
   get hasTurns(): boolean {
-    if (this.#isHolding) return this.#lines.size > 0;
+    if (this.#isHolding) return this.available > 0;
     return this.ready > 0 && this.#keyed?.hasTurns !== false;
   }
 
@@ -272,17 +279,24 @@ export class Messages {
 
   /** An upper bound for the messages deliverable now, because keys may be rate-limited. */
   get available(): number {
-    if (this.#isHolding) return this.#lines.size;
+    if (this.#isHolding) return this.#lines.size + (this.#releasedKeys?.available ?? 0);
     return this.#readyUnkeyed + (this.#keyed?.available ?? 0);
   }
 
   /**
    * Starts or stops holding back keyed messages. Without round-robin by key, messages with a delay
    * or priority are exempt, because they have no position in their key's order. Holding starts
-   * before the first publish.
+   * before the first publish. With `awaited`, round-robin resumes for the keys with other hashes.
    */
-  hold(isHolding: boolean): void {
+  hold(isHolding: boolean, awaited?: ReadonlySet<number>): void {
     this.#isHolding = isHolding;
+    this.#awaited = awaited;
+    this.#keyed?.setAwaited(awaited);
+  }
+
+  /** While holding: the keyed messages, if only the awaited keys are held back. */
+  get #releasedKeys(): KeyedMessages | undefined {
+    return this.#awaited && this.#keyed;
   }
 
   /**
@@ -291,7 +305,9 @@ export class Messages {
   setKeyLimits(settings: QueueSettings, level: number): void {
     const limits = keyLimits(settings, level);
     if (!this.#usesKeys && (this.#keyed?.size ?? 0) === 0) {
-      this.#keyed = limits === undefined ? undefined : new KeyedMessages(this.#table);
+      this.#keyed = limits === undefined
+        ? undefined
+        : new KeyedMessages(this.#table, this.#awaited);
     }
     this.#usesKeys = limits !== undefined;
     this.#keyed?.setLimits(limits ?? NO_LIMITS);
@@ -330,7 +346,9 @@ export class Messages {
    * may be in another partition.
    */
   awaitsGrowth(offset: number): boolean {
-    return this.#isHolding && (this.#fresh.has(offset) || this.#table.hashOf(offset) !== NO_KEY);
+    if (!this.#isHolding || this.#fresh.has(offset)) return this.#isHolding;
+    const hash = this.#table.hashOf(offset);
+    return hash !== NO_KEY && (this.#awaited?.has(hash) ?? true);
   }
 
   /**
@@ -450,6 +468,8 @@ export class Messages {
   next(starvationLimit: number, nowMs: number): number | undefined {
     const lines = this.#lines;
     if (this.#isHolding) {
+      const turn = this.#releasedKeys?.next(lines.size, nowMs) ?? UNKEYED;
+      if (turn !== UNKEYED) return turn;
       return lines.size === 0 ? undefined : lines.next(Infinity, starvationLimit);
     }
     if (this.#keyed !== undefined) {
@@ -694,7 +714,7 @@ export class Messages {
       case "passed":
         return this.#fresh.ownPassed.restore(part);
       case "keyed":
-        this.#keyed ??= new KeyedMessages(this.#table);
+        this.#keyed ??= new KeyedMessages(this.#table, this.#awaited);
         for (const [at, hash] of part.hash.entries()) {
           const offset = this.#restoreRow(part, at, part.state[at] as MessageState);
           this.#table.setHash(offset, hash);

@@ -6,22 +6,31 @@
  * same key may be elsewhere. The new partitions also inherit the deduplication windows of the old
  * ones.
  *
+ * A cooldown can keep an old partition from draining for a day. Once each old partition has drained
+ * except for its paused keys, the new ones therefore hold back only those keys.
+ *
  * @module
  */
 
+import { COOLDOWNS } from "../features/cooldowns.ts";
+import { DEBOUNCE_ORDER } from "../features/debounce_order.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import type { FeatureHost } from "../features/feature.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
-import { LargeSet } from "../structures/large_collections.ts";
+import { hashKey } from "../structures/key_hash.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The growth fields of the partition's snapshot header. */
-type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom">;
+type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom" | "awaitedKeys">;
 
 /** One check of `isDrained` scans at most this many delayed messages. */
 const SCAN_COUNT_MAX = 4_096;
+
+/** With more paused keys than this in an old partition, the new ones hold back all keys. */
+const AWAITED_KEYS_MAX = 1_000;
 
 export class PartitionGrowth {
   /** Whether the last check of `isDrained` stopped at its limit, so that the next one continues. */
@@ -40,6 +49,11 @@ export class PartitionGrowth {
    * treated like one that becomes due after the growth. This is not part of the replicated state.
    */
   #exemptBelow = 0;
+  /** In a new partition, by old partition: the hashes of the keys that have yet to drain there. */
+  readonly #awaited = new LargeMap<number, readonly number[]>();
+  /** The progress of `undrainedKeys`, and the paused keys that it found. Not replicated. */
+  #scannedBelow = 0;
+  readonly #pausedKeys = new LargeSet<string>();
 
   constructor(partition: FeatureHost) {
     this.#partition = partition;
@@ -70,23 +84,65 @@ export class PartitionGrowth {
     if (messages.lowOffset >= end) return true;
     if (messages.oldestReady < end) return false;
     if (features.get(DEDUPLICATION)?.hasLiveKeysBelow(end, nowMs)) return false;
-    // A message delayed only by the queue's default delay keeps its position in its key's order, so
-    // it is not exempt.
-    const { delayMs } = this.#partition.identity.settings;
-    const untilMs = delayMs > 0 ? nowMs + delayMs : 0;
-    const { table } = messages;
     let count = 0;
-    for (const offset of table.offsets(this.#exemptBelow, end)) {
+    for (const offset of messages.table.offsets(this.#exemptBelow, end)) {
       if (count++ === SCAN_COUNT_MAX) {
         this.#exemptBelow = offset;
         this.isScanning = true;
         return false;
       }
-      const isExempt = table.stateOf(offset) === MessageState.delayed &&
-        table.deliveryCountOf(offset) === 0 && table.dueMsOf(offset)! > untilMs;
-      if (!isExempt) return false;
+      if (!this.#isExempt(offset)) return false;
     }
     return true;
+  }
+
+  /**
+   * In an old partition that has drained except for keys with a cooldown: those keys. A key stays
+   * listed until its messages are gone, even if its cooldown ends, so the list only shrinks. Each
+   * call continues the scan of the previous one.
+   */
+  undrainedKeys(): string[] | undefined {
+    const end = this.#drainTo;
+    const { messages, features } = this.#partition;
+    if (end === undefined || !messages.usesKeys || messages.oldestFresh < end) return undefined;
+    const paused = this.#pausedKeys;
+    let count = 0;
+    for (const offset of messages.table.offsets(this.#scannedBelow, end)) {
+      this.#scannedBelow = offset;
+      if (count++ === SCAN_COUNT_MAX) return undefined;
+      if (this.#isExempt(offset)) continue;
+      const key = features.get(COOLDOWNS)?.keyOf(offset);
+      if (key === undefined || paused.size === AWAITED_KEYS_MAX && !paused.has(key)) {
+        return undefined;
+      }
+      paused.add(key);
+    }
+    this.#scannedBelow = end;
+    return [...paused].filter((key) => messages.keyed?.hasMessages(hashKey(key)));
+  }
+
+  /**
+   * Whether a message has no position in its key's order. It has one if it is delayed only by the
+   * queue's default delay, or by an ordered debounce.
+   */
+  #isExempt(offset: number): boolean {
+    const { messages: { table }, features, shard, identity: { settings } } = this.#partition;
+    const untilMs = settings.delayMs > 0 ? shard.nowMs + settings.delayMs : 0;
+    return table.stateOf(offset) === MessageState.delayed && table.deliveryCountOf(offset) === 0 &&
+      table.dueMsOf(offset)! > untilMs && !features.get(DEBOUNCE_ORDER)?.offsets.has(offset);
+  }
+
+  /**
+   * Records that an old partition has drained except for some keys. Reports can arrive out of
+   * order, but a drained key stays drained, so only the keys in all of them are awaited.
+   */
+  awaitOnly(from: number, hashes: readonly number[]): void {
+    if (!this.isNew) return;
+    const reported = new Set(hashes);
+    this.#awaited.set(from, (this.#awaited.get(from) ?? hashes).filter((one) => reported.has(one)));
+    const { messages, identity } = this.#partition;
+    if (this.#awaited.size !== identity.growingFrom) return;
+    messages.hold(true, new Set([...this.#awaited.values()].flat()));
   }
 
   /**
@@ -114,12 +170,14 @@ export class PartitionGrowth {
     return {
       ...(this.#drainTo === undefined ? {} : { drainTo: this.#drainTo }),
       ...(from.size === 0 ? {} : { inheritedFrom: Uint32Array.from(from) }),
+      ...(this.#awaited.size === 0 ? {} : { awaitedKeys: [...this.#awaited] }),
     };
   }
 
-  restore({ drainTo, inheritedFrom = new Uint32Array() }: GrowthPart): void {
+  restore({ drainTo, inheritedFrom = new Uint32Array(), awaitedKeys = [] }: GrowthPart): void {
     this.#drainTo = drainTo;
     for (const number of inheritedFrom) this.#inheritedFrom.add(number);
+    for (const [from, hashes] of awaitedKeys) this.awaitOnly(from, hashes);
   }
 
   checkInvariants(): void {

@@ -68,7 +68,9 @@ interface VisiblePartition {
   readonly consumers: ReadonlySet<Consumer>;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
-  readonly growth: { readonly isScanning: boolean } | undefined;
+  readonly growth:
+    | { readonly isScanning: boolean; undrainedKeys(): string[] | undefined }
+    | undefined;
   readonly dispatcher: {
     readonly rate: { readonly freeAtMs: number; readonly restsUntilMs: number };
     readonly concurrencyShare: number;
@@ -116,6 +118,11 @@ export class PartitionView {
   /** Whether `ShardMachine.drained()` has more of its messages to scan. */
   get isDrainCheckPending(): boolean {
     return this.#partition.growth?.isScanning ?? false;
+  }
+
+  /** See `PartitionGrowth.undrainedKeys()`. */
+  undrainedKeys(): string[] | undefined {
+    return this.#partition.growth?.undrainedKeys();
   }
 
   /** Whether a batch can be added without exceeding a size limit. */

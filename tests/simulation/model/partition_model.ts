@@ -144,6 +144,8 @@ export class ModelPartition {
    * be in another partition.
    */
   readonly #heldBack = new ReadyLists<ModelMessage>();
+  /** By old partition: the only keys that have yet to drain there. */
+  readonly #awaitedKeys = new Map<number, readonly string[]>();
   readonly keys: KeyChecker;
   readonly #rate = new RateChecker();
   readonly #delayed = new Set<ModelMessage>();
@@ -247,8 +249,19 @@ export class ModelPartition {
   }
 
   /** Whether a message must wait because older messages with its key may be in other partitions. */
-  awaitsGrowth({ offset, isInOrder }: ModelMessage): boolean {
-    return this.isHolding && (isInOrder || this.keys.has(offset));
+  awaitsGrowth({ offset, key, isInOrder }: ModelMessage): boolean {
+    if (!this.isHolding || !this.keys.has(offset)) return this.isHolding && isInOrder;
+    return this.#awaitedKeys.size < this.growingFrom! ||
+      this.#awaitedKeys.values().some((keys) => keys.includes(key!));
+  }
+
+  /** Records that an old partition has drained, except for some keys. */
+  awaitOnly(from: number, keys: readonly string[]): void {
+    const ready = this.messages.filter(({ state }) => state === "ready");
+    for (const message of ready) this.#leave(message);
+    const before = this.#awaitedKeys.get(from) ?? keys;
+    this.#awaitedKeys.set(from, before.filter((key) => keys.includes(key)));
+    for (const message of ready) this.#enter(message);
   }
 
   /** Starts or finishes the addition of partitions to its queue. */

@@ -488,6 +488,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "inheritTexts": {
         const partition = this.partition(entry, command.partitionId);
         const { isHolding, texts: known } = partition;
+        if (command.awaitedKeys) return partition.awaitOnly(command.from, command.awaitedKeys);
         // Ignore a late duplicate of the command, whose deduplication windows may have expired
         // since.
         if (!isHolding || known.inheritedFrom.has(command.from)) return;
