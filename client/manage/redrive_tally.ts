@@ -46,12 +46,15 @@ export interface ResolvedIds {
 
 /** Reports a dead letter whose custom id names another job. */
 export class SupersededError extends FlowMQError {
+  readonly customId: string;
+
   constructor(id: string, customId: string) {
     super(
       `${id} was not redriven, because its custom id ${customId} names another job. ` +
         "To run it anyway, pass its own id",
       { code: ErrorCode.messageNotFound },
     );
+    this.customId = customId;
   }
 }
 
@@ -110,7 +113,10 @@ export class RedriveTally {
     const missing = Array.from(this.remaining === 0 ? [] : this.#wanted ?? [], (wanted) => {
       const id = ids!.get(wanted)!;
       const subject = id === wanted ? "the dead letter" : `it names ${wanted}, whose dead letter`;
-      const problem = `${subject} does not exist, or is leased to a consumer`;
+      // A caller that gets only the first error needs the advice in it.
+      const other = superseded.findLast(({ error }) => (error as SupersededError).customId === id);
+      const advice = other ? `. To run another job with this id, redrive ${other.id}` : "";
+      const problem = `${subject} does not exist, or is leased to a consumer${advice}`;
       return { id, error: redriveError(id, problem, ErrorCode.messageNotFound) };
     });
     const left = [...this.left, ...missing, ...superseded];

@@ -88,6 +88,21 @@ Deno.test("all operations agree on which job a custom id names", async (t) => {
     assertEquals(await queue.redriveDeadLetters({ ids: [older] }), { moved: 1, left: [] });
   });
 
+  await t.step(
+    "if the id names a job that has not failed, the error names a dead letter",
+    async () => {
+      const { queue, id } = await withFailures();
+      await queue.publish("v3", { jobId: "x" });
+      const { message } = await assertRejects(() => queue.redrive({ ids: [id] }), Error);
+      const advised = /To run another job with this id, redrive (\S+)$/.exec(message)![1];
+      const failed = await call(`queue dlq redrive ${queue.name} ${id}`);
+      assertEquals(failed.code, ExitCode.notFound);
+      assertMatch(failed.stderr, RegExp(`redrive ${advised}`));
+      assertEquals((await call(`queue dlq redrive ${queue.name} ${advised}`)).code, ExitCode.ok);
+      await until("it is back", async () => (await bodiesIn(queue)).length === 2);
+    },
+  );
+
   await t.step("without records, a redrive takes the last to fail", async () => {
     const { queue, id, older } = await withFailures();
     await client.editQueue(queue.name, { resultTtlMs: 0 });
