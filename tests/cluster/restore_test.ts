@@ -496,6 +496,35 @@ Deno.test("a queue that was growing resumes its growth after a restore", async (
   });
 });
 
+Deno.test("a restored growth still holds back only its paused key", async () => {
+  const { cluster, inside } = await startNode(2);
+  await using old = cluster;
+  await using from = await old.connect();
+  await from.createQueue("jobs", { order: "key" });
+  const [paused, other] = [..."abcdefgh"].filter((key) => partitionOfKey(key, 2) === 1);
+  const take = async (client: Client) => {
+    await using consumer = client.queue("jobs").consume({ prefetch: 1 });
+    const message = (await consumer.next()).value!;
+    await message.ack();
+    return message.text();
+  };
+  await from.queue("jobs").cooldown({ key: paused, forMs: 3_600_000 });
+  await from.queue("jobs").publish("first", { key: paused });
+  await from.editQueue("jobs", { partitions: 2 });
+  await from.queue("jobs").publish("second", { key: paused });
+  await from.queue("jobs").publish("before", { key: other });
+  assertEquals(await take(from), "before");
+  const backup = backupOf(inside);
+
+  await using restored = await TestCluster.start(1, { shards: 3 });
+  await using to = await restored.connect();
+  await restoreInto(to, backup);
+  await to.queue("jobs").publish("after", { key: other });
+  assertEquals(await take(to), "after");
+  await to.queue("jobs").liftCooldowns();
+  assertEquals([await take(to), await take(to)], ["first", "second"]);
+});
+
 Deno.test("an impossible restore is rejected before it changes anything", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;
