@@ -143,6 +143,45 @@ Deno.test("AMQP consumers that do not read stay within the buffers, and are not 
   await ended;
 });
 
+const FROZEN_CONSUMERS = [
+  { what: "a prefetch limit", prefetchCount: 5, noAck: false },
+  { what: "no prefetch limit", prefetchCount: 0, noAck: false },
+  { what: "auto-ack", prefetchCount: 0, noAck: true },
+];
+
+for (const { what, prefetchCount, noAck } of FROZEN_CONSUMERS) {
+  Deno.test(`a frozen AMQP consumer with ${what} keeps only the messages that were sent`, async () => {
+    await using amqp = await AmqpCluster.start(1);
+    const { cluster } = amqp;
+    const server = amqp.servers.get(1)!;
+    await using client = await cluster.connect();
+    const queue = client.queue("jobs");
+    const count = 200;
+    await client.createQueue("jobs", { partitions: 1, leaseMs: 1_000 });
+    await publishLarge(client, "jobs", count);
+    using frozen = await RawAmqp.open(server.address);
+    const flags = { noLocal: false, noAck, exclusive: false, noWait: true, arguments: new Map() };
+    await frozen.send(
+      1,
+      { kind: "basic.qos", prefetchSize: 0, prefetchCount, global: false },
+      { kind: "basic.consume", queue: "jobs", consumerTag: "c", ...flags },
+    );
+    await until("deliveries have begun", () => server.measure().delivered > 0);
+    await cluster.advance(3_000);
+    await cluster.advanceUntil("the unsent messages are ready", async () => {
+      return (await queue.info()).ready === count - server.measure().delivered;
+    });
+    const { ready, redelivered } = await queue.info();
+    assert(ready > 0 && redelivered === 0, `${ready} are ready, ${redelivered} were redelivered`);
+
+    await frozen.expect("basic.qos-ok");
+    for (let deliveryTag = 1; deliveryTag <= count; deliveryTag++) {
+      assertEquals((await frozen.expect("basic.deliver")).redelivered, false);
+      if (!noAck) await frozen.send(1, { kind: "basic.ack", deliveryTag, multiple: false });
+    }
+  });
+}
+
 Deno.test("the copies of AMQP publishes are charged to their user, and stay within the buffers", async () => {
   await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 128 << 20 });
   const { buffers } = amqp.cluster.nodes.get(1)!;

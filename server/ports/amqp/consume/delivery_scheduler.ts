@@ -10,7 +10,8 @@
  * the next free slots in turn, so none starves.
  *
  * Credit is also limited by a window (`credit_window.ts`). A partition is also parked if its
- * messages exceed the connection's share of the buffers, until there is memory for the next one.
+ * messages exceed the connection's share of the buffers, until there is memory for the next one, or
+ * if the client has stopped reading, until it reads again.
  *
  * @module
  */
@@ -29,6 +30,9 @@ const LARGE_BYTES = 16 << 10;
 
 /** How long a message may wait for a free slot before it is returned, at least. */
 const EXCESS_WAIT_MS = 100;
+
+/** A client whose socket accepts no message for this long may be frozen. */
+const STALL_MS = 1_000;
 
 /** How long a slot is reserved for a parked partition, whose shard may have no leader. */
 const RESERVATION_MS = 1_000;
@@ -83,6 +87,8 @@ export class DeliveryScheduler {
   #unacked = 0;
   #isScheduled = false;
   #timer: TimerId | undefined;
+  /** How long messages have waited for a congested socket since the last one was sent. */
+  #stalledMs = 0;
   /** Set while its user has no memory for more unacked messages. */
   #recheck: TimerId | undefined;
 
@@ -200,6 +206,7 @@ export class DeliveryScheduler {
       bytes += delivery.recordBytes;
     }
     if (count === 0) return false;
+    this.#stalledMs = 0;
     if (!recipient.noAck) {
       recipient.unacked += count;
       this.#unacked += count;
@@ -269,16 +276,20 @@ export class DeliveryScheduler {
     for (const route of this.#waiting) route.bufferedAtTimer = route.partition.bufferedCount;
     this.#timer = this.#channel.port.clock.setTimeout(() => {
       this.#timer = undefined;
+      const { isCongested } = this.#channel;
+      this.#stalledMs = isCongested ? this.#stalledMs + EXCESS_WAIT_MS : 0;
+      const isStalled = this.#stalledMs >= STALL_MS;
       for (const route of this.#waiting) {
         const hasWaited = route.partition.takenCount < route.bufferedAtTimer;
         if (!hasWaited) continue;
         if (
-          this.#freeSlots(route.recipient) === 0 ||
-          this.#channel.isCongested && this.#memory.isOverShare
+          this.#freeSlots(route.recipient) === 0 || isStalled ||
+          isCongested && this.#memory.isOverShare
         ) void this.#park(route);
       }
       // A congested socket calls back by itself.
-      if (!this.#channel.isCongested) this.#schedule();
+      if (!isCongested) this.#schedule();
+      else if (!isStalled && this.#waiting.size > 0) this.#watchExcess();
     }, EXCESS_WAIT_MS);
   }
 
