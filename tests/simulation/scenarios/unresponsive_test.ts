@@ -5,15 +5,15 @@
  */
 
 import { assertEquals } from "@std/assert";
-import type { Consumer, Delivery } from "../../../mod.ts";
+import type { Consumer, Delivery, QueueSettings } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-async function start(leaseMs: number) {
+async function start(leaseMs: number, more: Partial<QueueSettings> = {}) {
   const stage = new ScenarioHarness(1, { shards: 1 });
   await stage.start();
   const admin = await stage.connect(stage.cluster.nodes, { name: "admin" });
   const worker = await stage.connect(stage.cluster.nodes, { name: "worker" });
-  const settings = { leaseMs, maxDeliveries: 3, backoffFirstMs: 0 };
+  const settings = { leaseMs, maxDeliveries: 3, backoffFirstMs: 0, ...more };
   await stage.wait(admin.client.createQueue("jobs", settings));
   const next = async (consumer: Consumer): Promise<Delivery> =>
     (await stage.wait(consumer.next())).value!;
@@ -46,5 +46,51 @@ Deno.test("the only consumer gets a message that it never settles until it is de
     deliveries.map((one) => [one.offset, one.deliveryCount]),
     [[0, 1], [0, 2], [0, 3], [1, 1]],
   );
+  await stage.end();
+});
+
+Deno.test("a silent single active consumer keeps its role until its session expires", async () => {
+  const { stage, worker, jobs, next } = await start(2_000, { singleActiveConsumer: true });
+  worker.client.queue("jobs").consume({ prefetch: 1 }).next().catch(() => {});
+  await stage.pass(500);
+  const standby = jobs.consume();
+  stage.cut([worker.machine], stage.cluster.nodes.map(({ machine }) => machine));
+  await stage.wait(jobs.publish("job-0"));
+  // The node closes a silent connection after 30 s, and the session expires 30 s later.
+  await stage.pass(55_000);
+  assertEquals((await stage.wait(jobs.info())).ready, 1);
+  const delivery = await next(standby);
+  assertEquals(delivery.deliveryCount, 2);
+  await stage.wait(delivery.ack());
+  stage.cluster.network.healAll();
+  await stage.end();
+});
+
+Deno.test("an unresponsive consumer resumes although the leader fails before its probe", async () => {
+  const { stage, worker, jobs, next } = await start(2_000);
+  const consumer = worker.client.queue("jobs").consume({ prefetch: 1, extendForMs: 0 });
+  await stage.wait(jobs.publish("job-0"));
+  await next(consumer);
+  const { leader, cluster } = stage;
+  const shards = cluster.raftChecker.shards(0);
+  await stage.until(() => shards.some(({ machine }) => machine.effects.unresponsive.length > 0));
+  leader.kill();
+  const delivery = await next(consumer);
+  assertEquals(delivery.deliveryCount, 2);
+  await stage.wait(delivery.ack());
+  leader.start();
+  await stage.end();
+});
+
+Deno.test("a probe reaches a consumer whose requests a follower relays", async () => {
+  const { stage, jobs, next } = await start(2_000);
+  const relayed = await stage.connect(stage.followers, { name: "relayed" });
+  stage.cut([relayed.machine], [stage.leader.machine]);
+  const consumer = relayed.client.queue("jobs").consume({ prefetch: 1, extendForMs: 0 });
+  await stage.wait(jobs.publish("job-0"));
+  let delivery = await next(consumer);
+  while (delivery.deliveryCount < 3) delivery = await next(consumer);
+  await stage.wait(delivery.ack());
+  stage.cluster.network.healAll();
   await stage.end();
 });

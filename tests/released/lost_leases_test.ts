@@ -1,0 +1,78 @@
+/**
+ * The released clients respond to a liveness probe (`liveness_probes.ts`), and ignore the failure of
+ * an extension that follows their own ack.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import type { Client, Consumer, Delivery } from "../../mod.ts";
+import { processTest } from "../process/process_test_case.ts";
+import { until } from "../waiting.ts";
+import { isAtLeast, releases } from "./released_version.ts";
+
+/** With one shard, all consumers of a client share the session that is probed. */
+const ONE_SHARD = { nodes: 1, serveArguments: ["--shards", "1"] };
+
+processTest("released clients and lost leases", ONE_SHARD, async (test, context) => {
+  for (const release of releases) {
+    const { version } = release;
+    const client = await test.connect(version, {}, (await release.client()).connect);
+    const name = version.replaceAll(".", "-");
+    await context.step(
+      `${version} reattaches after a probe, and keeps its other leases and its acks`,
+      () => respondToProbes(client, name),
+    );
+    if (!isAtLeast(release, "0.3.0")) continue;
+    await context.step(
+      `${version} counts a job as acked although its extension follows the ack`,
+      () => extendAfterAck(client, name),
+    );
+  }
+});
+
+async function nextOf(consumer: Consumer): Promise<Delivery> {
+  return (await consumer.next()).value!;
+}
+
+async function respondToProbes(client: Client, name: string): Promise<void> {
+  const [silent, busy] = [client.queue(`silent-${name}`), client.queue(`busy-${name}`)];
+  await client.createQueue(silent.name, { partitions: 1, leaseMs: 200, backoffFirstMs: 0 });
+  await client.createQueue(busy.name, { partitions: 1, leaseMs: 600_000 });
+  await Promise.all([silent.publish("never settled"), busy.publish("held")]);
+  await using acking = busy.consume();
+  const held = await nextOf(acking);
+
+  // Each redelivery needs a reattach, because this consumer settles nothing.
+  await using neverAcking = silent.consume({ extendForMs: 0 });
+  let isProbed = false;
+  const probed = (async () => {
+    while ((await nextOf(neverAcking)).deliveryCount < 3);
+  })().finally(() => isProbed = true);
+  let count = 1;
+  for (; !isProbed; count++) {
+    await busy.publish(`${count}`);
+    const delivery = await nextOf(acking);
+    assertEquals([delivery.text(), delivery.deliveryCount], [`${count}`, 1]);
+    await delivery.ack();
+  }
+  await probed;
+  await held.extendLease();
+  await held.ack();
+  const { acked, redelivered } = await busy.info();
+  assertEquals({ acked, redelivered }, { acked: count, redelivered: 0 });
+}
+
+async function extendAfterAck(client: Client, name: string): Promise<void> {
+  const queue = client.queue(`race-${name}`);
+  await queue.publish("job");
+  const seen: unknown[] = [];
+  const report = await queue.work(async (job, signal) => {
+    const [ack, extension] = await Promise.allSettled([job.ack(), job.extendLease()]);
+    // A worker checks its leases every 100 ms.
+    const checkedAtMs = performance.now() + 250;
+    await until("the worker has checked its leases", () => performance.now() > checkedAtMs);
+    seen.push(ack.status, extension.status, signal.aborted);
+  }, { drain: true, onFailure: (error) => void seen.push(error) });
+  assertEquals([seen, report.acked, report.lost], [["fulfilled", "rejected", false], 1, 0]);
+}
