@@ -101,6 +101,21 @@ Deno.test("a new partition holds back only the keys that every report awaits, th
   assertEquals(receive().sort(), [0, 2]);
 });
 
+Deno.test("a paused key that has drained is not listed again for a later message", () => {
+  const { shard, publish, grow } = growingShard(0);
+  const undrained = () => shard.machine.partition(1)!.undrainedKeys();
+  for (const key of ["stays", "moves"]) shard.apply(set(1_000, key));
+  publish({ key: "stays" }, { key: "moves" });
+  grow({ growingFrom: 2 });
+  assertEquals(undrained(), ["stays", "moves"]);
+  shard.apply({ kind: "removeMessage", partitionId: 1, offset: 0 });
+  assertEquals(undrained(), ["moves"]);
+  // A list of the same length would not be reported, and "moves" would still be held back.
+  publish({ key: "stays" });
+  shard.apply({ kind: "removeMessage", partitionId: 1, offset: 1 });
+  assertEquals(undrained(), []);
+});
+
 Deno.test("an old partition lists its paused keys only when no other key has ordered messages", () => {
   const undrained = (other: MessageDetails) => {
     const { shard, publish, grow } = growingShard(0);

@@ -118,7 +118,11 @@ export class PartitionGrowth {
       paused.add(key);
     }
     this.#scannedBelow = end;
-    return [...paused].filter((key) => messages.keyed?.hasMessages(hashKey(key)));
+    // A key that has not moved can get new messages, which must not put it back on the list.
+    for (const key of [...paused]) {
+      if (!messages.keyed?.hasMessages(hashKey(key))) paused.delete(key);
+    }
+    return [...paused];
   }
 
   /**
