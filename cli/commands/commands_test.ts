@@ -583,7 +583,7 @@ Deno.test("flowmq queue edit --partitions adds partitions, and reports messages 
     assertEquals(JSON.parse((await call("queue info mail --json")).stdout).growingFrom, 1);
     assertMatch(
       (await call("explain mail/4/0")).stdout,
-      /^mail\/4\/0 is ready, but "mail" is adding partitions: to preserve key order/,
+      /^mail\/4\/0 is ready, but "mail" is adding partitions: to preserve key order.* flowmq queue cooldown mail/,
     );
     const again = await call("queue edit mail --partitions 9");
     assertEquals(again.code, ExitCode.refused);

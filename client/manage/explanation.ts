@@ -294,7 +294,8 @@ function explainBlock(
       "queueGrowing",
       id,
       `is ready, but ${JSON.stringify(queue)} is adding partitions: to preserve key order, it ` +
-        "waits until the older messages in the other partitions are acked",
+        "waits until the older messages in the other partitions are acked. " +
+        `If a cooldown pauses them, see: flowmq queue cooldown ${queue}`,
     );
   }
   const other = formatMessageId({ queue, partition, offset: block.offset });

@@ -55,12 +55,12 @@ function blockOf(
   nowMs: number,
 ): KeyBlockView | undefined {
   const { messages, settings: { order, keyConcurrency } } = partition;
-  if (partition.awaitsGrowth({ key, isInOrder })) return { by: "growing" };
   const { cooldowns } = partition.keys;
   if (cooldowns.has(undefined)) {
     return { by: "rate", untilMs: cooldowns.get(undefined)!, ofQueue: true, isCooldown: true };
   }
   if (cooldowns.has(key)) return { by: "rate", untilMs: cooldowns.get(key)!, isCooldown: true };
+  if (partition.awaitsGrowth({ key, isInOrder })) return { by: "growing" };
   const queueMs = partition.dispatcher.freeAtMs;
   const ofQueue = queueMs > nowMs
     ? { by: "rate", untilMs: queueMs, ofQueue: true } as const

@@ -101,6 +101,20 @@ Deno.test("a new partition holds back only the keys that every report awaits, th
   assertEquals(receive().sort(), [0, 2]);
 });
 
+Deno.test("a message that a growth holds back shows the cooldown of its key", () => {
+  const { shard, publish, grow } = growingShard(2);
+  grow({ growingFrom: 2 });
+  publish({ key: "a" }, { key: "b" });
+  shard.apply(set(1_000, "a"));
+  const partition = shard.machine.partition(1)!;
+  const { untilMs } = partition.cooldowns!.get("a")!;
+  const { messages } = partition.scan({ fromOffset: 0, messagesMax: 9, offsetsMax: 9 })!;
+  assertEquals(messages.map(({ block }) => block), [
+    { by: "rate", untilMs, isCooldown: true },
+    { by: "growing" },
+  ]);
+});
+
 Deno.test("a paused key that has drained is not listed again for a later message", () => {
   const { shard, publish, grow } = growingShard(0);
   const undrained = () => shard.machine.partition(1)!.undrainedKeys();

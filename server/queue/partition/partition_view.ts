@@ -175,7 +175,9 @@ export class PartitionView {
     return this.#lifecycle.features.dependentMessages();
   }
 
-  get cooldowns(): Pick<Cooldowns, "get" | "list" | "size" | "firstDeadlineMs"> | undefined {
+  get cooldowns():
+    | Pick<Cooldowns, "get" | "covers" | "list" | "size" | "firstDeadlineMs">
+    | undefined {
     return this.features.get(COOLDOWNS);
   }
 
@@ -517,7 +519,8 @@ export class PartitionView {
   /** What blocks a ready message, other than a lack of consumers. */
   #blockOf(offset: number): KeyBlockView | undefined {
     const { messages } = this.#lifecycle;
-    if (messages.awaitsGrowth(offset)) return { by: "growing" };
+    // A cooldown comes first, because it also keeps the older messages of its key from draining.
+    if (messages.awaitsGrowth(offset) && !this.cooldowns?.covers(offset)) return { by: "growing" };
     const { untilMs } = this.cooldowns?.get() ?? {};
     if (untilMs !== undefined) return { by: "rate", untilMs, ofQueue: true, isCooldown: true };
     const { keyed } = messages;
