@@ -264,13 +264,13 @@ export class GrowthReconciler extends Reconciler<Task> {
     try {
       await sendAll(texts, hashed === undefined, false);
       if (hashed !== undefined) await sendAll(hashed, true, true);
+      await this.#handOverCooldowns(identity, newPartitions, term);
     } catch (error) {
       if (seen < KEYS_PER_STEP) throw error;
       const nowMs = clock.monotonic();
       this.#retriesUntilMs = Math.max(nowMs, this.#retriesUntilMs) + seen / RETRY_KEYS_PER_MS;
       throw new CostlyFailure(error, Math.ceil(this.#retriesUntilMs - nowMs));
     }
-    await this.#handOverCooldowns(identity, newPartitions, term);
     this.#handedOver.set(partitionId, growingFrom);
   }
 }

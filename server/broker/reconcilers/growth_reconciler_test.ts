@@ -44,6 +44,7 @@ class Rig {
     this.apply({ kind: "publish", ...target, count: 1, bytes: 1 });
     const submit = (shard: number, command: EncodableCommand) => {
       if (command.kind === "inheritTexts") return this.#inherit(shard, command);
+      if (command.kind === "setCooldown") return Promise.reject(new Error("no memory"));
       if (shard !== 0 || command.kind !== "partitionDone") throw new Error(command.kind);
       this.actions.push(`${command.action} ${command.partitionId} at ${command.revision}`);
       return this.isAvailable ? Promise.resolve() : Promise.reject(new Error("no leader"));
@@ -205,6 +206,19 @@ Deno.test("GrowthReconciler retries a refused handover of many keys rarely", asy
   rig.reconciler.setLeading(true);
   rig.update(1, 3, 1);
   for (let i = 0; i < 25; i++) await rig.pass(100);
+  const attempts = rig.passedOn.filter(({ isLast, partitionId }) => isLast && partitionId === 8);
+  assertEquals(attempts.length, 3);
+  rig.reconciler.setLeading(false);
+});
+
+Deno.test("GrowthReconciler also retries rarely if only a cooldown is refused", async () => {
+  const rig = new Rig();
+  rig.apply({ kind: "raiseLevel", level: 6 });
+  rig.publishTexts(Array.from({ length: 10_000 }, (_, i) => `text-${i}`));
+  rig.apply({ kind: "setCooldown", partitionId: 7, forMs: 60_000 });
+  rig.reconciler.setLeading(true);
+  rig.update(1, 3, 1);
+  for (let i = 0; i < 10; i++) await rig.pass(100);
   const attempts = rig.passedOn.filter(({ isLast, partitionId }) => isLast && partitionId === 8);
   assertEquals(attempts.length, 3);
   rig.reconciler.setLeading(false);
