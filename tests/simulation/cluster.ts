@@ -588,6 +588,7 @@ export class SimulatedCluster {
         raftChecker.ready(node, shard, ready);
         boundsChecker.ready(node, shard, ready);
         timeChecker.ready(node, shard, ready);
+        if (hasQueueModel) queueChecker.leases.ready(shard, ready);
         pagedReadChecker.ready(nodes[node - 1]!, shard, ready);
       },
       durable(shard: Shard, ready) {

@@ -310,6 +310,11 @@ export class Nemesis {
     this.noteRoom();
   }
 
+  /** Whether the seed has drawn no fault that could keep a client from a leader. */
+  get isHarmless(): boolean {
+    return this.#kinds.length === 0 && this.cluster.network.frameFaults === NO_FRAME_FAULTS;
+  }
+
   /** The machines of all nodes and clients. */
   get machines(): Machine[] {
     return [...nodeMachines(this.cluster), ...this.#victims.machines];

@@ -9,6 +9,8 @@
  * ## Faults
  *
  * - **Processes** of nodes and clients are killed, stopped or paused.
+ * - **Consumers and workers** are frozen with deliveries in their sockets: stopped, suspended with
+ *   their monotonic clock, or cut off (`freezes.ts`).
  * - **Machines** lose power, one or all at once. A power cut may lose any unsynced sector or
  *   directory entry.
  * - **The network** delays and drops packets, and partitions any groups of machines, possibly in
@@ -34,10 +36,10 @@
  * ## What is checked
  *
  * The checkers in `checkers/` run after every step. They cover the Raft invariants, every response
- * and delivery, what clients observe, reads, job results, cancellations, job batches, topics,
- * time, and bounded growth. The models in `model/` specify how a queue must behave. They are simple and
- * slow, and independent of the queue machine's tables. At the end, no message may remain and all
- * replicas must have the same state.
+ * and delivery, what clients observe, the leases of their handlers, reads, job results,
+ * cancellations, job batches, topics, time, and bounded growth. The models in `model/` specify how
+ * a queue must behave. They are simple and slow, and independent of the queue machine's tables. At
+ * the end, no message may remain and all replicas must have the same state.
  *
  * ## What is not checked
  *
@@ -49,6 +51,7 @@
  * | folder          | contents                                                                   |
  * | --------------- | -------------------------------------------------------------------------- |
  * | `faults.ts`     | each kind of fault                                                         |
+ * | `freezes.ts`    | stalls of consumers and workers                                            |
  * | `operator.ts`   | membership changes during a run                                            |
  * | `world/`        | clocks, network, disks, randomness                                         |
  * | `applications/` | misbehaving clients that publish, consume, read and manage queues          |

@@ -9,6 +9,7 @@ import type { WriteLine } from "../../server/broker/mod.ts";
 import { type ClusterSettings, SHARDS_MAX, SimulatedCluster } from "./cluster.ts";
 import type { Counters } from "./world/counters.ts";
 import { Nemesis } from "./faults.ts";
+import { Freezer } from "./freezes.ts";
 import { MistakenRecovery } from "./mistaken_recovery.ts";
 import { Operator } from "./operator.ts";
 import { Random } from "./world/random.ts";
@@ -34,6 +35,8 @@ export interface RunOptions {
   readonly usesTopics?: boolean;
   /** Whether backups are taken and restored. @default {the seed decides} */
   readonly takesBackups?: boolean;
+  /** Whether clients are frozen. @default {the seed decides} */
+  readonly freezesClients?: boolean;
 }
 
 /** The result of a run. */
@@ -83,6 +86,9 @@ const TOPICS = 7;
 const QUEUE_OPTIONS = 8;
 /** Selects the random number stream that decides whether a run takes backups. */
 const BACKUPS = 9;
+/** Selects the random number streams for whether a run freezes clients, and for its freezes. */
+const HAS_FREEZES = 10;
+const FREEZES = 11;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -176,10 +182,12 @@ function drawRun(world: World, options: RunOptions): DrawnRun {
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
   const takesBackups = options.takesBackups ?? new Random(world.seed, BACKUPS).chance(0.5);
+  const freezesClients = options.freezesClients ?? new Random(world.seed, HAS_FREEZES).chance(0.4);
   const basics = {
     ...drawWorkload(random.fork(), faultsMs),
     ...(usesTopics && { usesTopics }),
     ...(takesBackups && { takesBackups }),
+    ...(freezesClients && { freezesClients }),
   };
   return { cluster, plan: drawQueueOptions(world, basics), faultsMs, mistakes };
 }
@@ -191,6 +199,11 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
   const mistake = mistakes && new MistakenRecovery(nemesis, mistakes);
+  const freezer = plan.freezesClients
+    ? new Freezer(workload, new Random(world.seed, FREEZES))
+    : undefined;
+  const { queueChecker } = cluster;
+  queueChecker.leases.isClusterCalm = nemesis.isHarmless && !operator && !mistake && !plan.moves;
   const { nodes, shards, threads, raft, isSecured } = cluster.settings;
   world.note(`${nodes} nodes, ${shards} shards, ${threads} threads, ${JSON.stringify(raft)}`);
   if (isSecured) world.note("clients and nodes have to say who they are");
@@ -203,6 +216,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
   nemesis.start();
   operator?.start();
   mistake?.start();
+  freezer?.start();
   // Random bit rot almost never hits a page that is read again.
   const hasPages = "pageBytes" in cluster.settings.storage;
   for (const node of nemesis.unreliable) node.rotsNextPage = hasPages;
@@ -210,6 +224,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
   for (const node of nemesis.unreliable) node.rotsNextPage = false;
   operator?.stop();
   mistake?.repair();
+  freezer?.stop();
 
   // A majority must recover on its own, so a minority may stay broken. If any disk has lost data,
   // only nodes with unreliable disks may stay broken. A cluster that has not bootstrapped needs all
@@ -237,7 +252,6 @@ async function play(world: World, options: RunOptions): Promise<void> {
     for (const application of workload.applications) application.start();
     operator?.insist();
   };
-  const { queueChecker } = cluster;
   if (operator !== undefined) {
     const untilDone = (what: string): Promise<void> =>
       within(
@@ -263,7 +277,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
     return queueChecker.waiting() === 0;
   }, () => `${queueChecker.waiting()} messages wait: ${queueChecker.describeWaiting()}`);
   const unnotified = () => [...workload.waits, ...queueChecker.batches.canceledWithLiveMembers()];
-  if (plan.jobs.areUsed) {
+  if (plan.jobs.areUsed || plan.freezesClients) {
     const what = "waits end, and canceled batches end their members";
     await within(world, RECOVERY_MS.notifying, what, restarts, () => {
       return unnotified().length === 0;

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { runSeeds } from "./seed_pool.ts";
 import { planOf, runSeed } from "./simulation.ts";
+import { Counters } from "./world/counters.ts";
 
 /** Long enough for elections, restarts and redeliveries, and short enough for routine test runs. */
 const faultsMs = 8_000;
@@ -72,6 +73,18 @@ Deno.test("confirmed messages of a topic reach each subscriber once, in key orde
   const { violation, counters } = await runSeed(3, { faultsMs: 4_000, usesTopics: true });
   assertEquals(violation, undefined);
   assert(counters.get("topics: copies checked") > 100);
+});
+
+Deno.test("frozen clients never act on leases that they have lost", async () => {
+  const total = new Counters();
+  for (const seed of [2, 3]) {
+    const { violation, counters } = await runSeed(seed, { faultsMs, freezesClients: true });
+    assertEquals(violation, undefined);
+    total.addAll(counters.entries());
+  }
+  for (const when of ["before their handler started", "in a handler"]) {
+    assert(total.get(`leases: expired in a freeze, ${when}`) > 0, `no lease expired ${when}`);
+  }
 });
 
 Deno.test("worker threads produce the same runs, in seed order", async () => {

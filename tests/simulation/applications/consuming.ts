@@ -13,9 +13,8 @@ import {
   JobCanceledError,
 } from "../../../client/mod.ts";
 import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
-import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
-import { answerOf, runJob } from "./job_handler.ts";
+import { answerOf, reportStart, runJob } from "./job_handler.ts";
 import { ROUTE_TARGETS } from "./queue_options.ts";
 import { type Application, drawPublishOptions } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
@@ -51,7 +50,7 @@ async function consumeFrom(
   name: string,
 ): Promise<void> {
   const { random, workload, world } = application;
-  const { settings, cluster } = workload;
+  const { settings } = workload;
   const drain = !workload.diligent && random.chance(0.1);
   const consumer = client.queue(queue).consume({
     prefetch: random.integer(1, settings.prefetchMax),
@@ -73,18 +72,13 @@ async function consumeFrom(
   if (!wasDiligent) {
     void application.sleep(lifeMs).then(() => consumer.close());
   }
-  const see = (delivery: Delivery): SeenDelivery => {
-    const { partition, offset, term, index, deliveryCount } = delivery;
-    const id = nameOfMessage(delivery.text(), delivery.headers);
-    const seen = { id, partition, offset, term, index, deliveryCount };
-    cluster.queueChecker.delivered(queue, name, seen);
-    return seen;
-  };
   const isLeft = async (work: Promise<void>): Promise<boolean> => {
     if (random.chance(0.5)) await work;
     return !workload.diligent && random.chance(settings.closeChance);
   };
   const batchMax = random.chance(settings.batchChance) ? random.integer(1, 50) : 0;
+  const see = (delivery: Delivery): SeenDelivery =>
+    reportStart(application, batchMax === 0 ? "consume()" : "batches()", name, delivery).seen;
   try {
     if (batchMax === 0) {
       for await (const delivery of consumer) {

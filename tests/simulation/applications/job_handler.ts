@@ -7,18 +7,32 @@
 
 import { type Client, type Delivery, FlowMQError, JobCanceledError } from "../../../client/mod.ts";
 import { parseMessageId } from "../../../client/common/message_id.ts";
+import type { ConsumerApi, TrackedLease } from "../checkers/lease_checker.ts";
+import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { nameOfMessage } from "../model/message_name.ts";
 import type { Application } from "./workload.ts";
+
+/** Reports to the checkers that the client has handed a delivery to the application. */
+export function reportStart(
+  { machine, workload: { cluster: { queueChecker } } }: Application,
+  api: ConsumerApi,
+  consumer: string,
+  delivery: Delivery,
+): { readonly seen: SeenDelivery; readonly lease: TrackedLease | undefined } {
+  const { queue, partition, offset, term, index, deliveryCount } = delivery;
+  const id = nameOfMessage(delivery.text(), delivery.headers);
+  const seen = { id, partition, offset, term, index, deliveryCount };
+  queueChecker.delivered(queue, consumer, seen);
+  return { seen, lease: queueChecker.started(machine, api, queue, seen) };
+}
 
 /** Runs `work()` on one queue after another until the workload winds down. */
 export async function runWorkers(application: Application, client: Client): Promise<void> {
   const { random, workload, world } = application;
-  const { settings, cluster: { queueChecker } } = workload;
+  const { settings } = workload;
   const handle = async (job: Delivery, signal: AbortSignal): Promise<unknown> => {
-    const { queue, partition, offset, term, index, deliveryCount } = job;
-    const id = nameOfMessage(job.text(), job.headers);
-    const seen = { id, partition, offset, term, index, deliveryCount };
-    queueChecker.delivered(queue, application.lifeName, seen);
+    const { queue, deliveryCount } = job;
+    reportStart(application, "work()", application.lifeName, job);
     await runJob(application, job, signal);
     signal.throwIfAborted();
     if (deliveryCount === 1 && random.chance(0.1)) {
@@ -96,7 +110,7 @@ export async function runJob(
   signal.removeEventListener("abort", onAbort);
 }
 
-function ignoreRefusal(error: unknown): void {
+export function ignoreRefusal(error: unknown): void {
   if (!(error instanceof FlowMQError)) throw error;
 }
 

@@ -29,6 +29,7 @@ import { takeBackups } from "./backup_operator.ts";
 import { runBatches } from "./batcher.ts";
 import { runWorkers } from "./job_handler.ts";
 import { cancelJobs, watchJobs } from "./job_watcher.ts";
+import { runLongJobs } from "./long_jobs.ts";
 import { moveQueues } from "./mover.ts";
 import { publishNumbered } from "./named_producers.ts";
 import { createRouteTargets, useTemporaryQueues } from "./queue_options.ts";
@@ -61,6 +62,8 @@ export class Workload {
   readonly cluster: SimulatedCluster;
   readonly settings: WorkloadSettings;
   readonly applications: Application[] = [];
+  /** The applications that consume with a session. */
+  readonly consumers: Application[] = [];
   /** Set during wind-down: publishers have stopped and consumers behave correctly. */
   diligent = false;
   /** Sessionless leases that any application may settle. */
@@ -76,7 +79,9 @@ export class Workload {
     const add = (name: string, run: Role, user?: string) => {
       const machine = new Machine(cluster.world, `10.0.1.${this.applications.length + 1}`);
       cluster.network.add(machine);
-      this.applications.push(new Application(this, name, machine, random.fork(), run, user));
+      const application = new Application(this, name, machine, random.fork(), run, user);
+      this.applications.push(application);
+      if ([consume, runWorkers, runLongJobs].includes(run)) this.consumers.push(application);
     };
     add("creator", createQueues);
     if (settings.managed) add("manager", manageQueues);
@@ -105,6 +110,7 @@ export class Workload {
     }
     if (settings.usesQueueOptions) add("tenant", useTemporaryQueues);
     if (settings.takesBackups) add(BACKUP_OPERATOR, takeBackups);
+    if (settings.freezesClients) { for (const i of [0, 1]) add(`long-jobs-${i}`, runLongJobs); }
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);
@@ -217,6 +223,10 @@ export class Application {
 
   get world(): World {
     return this.machine.world;
+  }
+
+  get process(): Process | undefined {
+    return this.#process;
   }
 
   get alive(): boolean {

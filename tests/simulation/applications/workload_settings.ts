@@ -123,6 +123,8 @@ export interface WorkloadSettings {
   readonly usesQueueOptions?: boolean;
   /** Whether an operator takes backups, each of which is restored. */
   readonly takesBackups?: boolean;
+  /** Whether consumers and workers are frozen at random times. */
+  readonly freezesClients?: boolean;
 }
 
 /** How a run uses job records, cancellation and job batches. */

@@ -25,13 +25,14 @@ import { Conservation } from "./conservation.ts";
 import { JobBatchChecker } from "./job_batch_checker.ts";
 import { JobChecker } from "./job_checker.ts";
 import { KeyOrderChecker } from "./key_order_checker.ts";
+import { type ConsumerApi, LeaseChecker, type TrackedLease } from "./lease_checker.ts";
 import { isAlive, isAt, isUnsettled, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import { newClusterModel, ShardModel } from "../model/queue_model.ts";
 import { findMisplaced } from "./publisher_order.ts";
 import { ReadChecker } from "./read_checker.ts";
 import { TopicChecker } from "./topic_checker.ts";
-import type { World } from "../world/world.ts";
+import type { Machine, World } from "../world/world.ts";
 
 /** A message's location, as reported to clients. */
 export interface MessagePosition {
@@ -72,6 +73,7 @@ export class QueueChecker {
   /** Checks the reads of clients. */
   readonly reads: ReadChecker;
   readonly jobs: JobChecker;
+  readonly leases: LeaseChecker;
   readonly batches: JobBatchChecker;
   readonly topics: TopicChecker;
   readonly backups: BackupChecker;
@@ -98,6 +100,7 @@ export class QueueChecker {
       partitionsOf: (queue) => this.#partitions().filter((one) => one.queue === queue).toArray(),
       returnsOf: (queue, name) => this.#cluster.returns.get(`${queue} ${name}`) ?? [],
     });
+    this.leases = new LeaseChecker(world);
     this.batches = new JobBatchChecker(world, this.#cluster.jobBatches);
     this.topics = new TopicChecker(world);
     this.backups = new BackupChecker(world, this.shards);
@@ -119,6 +122,7 @@ export class QueueChecker {
     }
     this.#conservation[id]!.record(entry.index, model.partitions);
     this.jobs.applied();
+    this.leases.applied(model, entry);
     this.backups.applied(id, entry);
     const mayChangeCatalog = id === 0 &&
       (reply?.kind === "queue" || reply?.kind === "ok" || machine.effects.sessionsEnded.length > 0);
@@ -241,6 +245,17 @@ export class QueueChecker {
     }
     this.#world.counters.add("client: deliveries");
     if (seen.deliveryCount > 1) this.#world.counters.add("client: redeliveries");
+  }
+
+  /** Checks the lease of a delivery whose handler starts now. */
+  started(
+    machine: Machine,
+    api: ConsumerApi,
+    queue: string,
+    { partition, offset, deliveryCount }: SeenDelivery,
+  ): TrackedLease | undefined {
+    const message = this.#message(queue, partition, offset);
+    return message && this.leases.started(machine, api, message, deliveryCount);
   }
 
   /** Checks a confirmed ack. */

@@ -137,6 +137,10 @@ export class Process {
   readonly #ended: () => void;
   #alive = true;
   #paused = false;
+  /** The virtual time at which the current suspend began. */
+  #suspendedAtMs: number | undefined;
+  /** The total length of the earlier suspends. */
+  #suspendedMs = 0;
   #held: (() => void)[] = [];
   #deathWatchers: ((cause: DeathCause) => void)[] = [];
 
@@ -174,16 +178,29 @@ export class Process {
     }
   }
 
-  /** Suspends the process, like SIGSTOP. */
+  /** The virtual time without this process's suspends. Its monotonic clock and timers follow it. */
+  get awakeMs(): number {
+    return (this.#suspendedAtMs ?? this.machine.world.nowMs) - this.#suspendedMs;
+  }
+
+  /** Stops the process, like SIGSTOP. */
   pause(): void {
     this.#paused = true;
+  }
+
+  /** Stops the process and its monotonic clock, as when its machine sleeps. */
+  suspend(): void {
+    this.pause();
+    this.#suspendedAtMs ??= this.machine.world.nowMs;
   }
 
   /** Resumes the process and delivers the missed events in order. */
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
-    const { timeline } = this.machine.world;
+    const { timeline, nowMs } = this.machine.world;
+    this.#suspendedMs += nowMs - (this.#suspendedAtMs ?? nowMs);
+    this.#suspendedAtMs = undefined;
     for (const run of this.#held.splice(0)) timeline.after(0, () => this.deliver(run));
   }
 
@@ -226,8 +243,7 @@ class ProcessClock implements Clock {
   }
 
   monotonic(): number {
-    const { world, rate } = this.#process.machine;
-    return world.nowMs * rate;
+    return this.#process.awakeMs * this.#process.machine.rate;
   }
 
   setTimeout(callback: () => void, ms: number): TimerId {
@@ -236,16 +252,23 @@ class ProcessClock implements Clock {
     const id = this.#nextTimer++;
     if (!process.alive) return id;
     const late = 0.05 + process.random.next() * TIMER_LATE_MS_MAX;
-    const event = world.timeline.after(Math.max(0, ms) / rate + late, () => {
+    const delayMs = Math.max(0, ms) / rate;
+    const dueMs = process.awakeMs + delayMs;
+    const fire = () => {
       process.deliver(() => {
         // Canceled while the process was paused.
         if (!this.#timers.delete(id)) return;
+        // A suspend has postponed the timer.
+        if (process.awakeMs < dueMs) return schedule(dueMs - process.awakeMs);
         world.hash.number(world.nowMs);
         world.hash.text(process.name);
         callback();
       });
-    });
-    this.#timers.set(id, event);
+    };
+    const schedule = (afterMs: number): void => {
+      this.#timers.set(id, world.timeline.after(afterMs + late, fire));
+    };
+    schedule(delayMs);
     return id;
   }
 

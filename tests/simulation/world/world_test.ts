@@ -36,6 +36,21 @@ Deno.test("a paused process receives all missed events when it resumes", async (
   assertEquals(fired, ["a 50", "b 50"]);
 });
 
+Deno.test("a suspend stops the monotonic clock and the timers, but not the wall clock", async () => {
+  const { world, process } = setUp();
+  const { clock } = process;
+  const startMs = clock.now();
+  const fired: number[] = [];
+  clock.setTimeout(() => fired.push(Math.floor(world.nowMs)), 30);
+  await world.timeline.pass(10);
+  process.suspend();
+  await world.timeline.pass(100);
+  process.resume();
+  assertEquals([clock.monotonic(), clock.now() - startMs], [10, 110]);
+  await world.timeline.pass(100);
+  assertEquals(fired, [130]);
+});
+
 Deno.test("a dead process never runs again", async () => {
   const { world, machine, process } = setUp();
   let runs = 0;
