@@ -43,6 +43,7 @@ const FEATURES = {
   jobResults: ({ workload }) => workload.jobs.watchers > 0,
   cancellation: ({ workload }) => workload.jobs.cancelers > 0,
   batches: ({ workload }) => workload.jobs.batchers > 0,
+  freezes: ({ workload }) => workload.freezesClients === true,
   topics: ({ workload }) => workload.usesTopics === true,
 } satisfies Record<string, (plan: RunPlan) => boolean>;
 

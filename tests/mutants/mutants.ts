@@ -18,6 +18,7 @@ import { QUEUE_MUTANTS } from "./queue_mutants.ts";
 import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { SHARDS_MUTANTS } from "./shards_mutants.ts";
 import { SCHEDULE_MUTANTS } from "./schedule_mutants.ts";
+import { STALL_MUTANTS } from "./stall_mutants.ts";
 import { STEADY_STATE_MUTANTS } from "./steady_state_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
 import { TOPIC_MUTANTS } from "./topic_mutants.ts";
@@ -33,6 +34,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FAN_OUT_MUTANTS,
   ...TOPIC_MUTANTS,
   ...JOB_MUTANTS,
+  ...STALL_MUTANTS,
   ...BATCH_MUTANTS,
   ...SHARDS_MUTANTS,
   ...BROKER_MUTANTS,
