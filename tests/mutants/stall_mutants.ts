@@ -41,11 +41,12 @@ export const STALL_MUTANTS: readonly Mutant[] = [
     needs: ["freezes"],
   },
   {
-    name: "client-ignores-a-failed-extension",
+    name: "lost-lease-does-not-abort-the-signal",
     breaks: "a handler is notified when its lease has ended",
     edits: [{
-      file: "client/consume/partition_leases.ts",
-      find: "      else this.held.remove(offset, deliveryCounts[i]!);\n",
+      file: "client/worker/job.ts",
+      find:
+        '      this.end("leaseLost", new LeaseExpiredError(queue, partition, offset), nowMs);\n',
       replace: "",
     }],
     foundBy: "cluster",
