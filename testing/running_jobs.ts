@@ -72,7 +72,7 @@ export function lengthenLeases(jobs: readonly RunningJob[]): () => void {
   const holders = new Set(jobs.map(({ holder }) => holder));
   for (const holder of holders) {
     // Only a change of the duration renews the leases.
-    holder.setLeaseMs(holder.leaseMs === LEASE_MS_MAX ? LEASE_MS_MAX - 1 : LEASE_MS_MAX);
+    holder.setLeaseMs(holder.leaseMs() === LEASE_MS_MAX ? LEASE_MS_MAX - 1 : LEASE_MS_MAX);
   }
-  return () => holders.forEach((holder) => holder.setLeaseMs(holder.leaseMs));
+  return () => holders.forEach((holder) => holder.setLeaseMs());
 }

@@ -24,6 +24,7 @@ import {
 } from "../common/errors.ts";
 import { upgradeError } from "../common/upgrade_error.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
+import type { LeaseRenewer } from "./lease_renewer.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
 import type { Settler } from "./settler.ts";
 
@@ -59,6 +60,7 @@ export interface AttachOptions {
   readonly drain: boolean;
   /** The lease duration, or `undefined` to follow the queue's setting. */
   readonly leaseMs: number | undefined;
+  readonly renewer: LeaseRenewer;
   readonly exclusive?: boolean;
   /** Poison candidates arrive along with other messages. Needs a share that sets `stopped`. */
   readonly noIsolation?: boolean;
@@ -146,8 +148,13 @@ export class Attachment {
   }
 
   /** Takes effect with the next attach. */
-  setLeaseMs(leaseMs: number): void {
+  setLeaseMs(leaseMs: number | undefined): void {
     this.#options = { ...this.#options, leaseMs };
+  }
+
+  /** Adopts the queue's lease duration from a notice, unless the consumer has its own. */
+  followLease(leaseMs: number): void {
+    if (this.#options.leaseMs === undefined) this.#options.renewer.leaseMs = leaseMs;
   }
 
   /** Takes effect with the next attach or `control()`. */
@@ -229,7 +236,6 @@ export class Attachment {
           ...(isPlain ? this.#attachRequest() : this.#controlRequest()),
           partitionCount: this.#share.partitionCount,
           jobSettings: jobs.settings,
-          leaseNotices: true,
           held: [...held],
         },
         shard,
@@ -254,12 +260,17 @@ export class Attachment {
   }
 
   #attachRequest(): Omit<RequestOf<"attachConsumer">, "held"> {
+    const { leaseMs, renewer } = this.#options;
     return {
       kind: "attachConsumer",
       ...this.ids,
       prefetch: this.#owner.state === "lingering" ? 1 : this.#share.prefetch,
       drain: this.#owner.state === "open" && this.#options.drain,
-      ...(this.#options.leaseMs === undefined ? {} : { leaseMs: this.#options.leaseMs }),
+      leaseNotices: true,
+      // A cluster that cannot report a change must keep the duration that extensions are timed for.
+      ...(leaseMs === undefined
+        ? renewer.extendForMs > 0 && { leaseMs: renewer.leaseMs, followsQueue: true }
+        : { leaseMs }),
     };
   }
 

@@ -491,13 +491,10 @@ export class Consumer<Value = unknown>
     for (const { id, number, shard } of partitions.slice(known, isContended ? 1 : undefined)) {
       const partition = { queue: this.queue, partitionId: id, number, shard };
       const renewer = new LeaseRenewer(leaseMs, extendForMs);
-      // Extensions are timed for the current `leaseMs`, so a consumer that extends leases requests
-      // that value explicitly, in case the queue's setting changes.
-      const isPinned = extendForMs > 0 || this.#options.leaseMs !== undefined;
       const options = {
         share,
         drain,
-        leaseMs: isPinned ? leaseMs : undefined,
+        leaseMs: this.#options.leaseMs,
         renewer,
         exclusive: this.#options.exclusive,
         jobSettings: jobSettingsOf(this.queue, info.settings),

@@ -158,7 +158,7 @@ Deno.test("nacks and rejections carry their delay and reason, and only identical
   await client.close();
 });
 
-Deno.test("a consumer that extends leases keeps its initial lease duration", async () => {
+Deno.test("a consumer that extends leases names a duration for clusters that report no change", async () => {
   const { network, client } = await startClient();
   client.queue("orders").consume();
   client.queue("orders").consume({ extendForMs: 0 });

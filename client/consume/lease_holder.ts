@@ -11,14 +11,14 @@ import type { ClientRuntime } from "../../lib/runtime/runtime.ts";
 export interface LeaseHolder {
   readonly queue: string;
   /** The normal lease duration. */
-  readonly leaseMs: number;
+  leaseMs(): number;
   /** How long the lease of one message is extended. */
   readonly extendForMs: number;
   /** The unsettled messages. */
   readonly held: Iterable<readonly [offset: number, deliveryCount: number]>;
   isClosed(): boolean;
-  /** Changes the lease duration, which renews all leases. */
-  setLeaseMs(leaseMs: number): void;
+  /** Changes the lease duration, which renews all leases. The default is the normal one. */
+  setLeaseMs(leaseMs?: number): void;
 }
 
 /** A runtime that is notified of each new lease holder, and of each `receive()` call. */

@@ -171,6 +171,24 @@ Deno.test("a notice of a late delivery, or of a shorter lease, shortens the proo
   assertEquals([next, rig.settles()], [{}, [[extend, 1], [release, 1], [extend, 2], [release, 2]]]);
 });
 
+Deno.test("extensions follow the queue's lease duration, and a change does not age a message", async () => {
+  await using rig = await start();
+  await collect(rig.queue.consume({ extendForMs: 8_000 }));
+  rig.deliver(1);
+  await rig.clock.advance(200);
+  const notice = { consumerId: rig.consumerId(), partitionId: 100, leftMs: 3_000, leaseMs: 3_000 };
+  rig.server.push(encodePush({ kind: "leaseNotice", ...notice }, 0));
+  await rig.clock.advance(20_000);
+  assertEquals(rig.settles(), new Array(7).fill([extend, 1]));
+  rig.server.dropConnections();
+  await rig.clock.advance(100);
+  const attaches = rig.server.requestsOf("attachConsumer");
+  assertEquals(attaches.map((one) => [one.leaseMs, one.followsQueue]), [
+    [30_000, true],
+    [3_000, true],
+  ]);
+});
+
 Deno.test("a long lease is in doubt once the session may have timed out", async () => {
   await using rig = await start({ sessionTimeoutMs: 5_000 });
   const offsets = await collect(rig.queue.consume({ leaseMs: 3_600_000 }));

@@ -12,8 +12,8 @@ import type { LeasedOffsets } from "./leased_offsets.ts";
 
 interface LeaseAge {
   readonly deliveryCount: number;
-  /** How many rounds have seen this delivery, or `Infinity` after `stopRenewing`. */
-  readonly rounds: number;
+  /** The time since the first round that saw this delivery, or `Infinity` after `stopRenewing`. */
+  readonly ageMs: number;
 }
 
 /** The maximum size of `#tooOld`. */
@@ -21,11 +21,10 @@ const tooOldMax = 1_000;
 
 /** Decides which leases to extend, and when. */
 export class LeaseRenewer {
-  readonly leaseMs: number;
+  /** May change at any time, because the cluster then restarts the leases. */
+  leaseMs: number;
   readonly extendForMs: number;
-  readonly #intervalMs: number;
-  readonly #roundsMax: number;
-  #nextMs = 0;
+  #lastMs = -Infinity;
   /** The most recent messages that outlived `extendForMs`: offset to delivery count. */
   readonly #tooOld = new Map<number, number>();
   /** The messages seen by the last round. */
@@ -35,22 +34,22 @@ export class LeaseRenewer {
   constructor(leaseMs: number, extendForMs: number) {
     this.leaseMs = leaseMs;
     this.extendForMs = extendForMs;
-    this.#intervalMs = leaseMs / 3;
-    this.#roundsMax = extendForMs / this.#intervalMs;
   }
 
   /** Runs a round if one is due, and returns the offsets of the leases to extend. */
   due(nowMs: number, held: LeasedOffsets): number[] {
-    if (nowMs < this.#nextMs || held.size === 0) return [];
-    this.#nextMs = nowMs + this.#intervalMs;
+    const intervalMs = this.leaseMs / 3;
+    if (nowMs < this.#lastMs + intervalMs || held.size === 0) return [];
+    this.#lastMs = nowMs;
     const aged = new Map<number, LeaseAge>();
     const due: number[] = [];
     for (const [offset, deliveryCount] of held) {
       const before = this.#aged.get(offset);
-      const rounds = before?.deliveryCount === deliveryCount ? before.rounds + 1 : 1;
-      aged.set(offset, { deliveryCount, rounds });
-      if (rounds > 1 && rounds <= this.#roundsMax) due.push(offset);
-      else if (rounds > 1 && rounds !== Infinity) this.#noteTooOld(offset, deliveryCount);
+      const ageMs = before?.deliveryCount === deliveryCount ? before.ageMs + intervalMs : 0;
+      aged.set(offset, { deliveryCount, ageMs });
+      if (ageMs === 0 || ageMs === Infinity) continue;
+      if (ageMs + intervalMs <= this.extendForMs) due.push(offset);
+      else this.#noteTooOld(offset, deliveryCount);
     }
     this.#aged = aged;
     return due;
@@ -70,6 +69,6 @@ export class LeaseRenewer {
 
   /** Stops extending a lease. */
   stopRenewing(offset: number, deliveryCount: number): void {
-    this.#aged.set(offset, { deliveryCount, rounds: Infinity });
+    this.#aged.set(offset, { deliveryCount, ageMs: Infinity });
   }
 }

@@ -67,15 +67,16 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
     this.#attachment = new Attachment(core, partition, options, this);
     this.leases = new PartitionLeases(core, this.#attachment, options, this, events);
     this.#attachment.session.add(this);
-    const { leaseMs, renewer: { extendForMs } } = options;
-    if (leaseMs === undefined || extendForMs === 0) return;
+    const { renewer, renewer: { extendForMs } } = options;
+    // An owner that claims no deliveries, such as a reply queue, runs no jobs.
+    if (extendForMs === 0 || events.restored === undefined) return;
     (core.runtime as LeaseWatchingRuntime).watchLeases?.({
       queue: partition.queue,
-      leaseMs,
+      leaseMs: () => renewer.leaseMs,
       extendForMs,
       held: this.leases.held,
       isClosed: () => this.leases.isClosed,
-      setLeaseMs: (leaseMs) => {
+      setLeaseMs: (leaseMs = options.leaseMs) => {
         this.#attachment.setLeaseMs(leaseMs);
         if (!this.leases.isClosed) this.#attachment.reattach();
       },
@@ -243,6 +244,7 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
   leasesNoticed(notice: PushOf<"leaseNotice">): void {
     if (notice.partitionId !== this.partition.partitionId) return;
     this.leases.proofs.noticed(notice);
+    if (notice.leaseMs !== undefined) this.#attachment.followLease(notice.leaseMs);
     this.#keepContact();
   }
 

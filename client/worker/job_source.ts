@@ -278,9 +278,9 @@ export class JobSource {
     const share = { prefetch, partitionCount };
     if (prefetch === 0) return this.#retire(id);
     if (consumer !== undefined) return consumer.setShare(share);
-    const { leaseMs = settings.leaseMs } = this.#options;
+    const { leaseMs } = this.#options;
     // A lease is extended for as long as its job runs.
-    const renewer = new LeaseRenewer(leaseMs, Number.MAX_VALUE);
+    const renewer = new LeaseRenewer(leaseMs ?? settings.leaseMs, Number.MAX_VALUE);
     const created = new PartitionConsumer(
       this.#core,
       { queue: this.#queue, partitionId: id, number, shard },

@@ -5,6 +5,7 @@
  */
 
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
+import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { type Delivery, LeaseExpiredError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -25,6 +26,51 @@ Deno.test("the signal of a purged job aborts, and the worker counts it as lost",
   assertInstanceOf(given!.reason, LeaseExpiredError);
   assertEquals([acked, lost], [0, 1]);
 });
+
+for (
+  const { name, order, leaseMs, level = FEATURE_LEVEL, expectedMs } of [
+    { name: "follows an earlier change", order: "edit, attach, start", expectedMs: 6_000 },
+    { name: "follows a change while it is idle", order: "attach, edit, start", expectedMs: 6_000 },
+    { name: "follows a change while a job runs", order: "attach, start, edit", expectedMs: 6_000 },
+    { name: "keeps its own", order: "attach, start, edit", leaseMs: 9_000, expectedMs: 9_000 },
+    { name: "is unchanged at level 5", order: "attach, start, edit", level: 5, expectedMs: 60_000 },
+  ]
+) {
+  Deno.test(`the lease duration of a worker ${name}`, async () => {
+    const held = level < FEATURE_LEVEL && { holdsUpgrade: true, heldLevel: level };
+    await using cluster = await TestCluster.start(1, { shards: 1, ...held });
+    await until(
+      "the level is reached",
+      () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel === level,
+    );
+    await using admin = await cluster.connect();
+    await admin.createQueue("jobs", { leaseMs: 60_000 });
+    // The session timeout limits a proof, and would cause extensions of its own.
+    await using client = await cluster.connect(1, "worker", { sessionTimeoutMs: 120_000 });
+    const finished = Promise.withResolvers<void>();
+    let id = "";
+    let report: Promise<{ acked: number; lost: number }> | undefined;
+    for (const step of order.split(", ")) {
+      if (step === "edit") await admin.editQueue("jobs", { leaseMs: 6_000 });
+      else if (step === "attach") {
+        report = client.queue("jobs").work((job) => {
+          id = job.id;
+          return finished.promise;
+        }, { maxJobs: 1, leaseMs });
+        await until("it attaches", async () => (await admin.queue("jobs").info()).consumers === 1);
+      } else {
+        await admin.queue("jobs").publish("job");
+        await until("the job starts", () => id !== "");
+      }
+    }
+    await cluster.advance(8_000);
+    const { lease, deliveryCount } = (await admin.message(id)).message!;
+    finished.resolve();
+    const { acked, lost } = await report!;
+    const durationMs = lease && lease.endsAtMs - lease.sinceMs;
+    assertEquals([durationMs, deliveryCount, acked, lost], [expectedMs, 1, 1, 0]);
+  });
+}
 
 Deno.test("partition, offset and delivery count grow with every delivery of a key", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });

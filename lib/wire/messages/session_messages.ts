@@ -44,6 +44,8 @@ export const sessionRequests = {
     "jobSettings?": jobSettings,
     /** Requests the push `leaseNotice` for the consumers of this connection and shard. */
     "leaseNotices?": boolean,
+    /** Where notices are sent, the queue's setting applies, and `leaseMs` is its last known value. */
+    "followsQueue?": boolean,
     /** The deliveries from this partition that the client has received and not yet settled. */
     held: [heldDelivery],
   }, "done"],
@@ -65,6 +67,7 @@ export const sessionRequests = {
       "partitionCount?": uint,
       "jobSettings?": jobSettings,
       "leaseNotices?": boolean,
+      "followsQueue?": boolean,
       /** Absent if the consumer has already been attached over this attachment of its session. */
       "held?": [heldDelivery],
     },
@@ -130,11 +133,11 @@ export const sessionPushes = {
   jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
   /** The consumer's next message is corrupt, and its repair has failed. Since 0.5.0. */
   deliveryCorrupt: [207, { consumerId: uint, partitionId: uint, offset: uint }],
-  /** Describes the leases of the consumer's next `deliver` frame. From feature level 6. */
+  /** Reports a new lease duration, or precedes a late `deliver` frame. From feature level 6. */
   leaseNotice: [208, {
     consumerId: uint,
     partitionId: uint,
-    /** The least time that one of them has left. */
+    /** The least time that a lease of the next frame has left. */
     leftMs: uint,
     /** The duration of the consumer's leases. May be absent if `leftMs` is 0. */
     "leaseMs?": uint,

@@ -78,6 +78,11 @@ class Rig {
     this.#clients.deliveries.leaseNotices.enable(this.#link);
   }
 
+  /** What an attach does for a client that assumes this lease duration. */
+  sendDuration(knownMs: number): void {
+    this.#clients.deliveries.leaseNotices.sendDuration(this.#link, consumer, knownMs);
+  }
+
   apply(command: Command, answer = () => {}): void {
     const index = ++this.#index;
     this.#machine.apply({ index, term: 1, timestampMs: this.nowMs }, command);
@@ -283,4 +288,18 @@ Deno.test("a lease notice precedes a first, a late and a shortened delivery, and
   rig.lateMs = 0;
   rig.apply({ kind: "attachConsumer", ...consumer, prefetch: 10, drain: false, leaseMs: 500 });
   assertEquals(noticesOfNext(), [{ ...notice, leftMs: 500, leaseMs: 500 }]);
+});
+
+Deno.test("an attach reports the queue's lease duration only to a client that has another", () => {
+  const rig = new Rig();
+  rig.apply({ kind: "raiseLevel", level: 6 });
+  rig.attach([]);
+  rig.sendDuration(500);
+  assertEquals(rig.notices, [], "a released client requests no notices");
+  rig.requestLeaseNotices();
+  rig.sendDuration(30_000);
+  assertEquals(rig.notices, []);
+  rig.sendDuration(500);
+  const notice = { kind: "leaseNotice", consumerId: 1, partitionId: 5 };
+  assertEquals(rig.notices, [{ ...notice, leftMs: 30_000, leaseMs: 30_000 }]);
 });

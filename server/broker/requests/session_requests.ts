@@ -141,8 +141,19 @@ function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void
 }
 
 function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
-  const { held: _, partitionCount: __, jobSettings: ___, leaseNotices: ____, ...command } = request;
-  proposeAttach(call, command, request, (done) => call.respondDone(done));
+  proposeAttach(call, commandOf(call, request), request, (done) => call.respondDone(done));
+}
+
+/** Removes the fields that are not for the log. */
+function commandOf<Request extends RequestOf<"attachConsumer" | "controlConsumer">>(
+  { shard }: ShardCall,
+  request: Request,
+): Omit<Request, "held" | "partitionCount" | "jobSettings" | "leaseNotices" | "followsQueue"> {
+  const { held: _, partitionCount: __, jobSettings: ___, leaseNotices, followsQueue, ...command } =
+    request;
+  // Without notices, a shorter lease would expire between the client's extensions.
+  const follows = followsQueue && leaseNotices && shard.clients.deliveries.leaseNotices.isAvailable;
+  return follows ? { ...command, leaseMs: 0 } : command;
 }
 
 function proposeAttach(
@@ -172,6 +183,7 @@ function proposeAttach(
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);
     if (leaseNotices === true) clients.deliveries.leaseNotices.enable(link);
+    clients.deliveries.leaseNotices.sendDuration(link, command, request.leaseMs);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);
     if (jobSettings !== undefined) clients.jobNotices.sendSettings(command, jobSettings);
@@ -200,8 +212,7 @@ function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">)
 
 function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
-  const { held: _, partitionCount: __, jobSettings: ___, leaseNotices: ____, ...rest } = request;
-  const { noIsolation, ...common } = rest;
+  const { noIsolation, ...common } = commandOf(call, request);
   // Older nodes do not know `noIsolation`.
   const command = noIsolation && hasFeature(shard.machine.level, "consumersWithoutIsolation")
     ? { ...common, noIsolation }

@@ -54,6 +54,9 @@ export class ShardClients {
   execute(effects: Effects): void {
     if (effects.loginsEnded.length > 0) this.checkLogins(effects.loginsEnded);
     for (const consumer of effects.jobSettingsChanged) this.jobNotices.sendSettings(consumer);
+    for (const consumer of effects.leaseChanged) {
+      this.deliveries.leaseNotices.sendDuration(this.bindings.link(consumer.sessionId), consumer);
+    }
     if (effects.jobsEnded.length > 0) this.jobWaiters.notify(effects.jobsEnded);
     this.jobNotices.delivering(effects.deliveries);
     if (effects.deliveries.count > 0) this.deliveries.add(effects.deliveries);

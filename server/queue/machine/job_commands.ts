@@ -165,9 +165,11 @@ export function announceJobSettings(
   before: QueueSettings,
 ): void {
   const now = jobSettingsOf(queueName, settings);
-  if (areSameJobSettings(now, jobSettingsOf(queueName, before))) return;
-  for (const { sessionId, consumerId, partitionId } of consumers) {
-    tables.effects.jobSettingsChanged.push({ sessionId, consumerId, partitionId });
+  const areSame = areSameJobSettings(now, jobSettingsOf(queueName, before));
+  for (const consumer of consumers) {
+    const { sessionId, consumerId, partitionId } = consumer;
+    if (!areSame) tables.effects.jobSettingsChanged.push({ sessionId, consumerId, partitionId });
+    if (settings.leaseMs !== before.leaseMs) tables.effects.leaseChanged.push(consumer);
   }
 }
 

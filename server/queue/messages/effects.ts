@@ -84,6 +84,8 @@ export interface Effects {
   readonly canceled: readonly CanceledDelivery[];
   /** Consumers of a queue whose `JobSettings` changed. Their clients are notified. */
   readonly jobSettingsChanged: readonly ConsumerRef[];
+  /** Consumers of a queue whose `leaseMs` changed. */
+  readonly leaseChanged: readonly ConsumerRef[];
   /**
    * Pairs of a partition id and the offset of a job that finished, or `ANY_JOB`. Only for queues
    * with job records.
@@ -123,6 +125,7 @@ export class EffectBuffer implements Effects {
   readonly unresponsive: Consumer[] = [];
   readonly canceled: CanceledDelivery[] = [];
   readonly jobSettingsChanged: ConsumerRef[] = [];
+  readonly leaseChanged: ConsumerRef[] = [];
   readonly jobsEnded: number[] = [];
   readonly available: number[] = [];
   readonly loginsEnded: RevokedLogins[] = [];
@@ -140,6 +143,7 @@ export class EffectBuffer implements Effects {
     if (this.unresponsive.length > 0) this.unresponsive.length = 0;
     if (this.canceled.length > 0) this.canceled.length = 0;
     if (this.jobSettingsChanged.length > 0) this.jobSettingsChanged.length = 0;
+    if (this.leaseChanged.length > 0) this.leaseChanged.length = 0;
     if (this.jobsEnded.length > 0) this.jobsEnded.length = 0;
     if (this.available.length > 0) this.available.length = 0;
     if (this.loginsEnded.length > 0) this.loginsEnded.length = 0;

@@ -344,6 +344,15 @@ export class PartitionView {
     return omitted.size === consumer.held ? [] : this.heldBy(consumer, omitted);
   }
 
+  /** The duration of a consumer's leases; `undefined` unless it follows the queue's setting. */
+  followedLease(
+    sessionId: number,
+    consumerId: number,
+  ): { holder: object; leaseMs: number } | undefined {
+    const holder = this.#find(sessionId, consumerId);
+    return holder?.leaseMs === 0 ? { holder, leaseMs: holder.lane!.leaseMs } : undefined;
+  }
+
   /** The current term of a delivery's lease; `undefined` if the lease has ended. */
   leaseTerm(
     offset: number,
