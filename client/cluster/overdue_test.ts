@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertGreater } from "@std/assert";
 import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import {
   DeliverBuilder,
@@ -152,4 +152,20 @@ Deno.test("an idle client leaves a frozen node that has lost any shard", async (
   assertEquals(server.connections[0]!.isClosed, true);
   server.isPaused = false;
   await client.close();
+});
+
+Deno.test("a session probes its new leader while the old connection stays open for a receive", async () => {
+  await using slow = await startSlowReceive();
+  const { server, servers, network: { clock } } = slow;
+  server.behavior.other = ({ request: { kind } }) =>
+    kind === "receive" || kind === "pingLeader" ? "silence" : undefined;
+  let probes = 0;
+  servers[1]!.behavior.other = ({ request }) => void (request.kind === "pingLeader" && probes++);
+  outcomeOf(slow.queueInShard1().consume({ leaseMs: 1_000 }).next());
+  await clock.advance(300);
+  slow.loseShard(1);
+  await clock.advance(3_000);
+  assertEquals(server.connections[0]!.isClosed, false);
+  assertEquals(servers[1]!.requestsOf("attachConsumer").length, 1);
+  assertGreater(probes, 1);
 });

@@ -134,7 +134,8 @@ export class Session {
    */
   contactMs = -Infinity;
   #probeIntervalMs = Infinity;
-  #isProbing = false;
+  /** The connection of the pending probe. One that the session has left may never respond. */
+  #probingOn: Connection | undefined;
   readonly #cluster: Cluster;
   readonly #producer: string | undefined;
   readonly #members = new Set<SessionMember>();
@@ -282,15 +283,18 @@ export class Session {
 
   /** A ping would not do: the connection's node answers it, ahead of deliveries that it relays. */
   probeIfDue(): void {
-    if (this.#probeIntervalMs === Infinity || this.#isProbing || !this.#connection) return;
+    const connection = this.#connection;
+    if (this.#probeIntervalMs === Infinity || !connection || connection === this.#probingOn) return;
     const sentMs = this.elapsed.now();
     if (sentMs - this.contactMs < this.#probeIntervalMs) return;
-    this.#isProbing = true;
+    this.#probingOn = connection;
     const answered = () => this.noteContact(this.shard, sentMs);
-    this.#connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
+    connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
       // From an older node, this is as good as a pong.
       if (hasCode(error, ErrorCode.unknownRequest)) answered();
-    }).finally(() => this.#isProbing = false);
+    }).finally(() => {
+      if (this.#probingOn === connection) this.#probingOn = undefined;
+    });
   }
 
   /**
