@@ -276,3 +276,39 @@ Deno.test("receive() releases the messages of a response that has outlasted thei
   assertEquals(rig.settles(), [[release, 1]]);
   assertEquals((await rig.queue.receive({ waitMs: 0, leaseMs: 1 })).length, 1);
 });
+
+Deno.test("a stopped consumer detaches when an extension finds its last lease lost", async () => {
+  await using rig = await start();
+  const consumer = rig.queue.consume({ leaseMs: 3_000 });
+  await runMicrotasks();
+  rig.deliver(1);
+  await consumer.next();
+  consumer.stop();
+  loseLeases(rig.server, [1]);
+  await rig.clock.advance(2_000);
+  assertEquals(rig.server.requestsOf("detachConsumer").length, 1);
+});
+
+Deno.test("messages that are checked again after validation keep their order", async () => {
+  await using rig = await start();
+  const validate = (value: unknown) => ({ value });
+  const schema: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };
+  const batches = rig.client.queue("orders", { schema }).consume().batches(10);
+  await runMicrotasks();
+  rig.deliver(1, 2);
+  rig.server.leaseLeftMs = 0;
+  rig.deliver(3);
+  await runMicrotasks();
+  const { settle } = rig.server.behavior;
+  rig.server.behavior.settle = () => "silence";
+  const offsets: number[] = [];
+  outcomeOf((async () => {
+    for await (const { deliveries } of batches) {
+      offsets.push(...deliveries.map((one) => one.offset));
+    }
+  })());
+  await rig.clock.advance(10);
+  rig.server.respond(rig.server.settles[0]!, settle(rig.server.settles[0]!));
+  await rig.clock.advance(100);
+  assertEquals(offsets, [1, 2, 3]);
+});

@@ -129,7 +129,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** Deliveries that left `held` while the cluster may still lease them, and so resend them. */
   #abandoned: LeasedOffsets | undefined;
   #canceled: CanceledDeliveries | undefined;
-  /** The deliveries that `claim()` has deferred, oldest first. */
+  /** The deliveries that `claim()` has deferred. */
   #deferred: Delivery[] | undefined;
   /** The deliveries whose leases are in doubt, and whose extensions are pending. */
   #verifying: Set<Delivery> | undefined;
@@ -251,6 +251,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const deferred = this.#deferred;
     if (deferred === undefined || this.#verifying!.size > 0 && !this.isClosed) return;
     this.#deferred = undefined;
+    // A delivery that is claimed again after its validation is deferred after later ones.
+    const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
+    deferred.sort((a, b) => (ranks.get(a.offset) ?? -1) - (ranks.get(b.offset) ?? -1));
     this.#events.restored?.(deferred);
   }
 
