@@ -149,11 +149,9 @@ export class PartitionReader {
   /** Takes the oldest buffered message. The caller must settle it, or call `putBack()`. */
   take(): Delivery | undefined {
     const delivery = this.#buffer.take();
-    if (delivery === undefined) {
-      // The buffer has also dropped any canceled messages.
-      this.#account(-this.#bufferedBytes);
-      this.takenCount = this.bufferedCount;
-    } else {
+    // The buffer has also dropped any canceled or deferred messages.
+    if (delivery === undefined) this.#emptyBuffer();
+    else {
       this.#account(-delivery.recordBytes);
       this.takenCount++;
       this.unsettled++;
@@ -239,7 +237,11 @@ export class PartitionReader {
   async #pause(): Promise<void> {
     const mayReceive = this.#share.stopped !== true || this.#isPulling;
     this.#share = { ...this.#share, prefetch: 0 };
-    for (let one = this.take(); one !== undefined; one = this.take()) this.putBack(one);
+    // Not `take()`: a return needs no proof of the lease, and waiting for one would miss the pause.
+    for (const one of this.#emptyBuffer()) {
+      if (one.isHeld) this.#unseen.push(one.offset, one.deliveryCount);
+      else one.giveUp();
+    }
     // Collect the messages in transit first, so that other consumers get them all in order.
     if (mayReceive) await this.#flush();
     while (this.#unseen.length > 0 && this.#error === undefined) {
@@ -296,10 +298,16 @@ export class PartitionReader {
 
   /** A pause does not wait for deferred deliveries, so it may have returned the others already. */
   #restored(deliveries: readonly Delivery[]): void {
-    for (const delivery of deliveries.filter(({ isHeld }) => isHeld)) {
-      if (this.#pausing === undefined) this.#received(delivery);
+    for (const delivery of [...deliveries, ...this.#emptyBuffer()]) {
+      if (this.#pausing === undefined && delivery.isHeld) this.#received(delivery);
       else delivery.giveUp();
     }
+  }
+
+  #emptyBuffer(): Delivery[] {
+    this.#account(-this.#bufferedBytes);
+    this.takenCount = this.bufferedCount;
+    return this.#buffer.empty();
   }
 
   #account(bytes: number): void {
@@ -325,9 +333,7 @@ export class PartitionReader {
     this.epoch++;
     this.unsettled = 0;
     this.#unseen = [];
-    this.#buffer.empty();
-    this.#account(-this.#bufferedBytes);
-    this.takenCount = this.bufferedCount;
+    this.#emptyBuffer();
     if (this.#closesWhenSettled) void this.close();
   }
 
