@@ -46,6 +46,11 @@ export class LeaseProofs {
     return Math.min(this.#leaseMs, this.#sessionTimeoutMs) / PROBES_PER_LEASE;
   }
 
+  /** How soon a lease must be extended, because an older cluster cannot renew a proof that has ended. */
+  get gapMsMax(): number {
+    return this.#isStrict ? Infinity : this.#sessionTimeoutMs;
+  }
+
   get #nowMs(): number {
     return this.#clock.now() + this.#shortenedMs;
   }

@@ -312,3 +312,15 @@ Deno.test("messages that are checked again after validation keep their order", a
   await rig.clock.advance(100);
   assertEquals(offsets, [1, 2, 3]);
 });
+
+Deno.test("a prefetched message with a long lease outlasts the session timeout on an older node", async () => {
+  await using rig = await start({ sessionTimeoutMs: 5_000 });
+  rig.server.leaseLeftMs = undefined;
+  const consumer = rig.queue.consume({ leaseMs: 300_000 });
+  await runMicrotasks();
+  rig.deliver(1);
+  await rig.clock.advance(12_000);
+  const offsets = await collect(consumer);
+  await rig.clock.advance(100);
+  assertEquals(offsets, [1]);
+});

@@ -36,9 +36,9 @@ export class LeaseRenewer {
     this.extendForMs = extendForMs;
   }
 
-  /** Runs a round if one is due, and returns the offsets of the leases to extend. */
-  due(nowMs: number, held: LeasedOffsets): number[] {
-    const intervalMs = this.leaseMs / 3;
+  /** Runs a round if one is due, and returns the offsets to extend; see `LeaseProofs.gapMsMax`. */
+  due(nowMs: number, held: LeasedOffsets, gapMsMax: number): number[] {
+    const intervalMs = Math.min(this.leaseMs, gapMsMax) / 3;
     if (nowMs < this.#lastMs + intervalMs || held.size === 0) return [];
     this.#lastMs = nowMs;
     const aged = new Map<number, LeaseAge>();

@@ -548,7 +548,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     if (this.#owner.state !== "open" && this.#owner.state !== "lingering") return;
     // Without a connection, extensions would only queue up and arrive too late.
     if (this.#attachment.session.connection === undefined) return;
-    const due = this.#options.renewer.due(nowMs, this.held);
+    const due = this.#options.renewer.due(nowMs, this.held, this.proofs.gapMsMax);
     if (due.length > 0) this.#releaseSurplus();
     for (const offset of due) {
       this.settleOffset(SettleOperation.extend, offset, this.held.get(offset)!, plainSettle);
