@@ -130,7 +130,8 @@ export async function runQueueWorker(
   }
   if (lost > 0) {
     stderr.line(
-      `flowmq: ${formatMany(lost, "message")} could not be settled and may be redelivered`,
+      `flowmq: ${formatMany(lost, "message")} could not be settled ` +
+        "and may be redelivered, unless already acked, purged or removed",
     );
   }
   if (writeFailure !== undefined) {
