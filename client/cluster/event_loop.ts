@@ -45,6 +45,9 @@ const SILENT_SWEEPS_MAX = clientLimits.stallMs / sweepIntervalMs;
 /** The limit of `LiveNode.responseMs`. A response that spans a suspend can take hours. */
 const RESPONSE_MS_MAX = 15_000;
 
+/** A sweep that is later than this indicates that the application blocks the event loop. */
+const BLOCKED_MS = 50;
+
 const MANY_CLIENTS = 20;
 
 const STARVED_PING_FACTOR = 4;
@@ -68,6 +71,10 @@ export class EventLoop {
   #dueMs = 0;
   /** How late the last sweep ran. */
   #lateMs = 0;
+  /** The time of the last sweep, on `elapsed`. */
+  #sweptMs = 0;
+  /** Set while no handler may start, until the event loop has turned. */
+  isYielding = false;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
@@ -86,12 +93,27 @@ export class EventLoop {
     return this.#sweeps.size >= MANY_CLIENTS;
   }
 
+  get wasBlocked(): boolean {
+    return this.#lateMs > BLOCKED_MS;
+  }
+
+  /** Sweeps at once if the sweep is overdue, as of the last reading of `elapsed`. */
+  mustYield(): boolean {
+    if (this.elapsed.lastMs - this.#sweptMs <= sweepIntervalMs + BLOCKED_MS) return this.isYielding;
+    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
+    this.#sweep();
+    return this.isYielding = true;
+  }
+
   /**
    * Calls `sweep` ten times per second, in the caller's async context. A timer per client would
    * cost more than the sweeps.
    */
   addSweep(sweep: Sweep): void {
-    if (this.#sweeps.size === 0) this.#dueMs = this.#clock.monotonic() + sweepIntervalMs;
+    if (this.#sweeps.size === 0) {
+      this.#dueMs = this.#clock.monotonic() + sweepIntervalMs;
+      this.#sweptMs = this.elapsed.now();
+    }
     // Do not rely on the shared timer yet: it is lost if an application's test has left a client
     // open and then removed its fake timers.
     this.#sweeps.set(sweep, this.#startTimer());
@@ -225,6 +247,8 @@ export class EventLoop {
   #sweep(): void {
     const nowMs = this.#clock.monotonic();
     this.#lateMs = nowMs - this.#dueMs;
+    this.#sweptMs = this.elapsed.now();
+    this.isYielding = false;
     for (const [address, node] of this.#liveNodes) {
       node.responseMs *= DECAY;
       node.lookups = 0;

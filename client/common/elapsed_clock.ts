@@ -40,6 +40,11 @@ export class ElapsedClock {
     return this.#ms = monotonicMs + this.#skippedMs;
   }
 
+  /** The last result of `now()`. */
+  get lastMs(): number {
+    return this.#ms;
+  }
+
   /** Reads the clock once for all of `task`, which must be brief and call no application code. */
   withOneReading(task: () => void): void {
     this.now();

@@ -94,6 +94,12 @@ export class LeaseProofs {
     return this.#isStrict || renewal.fromMs < untilMs ? "running" : "unknowable";
   }
 
+  /** Whether a confirmed extension was sent within the last `ms`. */
+  wasExtendedWithin(offset: number, ms: number): boolean {
+    const untilMs = this.#renewals?.get(offset)?.untilMs ?? -Infinity;
+    return untilMs >= this.#endOf(this.#clock.now() - ms, this.#leaseMs);
+  }
+
   /** A lease also ends with its session, whose timeout may have begun just after `sinceMs`. */
   #endOf(sinceMs: number, leftMs: number): number {
     return sinceMs + this.#shortenedMs + Math.min(leftMs, this.#sessionTimeoutMs) * CLOCK_RATE_MIN;

@@ -89,6 +89,47 @@ Deno.test("a worker starts no job whose lease ended while the previous handler b
   assertEquals(started, [1, 3]);
 });
 
+for (const api of ["work", "consume", "batches"] as const) {
+  Deno.test(`${api}() sends acks and extensions between handlers that block`, async () => {
+    await using rig = await start({}, 2);
+    const sentAtStart: number[][][] = [];
+    const handle = () => {
+      sentAtStart.push(rig.settles());
+      rig.block(1_000);
+    };
+    outcomeOf((async () => {
+      if (api === "work") return void await rig.queue.work(handle, { concurrency: 8 });
+      const consumer = rig.queue.consume();
+      for await (const one of api === "consume" ? consumer : consumer.batches(1)) {
+        handle();
+        outcomeOf<unknown>(one.ack());
+      }
+    })());
+    await runMicrotasks();
+    // The fake server would respond in the same turn, which no network does.
+    rig.server.behavior.settle = () => "silence";
+    rig.deliver(1, 2);
+    rig.server.deliver(rig.consumerId(1), 101, [{ offset: 7, body: "x" }]);
+    await rig.clock.advance(10);
+    const offsetsOf = (operation: number) =>
+      sentAtStart.map((sent) =>
+        sent.filter(([one]) => one === operation).flatMap(([, ...offsets]) => offsets)
+      );
+    assertEquals(offsetsOf(ack).map(({ length }) => length), [0, 1, 2]);
+    assertEquals([2, 7].filter((offset) => offsetsOf(extend)[1]!.includes(offset)), [2, 7]);
+  });
+}
+
+Deno.test("a consumer continues after a block even if no timer runs", async () => {
+  await using rig = await start();
+  const consumer = rig.queue.consume();
+  await runMicrotasks();
+  rig.deliver(1, 2);
+  await consumer.next();
+  rig.block(1_000);
+  assertEquals(await collect(consumer), [2]);
+});
+
 Deno.test("a batch omits a prefetched message whose lease has ended", async () => {
   await using rig = await start();
   const batches = rig.queue.consume().batches(10);

@@ -25,6 +25,7 @@ export class LeaseRenewer {
   leaseMs: number;
   readonly extendForMs: number;
   #lastMs = -Infinity;
+  #lastBlockedMs = -Infinity;
   /** The most recent messages that outlived `extendForMs`: offset to delivery count. */
   readonly #tooOld = new Map<number, number>();
   /** The messages seen by the last round. */
@@ -53,6 +54,15 @@ export class LeaseRenewer {
     }
     this.#aged = aged;
     return due;
+  }
+
+  /** Includes new messages, because the next round may be late too. Does not age them. */
+  dueAfterBlock(nowMs: number, held: LeasedOffsets, gapMsMax: number): number[] {
+    const intervalMs = Math.min(this.leaseMs, gapMsMax) / 3;
+    if (nowMs < this.#lastBlockedMs + intervalMs || held.size === 0) return [];
+    this.#lastBlockedMs = nowMs;
+    return Array.from(held, ([offset]) => offset)
+      .filter((offset) => (this.#aged.get(offset)?.ageMs ?? 0) + intervalMs < this.extendForMs);
   }
 
   /** Explains an expired lease, if it expired because the client stopped extending it. */

@@ -23,7 +23,9 @@ import {
   SettleStatus,
   visitDeliveries,
 } from "../../lib/wire/mod.ts";
+import type { TimerId } from "../../lib/runtime/runtime.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { EventLoop } from "../cluster/event_loop.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import {
   asFlowMQError,
@@ -133,6 +135,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   #deferred: Delivery[] | undefined;
   /** The deliveries whose leases are in doubt, and whose extensions are pending. */
   #verifying: Set<Delivery> | undefined;
+  readonly #eventLoop: EventLoop;
+  /** Set while deliveries are deferred until the event loop has turned. */
+  #yieldTimer: TimerId | undefined;
   #incarnation = 1;
   /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
   #preparing = 0;
@@ -152,6 +157,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.#options = options;
     this.#owner = owner;
     this.#events = events;
+    this.#eventLoop = EventLoop.of(core.runtime.clock);
     this.#prefetchPeak = options.share.prefetch;
     this.jobs = new ConsumerJobs(
       {
@@ -216,7 +222,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** See `Delivery.claim()`. */
   claim(delivery: Delivery, provenUntilMs: number): Claim {
     const proof = this.proofs.check(delivery.offset, provenUntilMs);
-    if (proof === "running" && this.#deferred === undefined) return "granted";
+    if (proof === "running" && this.#deferred === undefined) {
+      if (!this.#eventLoop.mustYield()) return "granted";
+      this.#yield(delivery);
+    }
     if (proof === "unknowable") {
       this.giveUp(delivery);
       return "lost";
@@ -225,6 +234,22 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     // A delivery with a proof waits too, because it must not overtake an earlier one.
     (this.#deferred ??= []).push(delivery);
     return "deferred";
+  }
+
+  /** Lets the client send its acks and extensions before the next handler can block. */
+  #yield({ offset, deliveryCount }: Delivery): void {
+    this.#yieldTimer ??= this.core.runtime.clock.setTimeout(() => this.#endYield(), 0);
+    // A response ends the wait too, because fake timers may never run.
+    if (this.settler.isBusy) return;
+    this.settleOffset(SettleOperation.extend, offset, deliveryCount, plainSettle);
+  }
+
+  #endYield(): void {
+    if (this.#yieldTimer === undefined) return;
+    this.core.runtime.clock.clearTimeout(this.#yieldTimer);
+    this.#yieldTimer = undefined;
+    this.#eventLoop.isYielding = false;
+    this.restore();
   }
 
   /** See `Delivery.verify()`. */
@@ -246,10 +271,11 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     }, answered);
   }
 
-  /** Hands the deferred deliveries back, unless an extension is still pending for them. */
+  /** Hands the deferred deliveries back, unless they still wait for an extension or a turn. */
   restore(): void {
     const deferred = this.#deferred;
-    if (deferred === undefined || this.#verifying!.size > 0 && !this.isClosed) return;
+    const isWaiting = this.#yieldTimer !== undefined || (this.#verifying?.size ?? 0) > 0;
+    if (deferred === undefined || isWaiting && !this.isClosed) return;
     this.#deferred = undefined;
     // A delivery that is claimed again after its validation is deferred after later ones.
     const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
@@ -548,7 +574,13 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     if (this.#owner.state !== "open" && this.#owner.state !== "lingering") return;
     // Without a connection, extensions would only queue up and arrive too late.
     if (this.#attachment.session.connection === undefined) return;
-    const due = this.#options.renewer.due(nowMs, this.held, this.proofs.gapMsMax);
+    const { renewer } = this.#options;
+    let due = renewer.due(nowMs, this.held, this.proofs.gapMsMax);
+    if (this.#eventLoop.wasBlocked) {
+      const early = renewer.dueAfterBlock(nowMs, this.held, this.proofs.gapMsMax)
+        .filter((offset) => !this.proofs.wasExtendedWithin(offset, clientLimits.sweepIntervalMs));
+      due = [...new Set([...due, ...early])];
+    }
     if (due.length > 0) this.#releaseSurplus();
     for (const offset of due) {
       this.settleOffset(SettleOperation.extend, offset, this.held.get(offset)!, plainSettle);
@@ -590,6 +622,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     batch.complete(this.partition, settled, (...delivery) => renewer.expiryReason(...delivery));
     this.#owner.closeIfLingeringDone();
     this.#afterSettle();
+    this.#endYield();
     if (this.isIdle) this.#events.idle?.();
   }
 
