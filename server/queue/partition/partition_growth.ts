@@ -142,11 +142,11 @@ export class PartitionGrowth {
    */
   awaitOnly(from: number, hashes: readonly number[]): void {
     if (!this.isNew) return;
-    const reported = new Set(hashes);
+    const reported = new LargeSet(hashes);
     this.#awaited.set(from, (this.#awaited.get(from) ?? hashes).filter((one) => reported.has(one)));
     const { messages, identity } = this.#partition;
     if (this.#awaited.size !== identity.growingFrom) return;
-    messages.hold(true, new Set([...this.#awaited.values()].flat()));
+    messages.hold(true, new LargeSet([...this.#awaited.values()].flat()));
   }
 
   /**
