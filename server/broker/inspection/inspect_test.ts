@@ -22,7 +22,7 @@ function shardWith(consumers: number): Shard {
   }
   const rates = { published: 0, delivered: 0, acked: 0, windowMs: 0 };
   const bindings = { link: () => ({ name: "10.0.0.1:50000" }) };
-  const waits = { receivers: () => 0 };
+  const waits = { receivers: () => 0, pollingWorkers: () => 0 };
   return {
     machine,
     clients: { bindings, longPolls: waits },

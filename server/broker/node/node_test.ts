@@ -243,6 +243,8 @@ Deno.test("a disk failure during shutdown is reported", async () => {
   const { files } = runtime;
   let isFailing = false;
   const failingFiles: FileSystem = Object.assign(Object.create(files), {
+    // It uses a private member, which an inheriting object lacks.
+    freeBytes: files.freeBytes.bind(files),
     open(path: string, options: OpenOptions) {
       const file = files.open(path, options);
       const sync = file.syncData.bind(file);

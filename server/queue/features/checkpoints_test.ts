@@ -33,6 +33,7 @@ Deno.test("an expired lease saves no checkpoint, and an ack deletes it", () => {
   shard.pass(LEASE_MS);
   assertEquals([save(0, 30), storedBytes()], [1, 20]);
   shard.pass(1_000);
+  shard.attach(sessionId);
   const { deliveryCount } = shard.machine.partition(1)!.leases(sessionId, 1)[0]!;
   shard.settle(sessionId, [0], { deliveryCounts: [deliveryCount] });
   assertEquals(shard.machine.partition(1)!.checkpoints, undefined);

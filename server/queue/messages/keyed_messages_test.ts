@@ -205,6 +205,12 @@ Deno.test("order key: the next message is delivered however the previous one end
   bench.settle(consumer, nack, "a2");
   assertEquals(bench.dispatch(), "a3", "a2 has expired");
   bench.pass(1_000);
+  // A consumer whose lease has expired gets no message until it shows that it is alive.
+  bench.partition.lifecycle.settle(
+    consumer,
+    { operation: nack, offsets: [2], deliveryCounts: [1] },
+    bench.nowMs,
+  );
   assertEquals(bench.dispatch(), "a4", "the lease of a3 has ended, and it is dead");
   bench.partition.lifecycle.remove(4);
   bench.settle(consumer, ack, "a4");
