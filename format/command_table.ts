@@ -603,6 +603,8 @@ export const COMMANDS = {
        * feature level 6.
        */
       awaitedKeys: "texts?",
+      /** With `awaitedKeys`: only these keys still have a message with `unique` there. */
+      uniqueKeys: "texts?",
     },
   },
   /** End the deduplication windows of some keys within `forMs`. Unknown keys are ignored. */
@@ -879,6 +881,20 @@ export const COMMANDS = {
       shard: "uint?",
       /** The next offset of a deleted partition. Needs the feature `uniqueIds`. */
       endOffset: "uint?",
+    },
+  },
+  /** All new partitions have applied an old partition's `uniqueKeys` (`inheritTexts`). Idempotent. */
+  reportUniqueKeys: {
+    code: 211,
+    from: ["node"],
+    level: FEATURES.awaitedKeys,
+    fields: {
+      queueName: "text",
+      partitionId: "uint",
+      /** The partition's queue revision, which detects a late report about an earlier growth. */
+      revision: "uint",
+      /** The `fnv1a` hashes of the keys. */
+      hashes: "uints",
     },
   },
   /** A partition arrived in its target shard. Idempotent. */

@@ -364,8 +364,13 @@ export interface QueueSnapshot extends QueueInfo {
   readonly isLeased?: boolean;
 }
 
+/** The key hashes that each old partition of a growing queue has reported. */
+export type KeyReports = readonly (readonly [from: number, hashes: readonly number[]])[];
+
 /** The progress of adding partitions to a queue. */
 export interface GrowthSnapshot {
+  /** By partition id: the hashes in `reportUniqueKeys`. From feature level 6. */
+  readonly uniqueKeys?: KeyReports;
   /** Partitions that are being created, and are not visible to clients yet. */
   readonly added: readonly PartitionInfo[];
   /** Ids of the partitions that may still have messages from before the growth, ascending. */
@@ -505,7 +510,9 @@ export interface PartitionPart extends PartitionIdentity {
    * While its queue grows: the old partitions that have drained, except for the keys with these
    * hashes. From feature level 6.
    */
-  readonly awaitedKeys?: readonly (readonly [from: number, hashes: readonly number[]])[];
+  readonly awaitedKeys?: KeyReports;
+  /** Like `awaitedKeys`, for the only keys that still have a message with `unique` there. */
+  readonly uniqueKeys?: KeyReports;
   /** The number of consecutive deliveries that skipped an older message. */
   readonly passedOver?: number;
   /** The most recently expired range of messages: its expiry time and first offset. */

@@ -29,6 +29,11 @@ export interface QueueInfo {
   /** While partitions are being added: the previous partition count. */
   readonly growingFrom?: number;
   /**
+   * While partitions are being added: the `fnv1a` hashes of the only keys for which the new ones may
+   * reject a message with `unique`. If it is absent, they may reject every key.
+   */
+  readonly heldKeyHashes?: readonly number[];
+  /**
    * While the queue is being restored from a backup: the id of the restore. The state is `creating`
    * until it ends.
    */

@@ -3,7 +3,7 @@
  *
  * New partitions reject messages with `unique` until the old ones are drained, because those may
  * contain duplicates. Such messages wait here, along with later messages that have the same keys.
- * All others are sent.
+ * All others are sent. Once the queue's info lists the held keys, `unique` waits only for those.
  *
  * Most queues finish growing within a second. During that time, every message for a partition waits
  * behind its buffered messages, which preserves the call order in each partition.
@@ -11,7 +11,7 @@
  * @module
  */
 
-import { PublishArena } from "../../lib/wire/mod.ts";
+import { fnv1a, PublishArena } from "../../lib/wire/mod.ts";
 import type { Completion } from "./completions.ts";
 import type { Group, MessageRouting, Unsent } from "./redistribution.ts";
 
@@ -37,6 +37,8 @@ export class GrowthBuffer {
   readonly #partitions = new Set<number>();
   readonly #partitioningKeys = new Set<string>();
   #isStrictOrder = true;
+  /** The hashes of the only partitioning keys whose messages with `unique` must wait, if known. */
+  #held: ReadonlySet<number> | undefined;
 
   /** @param nowMs The monotonic time. */
   constructor(
@@ -69,6 +71,14 @@ export class GrowthBuffer {
     return true;
   }
 
+  /** Adopts the queue's `heldKeyHashes`, which only shrink. Returns whether that released a key. */
+  holdOnly(hashes: readonly number[] | undefined): boolean {
+    const held = hashes && new Set(hashes);
+    if (held === undefined || held.size >= (this.#held?.size ?? Infinity)) return false;
+    this.#held = held;
+    return true;
+  }
+
   /** Whether a message for this partition may have to wait. */
   concerns({ place, isUnique }: MessageRouting, partition = Infinity): boolean {
     return partition >= this.from && (isUnique || place !== undefined && !this.isEmpty);
@@ -78,7 +88,8 @@ export class GrowthBuffer {
     if (partition < this.from) return false;
     return this.#isStrictOrder && this.#partitions.has(partition) ||
       messages.some(({ place, isUnique }) =>
-        isUnique || place !== undefined && this.#partitioningKeys.has(place)
+        isUnique && (this.#held?.has(fnv1a(place!)) ?? true) ||
+        place !== undefined && this.#partitioningKeys.has(place)
       );
   }
 

@@ -709,6 +709,7 @@ export class Publisher implements ProducerEvents, ClientPart {
         this.#growthBuffer = undefined;
         return this.#distribute(buffer.take());
       }
+      if (isAwaited() && buffer.holdOnly(info?.heldKeyHashes)) this.#distribute(buffer.take());
       await sleep(clock, backoff.next(), closed).catch(() => {});
     }
     buffer.isAwaited = false;

@@ -1,8 +1,8 @@
 /** Adding partitions while keys have a cooldown. */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { partitionOfKey } from "../../lib/wire/mod.ts";
-import type { Queue } from "../../mod.ts";
+import { FlowMQError, type Queue } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -64,4 +64,53 @@ Deno.test("new partitions hold back only the keys that a cooldown keeps in the o
   assertEquals(await take(queue, 0), []);
   await queue.liftCooldowns();
   assertEquals(await take(queue, 1), [`${empty} v2`]);
+});
+
+Deno.test("a publish with unique waits only for a paused key that has such a message", async () => {
+  await using cluster = await TestCluster.start(3, { shards: 3 });
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { order: "key", partitions: 2, orderedDebounce: true });
+  const queue = client.queue("jobs");
+  const moved = KEYS.filter((key) => partitionOfKey(key, 6) >= 2);
+  const [held, plain, free] = moved as [string, string, string];
+  for (const key of [held, plain]) await queue.cooldown({ key, forMs: HOUR_MS });
+  await queue.publish("held", { key: held, unique: "held" });
+  await queue.publish("plain 1", { key: plain });
+  await queue.publish("free 1", { key: free, unique: "free" });
+  await client.editQueue("jobs", { partitions: 6 });
+  await until("it is growing", async () => (await queue.info()).growingFrom === 2);
+  const assertWaits = (key: string, unique: string) =>
+    assertRejects(
+      () => queue.publish("duplicate", { key, unique, timeoutMs: 300 }),
+      FlowMQError,
+      "adding partitions",
+    );
+
+  // A publish for a key that has yet to drain waits, and is sent once it has.
+  await until("the client knows of the growth", async () => {
+    const probe = await queue.publish("probe", { key: free, delayMs: 10 * HOUR_MS });
+    return probe.partition >= 2;
+  });
+  await assertWaits(free, "free");
+  const waiting = queue.publish("free 2", { key: free, unique: "free", delayMs: 10 * HOUR_MS });
+  assertEquals(await take(queue, 1), ["free 1"]);
+  const original = await waiting;
+  await queue.publish("plain 2", { key: plain, unique: "plain" });
+  await assertWaits(held, "held");
+
+  await cluster.stopNode(await cluster.leader());
+  await using later = await cluster.connect(await cluster.leader());
+  const again = later.queue("jobs");
+  assertEquals((await again.publish("duplicate", { key: free, unique: "free" })).id, original.id);
+  await again.publish("debounced", { key: free, unique: "burst", debounceMs: HOUR_MS });
+  await again.publish("free 3", { key: free });
+  assertEquals(await take(queue, 2), ["debounced", "free 3"]);
+  await assertWaits(held, "held");
+
+  await queue.liftCooldowns({ key: plain });
+  assertEquals(await take(queue, 2), ["plain 1", "plain 2"]);
+  await queue.liftCooldowns();
+  assertEquals(await take(queue, 1), ["held"]);
+  await until("it has grown", async () => (await queue.info()).growingFrom === undefined);
+  assertEquals(await take(queue, 0), []);
 });

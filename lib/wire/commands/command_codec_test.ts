@@ -313,6 +313,13 @@ const commands: EncodableCommand[] = [
   { kind: "finishMembers", partitionId: 6, ticket: "ab:a/0/7", cancels: true },
   { kind: "batchAnnounced", partitionId: 6, offset: 7 },
   { kind: "dropFinishedBatches", partitionId: 6, records: 7 },
+  {
+    kind: "reportUniqueKeys",
+    queueName: "jobs",
+    partitionId: 6,
+    revision: 7,
+    hashes: [0, 2 ** 32 - 1],
+  },
   { kind: "startRedrive", partitionId: 6, id: "a1" },
   {
     kind: "startRedrive",

@@ -135,6 +135,7 @@ const queue: Reader<QueueInfo> = record({
   state: word("creating", "ready", "deleting"),
   "topic?": topic,
   "growingFrom?": uint,
+  "heldKeyHashes?": [uint],
   "restoration?": text,
   "owner?": uint,
 });

@@ -46,6 +46,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
   ...all(CONTINUES, "finishMembers", "batchAnnounced", "createPartition", "updatePartition"),
   ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
+  ...all(CONTINUES, "reportUniqueKeys"),
   // Moves and restores check their own space. A closed partition serves nothing until it has moved.
   ...all(PACKED, "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
   ...all(PACKED, "arriveCheckpoint"),

@@ -23,7 +23,7 @@ import {
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
-import { partitionOfHash, partitionOfKey } from "../../../lib/wire/mod.ts";
+import { fnv1a, partitionOfHash, partitionOfKey } from "../../../lib/wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Slices } from "../common/slices.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";
@@ -43,6 +43,8 @@ interface Task {
 interface UndrainedKeys {
   readonly identity: PartitionIdentity;
   readonly keys: readonly string[];
+  /** The only keys that still have a message with `unique` there, if they are known. */
+  readonly uniqueKeys: readonly string[] | undefined;
 }
 
 /** The shortest interval between two polls. */
@@ -157,18 +159,20 @@ export class GrowthReconciler extends Reconciler<Task> {
     // The old partitions have the whole rate limit, so keys in the new ones would exceed it.
     if (!hasFeature(machine.level, "awaitedKeys") || identity.settings.ratePerSecond > 0) return [];
     const keys = machine.partition(identity.id)?.undrainedKeys();
+    const uniqueKeys = keys && machine.partition(identity.id)?.uniqueKeys();
     const last = this.#undrained.get(identity.id);
     const isReported = last?.identity.growingFrom === identity.growingFrom &&
-      last?.keys.length === keys?.length;
-    return !keys || isReported ? [] : [{ partitionId: identity.id, undrained: { identity, keys } }];
+      last?.keys.length === keys?.length && last?.uniqueKeys?.length === uniqueKeys?.length;
+    return !keys || isReported
+      ? []
+      : [{ partitionId: identity.id, undrained: { identity, keys, uniqueKeys } }];
   }
 
   async #reportUndrained(undrained: UndrainedKeys): Promise<void> {
-    const { identity, keys } = undrained;
-    const byPartition = Map.groupBy(
-      keys,
-      (key) => partitionOfKey(key, identity.settings.partitions),
-    );
+    const { identity, keys, uniqueKeys } = undrained;
+    const homeOf = (key: string) => partitionOfKey(key, identity.settings.partitions);
+    const byPartition = Map.groupBy(keys, homeOf);
+    const uniqueByPartition = uniqueKeys && Map.groupBy(uniqueKeys, homeOf);
     await Promise.all(
       (await this.#newPartitionsOf(identity)).map(({ id, number, shard }) =>
         this.host.client.submit(shard, {
@@ -179,9 +183,16 @@ export class GrowthReconciler extends Reconciler<Task> {
           isLast: false,
           texts: columnsOf([]),
           awaitedKeys: byPartition.get(number) ?? [],
+          ...uniqueByPartition && { uniqueKeys: uniqueByPartition.get(number) ?? [] },
         })
       ),
     );
+    if (uniqueKeys !== undefined) {
+      // Clients learn of it only now, so that no new partition rejects what they then send.
+      const { queueName, id: partitionId, revision } = identity;
+      const report = { queueName, partitionId, revision, hashes: uniqueKeys.map(fnv1a) };
+      await this.host.client.submit(0, { kind: "reportUniqueKeys", ...report });
+    }
     this.#undrained.set(identity.id, undrained);
   }
 

@@ -22,6 +22,8 @@ interface QueueModel {
   draining: number[];
   /** The revision that made all partitions visible. */
   grownAt: number;
+  /** The reports of the current growth. */
+  reports?: CommandOf<"reportUniqueKeys">[];
 }
 
 interface CatalogShard {
@@ -281,7 +283,7 @@ export class CatalogModel {
     if (queue === undefined) return refused("queueNotFound");
     if (queue.info.state === "deleting") return { kind: "ok" };
     if (queue.info.settings.deletionProtection) return refused("queueProtected");
-    const { growingFrom: _, ...info } = queue.info;
+    const { growingFrom: _, heldKeyHashes: __, ...info } = queue.info;
     const partitions = [...info.partitions, ...queue.added]
       .map(({ isCancelled: _, ...partition }) => partition);
     const settings = { ...info.settings, partitions: partitions.length };
@@ -376,12 +378,26 @@ export class CatalogModel {
     });
   }
 
+  reportUniqueKeys(report: CommandOf<"reportUniqueKeys">): void {
+    const queue = this.#find(report.queueName);
+    if (queue === undefined || report.revision < queue.grownAt) return;
+    const old = queue.info.partitions.slice(0, queue.info.growingFrom ?? 0);
+    if (!old.some(({ id }) => id === report.partitionId)) return;
+    queue.reports!.push(report);
+    const bySender = [...Map.groupBy(queue.reports!, ({ partitionId }) => partitionId).values()];
+    if (bySender.length < old.length) return;
+    const heldKeyHashes = bySender.flatMap((all) =>
+      all[0]!.hashes.filter((hash) => all.every(({ hashes }) => hashes.includes(hash)))
+    );
+    queue.info = { ...queue.info, heldKeyHashes };
+  }
+
   #drained(partitionId: number, revision: number): void {
     const queue = this.queues.find(({ draining }) => draining.includes(partitionId));
     if (queue === undefined || revision < queue.grownAt) return;
     queue.draining = queue.draining.filter((id) => id !== partitionId);
     if (queue.draining.length > 0) return;
-    const { growingFrom: _, ...info } = queue.info;
+    const { growingFrom: _, heldKeyHashes: __, ...info } = queue.info;
     queue.info = info;
     revise(queue, {});
   }
@@ -406,6 +422,7 @@ function exposePartitions(queue: QueueModel): void {
   queue.added = [];
   queue.draining = old.map(({ id }) => id);
   queue.grownAt = queue.info.revision + 1;
+  queue.reports = [];
   revise(queue, {
     partitions,
     settings: { ...settings, partitions: partitions.length },

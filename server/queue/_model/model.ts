@@ -485,6 +485,10 @@ export class Model implements ModelShard {
         return this.catalog.policies.delete(command.name);
       case "deleteQueue":
         return this.catalog.delete(command);
+      case "reportUniqueKeys":
+        if (this.level < 6) return refused("overloaded");
+        this.catalog.reportUniqueKeys(command);
+        return { kind: "ok" };
       case "partitionDone":
         this.catalog.done(command);
         return { kind: "ok" };
@@ -618,8 +622,11 @@ export class Model implements ModelShard {
         return refused("queueGrown");
       }
       const asked = Array.from({ length: count }, (_, at) => details?.at(at) ?? {});
-      const mustWait = ({ unique, uniqueForMs }: MessageDetails) =>
-        unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
+      const mustWait = ({ key, unique, uniqueForMs }: MessageDetails) =>
+        unique !== undefined &&
+        (uniqueForMs === undefined
+          ? partition.holdsUnique(key ?? unique)
+          : !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
       if (command.failsWhenFull) reply = partition.storeWhatFits(meta, command, asked);
       else if (partition.lacksCapacityFor(asked, command.batchMembers)) return refused("queueFull");

@@ -111,6 +111,8 @@ export class PartitionModel {
    */
   #drainTo: number | undefined;
   readonly #awaitedKeys = new Map<number, readonly string[]>();
+  /** Every report of the keys that have a message with `unique` in an old partition. */
+  #uniqueReports: { from: number; keys: readonly string[] }[] = [];
 
   constructor(command: CommandOf<"createPartition">, shard: ModelShard, isTopic = false) {
     const { partitionId, queueName, partitionNumber, settings } = command;
@@ -571,6 +573,7 @@ export class PartitionModel {
     const { from, awaitedKeys } = command;
     if (!this.isHolding) return;
     if (awaitedKeys === undefined) return this.#texts.inherit(command);
+    if (command.uniqueKeys) this.#uniqueReports.push({ from, keys: command.uniqueKeys });
     const reports = this.#awaitedKeys;
     reports.set(
       from,
@@ -578,6 +581,13 @@ export class PartitionModel {
     );
     if (reports.size !== this.growingFrom) return;
     this.keys.setAwaited(this.messages, [...reports.values()].flat());
+  }
+
+  /** Whether an old partition has yet to rule out a message with `unique` for a partitioning key. */
+  holdsUnique(key: string): boolean {
+    const bySender = [...Map.groupBy(this.#uniqueReports, ({ from }) => from).values()];
+    return bySender.length !== this.growingFrom ||
+      bySender.some((reports) => reports.every(({ keys }) => keys.includes(key)));
   }
 
   /** Whether a message waits for older messages of its key in other partitions. */
@@ -872,6 +882,7 @@ export class PartitionModel {
       this.#drainTo = isOld ? this.messages.length : undefined;
       this.#texts.inheritedFrom = [];
       this.#awaitedKeys.clear();
+      this.#uniqueReports = [];
       this.keys.setAwaited(this.messages, undefined);
     }
     const { consumers, settings: before } = this;

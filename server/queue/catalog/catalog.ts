@@ -597,7 +597,7 @@ export class Catalog {
     if (queue.info.state === "deleting") return;
     this.#owned.remove(queue);
     this.#restorations.removeStaged(queue);
-    const { growingFrom: _, restoration: __, ...info } = queue.info;
+    const { growingFrom: _, restoration: __, heldKeyHashes: ___, ...info } = queue.info;
     // Whether or not its move completes, a partition must be removed from both shards.
     const known = info.partitions.map(({ isCancelled: _, ...partition }) => partition);
     const partitions = [...known, ...queue.growth?.added ?? NONE];
@@ -671,6 +671,16 @@ export class Catalog {
    */
   markDrained(partitionId: number, revision: number): void {
     this.#growing.markDrained(partitionId, revision);
+  }
+
+  /** See {@linkcode GrowingQueues.reportUniqueKeys}. */
+  reportUniqueKeys(report: CommandOf<"reportUniqueKeys">): Reply {
+    const queue = this.#queues.get(report.queueName);
+    if (queue === undefined) return OK;
+    this.#growing.reportUniqueKeys(queue, report);
+    // The sorted list must get the new info. The partitions need no revision for it.
+    this.#change(queue, {});
+    return OK;
   }
 
   /** The next ids to assign. */

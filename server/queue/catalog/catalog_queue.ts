@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { KeyReports } from "../../../format/machine_snapshot.ts";
 import type { PartitionAction } from "../../../format/commands.ts";
 import { extrasOf, type PartitionExtras } from "./extras.ts";
 import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
@@ -31,6 +32,8 @@ export interface Growth {
   readonly draining: Set<number>;
   /** The revision that added the new partitions to the info; 0 until then. */
   readonly revision: number;
+  /** By partition id: the hashes of the only keys that still have a message with `unique` there. */
+  readonly uniqueKeys?: KeyReports;
 }
 
 /** Counts the partitions of a queue, including those that are being created. */

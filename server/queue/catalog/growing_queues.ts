@@ -13,7 +13,7 @@
  */
 
 import { type CatalogQueue, type Growth, totalPartitionCount } from "./catalog_queue.ts";
-import type { PartitionAction } from "../../../format/commands.ts";
+import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import type { QueueSnapshot } from "../../../format/machine_snapshot.ts";
@@ -35,6 +35,17 @@ export interface GrowthHost {
 }
 
 const NONE: readonly never[] = [];
+
+/** Every lookup carries `heldKeyHashes`, so a longer list is omitted. */
+const HELD_KEYS_MAX = 1_000;
+
+/** Lists the held keys in the queue's info, once every old partition has reported its own. */
+function listHeldKeys(queue: CatalogQueue): void {
+  const reports = queue.growth?.uniqueKeys;
+  if (reports === undefined || reports.length !== queue.info.growingFrom) return;
+  const heldKeyHashes = reports.flatMap(([, hashes]) => hashes);
+  if (heldKeyHashes.length <= HELD_KEYS_MAX) queue.info = { ...queue.info, heldKeyHashes };
+}
 
 /** The queues to which partitions are being added. */
 export class GrowingQueues {
@@ -108,9 +119,28 @@ export class GrowingQueues {
     this.#draining.delete(partitionId);
     if (queue.growth.draining.size > 0) return;
     queue.growth = undefined;
-    const { growingFrom: _, ...info } = queue.info;
+    const { growingFrom: _, heldKeyHashes: __, ...info } = queue.info;
     queue.info = info;
     this.#host.revise(queue, {});
+  }
+
+  /**
+   * Records the only keys for which an old partition makes the new ones reject `unique`. The new
+   * partitions have already applied the report, so a client never sends a message too early.
+   */
+  reportUniqueKeys(queue: CatalogQueue, report: CommandOf<"reportUniqueKeys">): void {
+    const { growth, info: { partitions, growingFrom = 0 } } = queue;
+    const { partitionId, revision, hashes } = report;
+    if (growth === undefined || revision < growth.revision) return;
+    if (!partitions.slice(0, growingFrom).some(({ id }) => id === partitionId)) return;
+    const reports = new Map(growth.uniqueKeys);
+    const reported = new Set(hashes);
+    reports.set(
+      partitionId,
+      (reports.get(partitionId) ?? hashes).filter((one) => reported.has(one)),
+    );
+    queue.growth = { ...growth, uniqueKeys: [...reports] };
+    listHeldKeys(queue);
   }
 
   /** Ends the growth of a queue that is deleted. */
@@ -123,6 +153,7 @@ export class GrowingQueues {
   restore(queue: CatalogQueue, saved: NonNullable<QueueSnapshot["growth"]>): void {
     queue.growth = { ...saved, draining: new Set(saved.draining) };
     for (const id of saved.draining) this.#draining.set(id, queue);
+    listHeldKeys(queue);
   }
 
   /** Checks the queues against the list of partitions that are being drained. */

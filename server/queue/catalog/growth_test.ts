@@ -5,6 +5,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { MessageDetails, PublishCommand } from "../../../format/commands.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
@@ -244,4 +245,40 @@ Deno.test("consumers of the old partitions are notified", () => {
   ]);
   bench.end();
   assertEquals(bench.machine.effects.queuesGrown, []);
+});
+
+Deno.test("the catalog lists held keys from the last old partition's report to the end of the growth", () => {
+  const shard = new TestShard();
+  const queue = { name: "jobs", shardCount: 1 };
+  const done = (partitionId: number, action: "create" | "drain") =>
+    shard.apply({ kind: "partitionDone", partitionId, action, revision: 1 });
+  const held = () => {
+    shard.restart();
+    return shard.machine.catalog!.find("jobs")!.heldKeyHashes;
+  };
+  const heldAfter = (partitionId: number, hashes: number[], revision = 1) => {
+    shard.apply({ kind: "reportUniqueKeys", queueName: "jobs", partitionId, revision, hashes });
+    return held();
+  };
+  shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  shard.apply({
+    kind: "createQueue",
+    ...queue,
+    settings: { partitions: 2 },
+    acceptExisting: false,
+  });
+  for (const id of [1, 2]) done(id, "create");
+  shard.apply({ kind: "editQueue", ...queue, settings: { partitions: 3 } });
+  done(3, "create");
+  done(2, "drain");
+  assertEquals(heldAfter(1, [7, 8]), undefined);
+  // These are from an earlier growth, and from a new partition.
+  assertEquals(heldAfter(2, [], 0), undefined);
+  assertEquals(heldAfter(3, []), undefined);
+  assertEquals(heldAfter(2, []), [7, 8]);
+  assertEquals(heldAfter(1, [7]), [7]);
+  assertEquals(heldAfter(1, [7, 8]), [7]);
+  done(1, "drain");
+  assertEquals(held(), undefined);
+  assertEquals(heldAfter(1, []), undefined);
 });

@@ -64,11 +64,12 @@ function growingShard(partitionNumber: number) {
   let [sequence, revision] = [0, 0];
   return {
     shard,
-    publish(...all: MessageDetails[]): void {
+    publish(...all: MessageDetails[]): boolean {
       const details = { hasOptions: true, at: (at: number) => all[at]! };
       const batch = { baseSequence: sequence, count: all.length, bytes: all.length, details };
-      shard.apply({ kind: "publish", ...target, ...batch });
+      if (shard.apply({ kind: "publish", ...target, ...batch }).kind === "refused") return false;
       sequence += all.length;
+      return true;
     },
     grow(growth: { growingFrom?: number }): void {
       const update = { revision: ++revision, settings, paused: false, ...growth };
@@ -144,4 +145,37 @@ Deno.test("an old partition lists its paused keys only when no other key has ord
   assertEquals(undrained({ key: "b" }), undefined);
   assertEquals(undrained({}), undefined);
   assertEquals(undrained({ key: "b", unique: "b", debounceMs: 500 }), undefined);
+});
+
+Deno.test("a new partition admits unique for a key that every old one has ruled out, through restarts", () => {
+  const { shard, publish, grow } = growingShard(2);
+  grow({ growingFrom: 2 });
+  const admittedAfter = (from: number, keys: { uniqueKeys?: string[] }) => {
+    const report = { from, atMs: 0, isLast: false, texts: columnsOf([]), awaitedKeys: [] };
+    shard.apply({ kind: "inheritTexts", partitionId: 1, ...report, ...keys });
+    shard.restart();
+    return ["a", "b", "c"].filter((key) => publish({ key, unique: "text" }));
+  };
+  assertEquals(admittedAfter(0, { uniqueKeys: ["a", "b"] }), []);
+  assertEquals(admittedAfter(1, {}), []);
+  assertEquals(admittedAfter(1, { uniqueKeys: [] }), ["c"]);
+  assertEquals(admittedAfter(0, { uniqueKeys: ["a"] }), ["b", "c"]);
+  assertEquals(admittedAfter(0, { uniqueKeys: ["a", "b"] }), ["b", "c"]);
+  assertEquals(publish({ unique: "a" }), false);
+  assertEquals(publish({ key: "c", unique: "c" }, { key: "a", unique: "x" }), false);
+});
+
+Deno.test("an old partition lists the keys with unique, also of delayed messages, if all are paused", () => {
+  const uniqueKeys = (other: MessageDetails) => {
+    const { shard, publish, grow } = growingShard(0);
+    shard.apply(set(1_000, "a"));
+    publish({ key: "a" }, other);
+    grow({ growingFrom: 2 });
+    publish({ key: "later", unique: "later" });
+    return shard.machine.partition(1)!.uniqueKeys();
+  };
+  assertEquals(uniqueKeys({ key: "b", delayMs: 500 }), []);
+  assertEquals(uniqueKeys({ key: "a", unique: "u", delayMs: 500 }), ["a"]);
+  assertEquals(uniqueKeys({ key: "b", unique: "u", delayMs: 500 }), undefined);
+  assertEquals(uniqueKeys({ unique: "u", delayMs: 500 }), undefined);
 });

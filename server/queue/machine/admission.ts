@@ -12,7 +12,7 @@ import type { PublishCommand, PublishDetails } from "../../../format/commands.ts
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { MessageKeys } from "../../../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
-import { withScopedKeys } from "../messages/member_keys.ts";
+import { type ScopedDetails, withScopedKeys } from "../messages/member_keys.ts";
 import { topicNameOf } from "../../../format/topic.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { type Duplicate, refused, type Reply } from "../../../format/replies.ts";
@@ -184,26 +184,26 @@ function growthRejection(
   }
   if (!growth?.isNew) return undefined;
   const what = `Queue "${queueName}" is adding partitions: messages with a deduplication`;
-  if (usesDeduplication(command, false)) {
+  const isHeld = ({ key, unscopedUnique, unique, uniqueForMs }: ScopedDetails) =>
+    uniqueForMs === undefined && growth.holdsUnique(key ?? unscopedUnique ?? unique!);
+  if (hasUnique(command, isHeld)) {
     const until = "earlier messages have drained";
     return refused("queueGrowing", `${what} key must wait until ${until}`);
   }
-  if (growth.hasAllWindows || !usesDeduplication(command, true)) return undefined;
+  const hasWindow = ({ uniqueForMs }: ScopedDetails) => uniqueForMs !== undefined;
+  if (growth.hasAllWindows || !hasUnique(command, hasWindow)) return undefined;
   return refused("queueGrowing", `${what} window must wait until existing windows are copied`);
 }
 
-/**
- * Whether any message has a deduplication key with a window (if `withWindow`), or one without a
- * window (otherwise).
- */
-function usesDeduplication(
+/** Whether any message has a deduplication key, and matches. */
+function hasUnique(
   { count, details }: Pick<PendingPublish, "count" | "details">,
-  withWindow: boolean,
+  matches: (message: ScopedDetails) => boolean,
 ): boolean {
   if (details === undefined || !details.hasOptions) return false;
   for (let position = 0; position < count; position++) {
-    const { unique, uniqueForMs } = details.at(position);
-    if (unique !== undefined && (uniqueForMs !== undefined) === withWindow) return true;
+    const message = details.at(position);
+    if (message.unique !== undefined && matches(message)) return true;
   }
   return false;
 }

@@ -999,6 +999,9 @@ export class ShardMachine {
         return tables.catalog?.cancelMove(command.name) ?? notCatalog(this.shard);
       case "deleteQueue":
         return tables.catalog?.delete(command.name, command) ?? notCatalog(this.shard);
+      case "reportUniqueKeys":
+        if (!hasFeature(tables.level, "awaitedKeys")) return tables.notUpgraded();
+        return tables.catalog?.reportUniqueKeys(command) ?? notCatalog(this.shard);
       case "partitionDone":
         if (tables.catalog === undefined) return notCatalog(this.shard);
         if (command.action === "drain") {

@@ -551,13 +551,31 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
 Deno.test("ShardMachine.apply() matches the reference model with awaited keys", () => {
   const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
   const report = (from: number) =>
-    fc.subarray(["a", "b", "c"]).map((awaitedKeys) => {
+    fc.record({
+      awaitedKeys: fc.subarray(["a", "b", "c"]),
+      uniqueKeys: fc.subarray(["a", "b", "u"]),
+    }, { requiredKeys: ["awaitedKeys"] }).map((keys) => {
       const empty = { atMs: 0, isLast: false, texts: columnsOf([]) };
-      return stepOf({ kind: "inheritTexts", partitionId: 3, from, awaitedKeys, ...empty });
+      return stepOf({ kind: "inheritTexts", partitionId: 3, from, ...keys, ...empty });
     });
   const upgrade = fc.constant(stepOf({ kind: "raiseLevel", level: FEATURE_LEVEL }));
   const steps = fc.oneof({ weight: 20, arbitrary: step }, report(0), report(1), cooldownStep);
   compare(settings, steps, Math.ceil(RUNS / 10), fc.tuple(upgrade, report(0)));
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with held keys in the catalog", () => {
+  const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
+  const growth: Command[] = [
+    { kind: "raiseLevel", level: FEATURE_LEVEL },
+    { kind: "editQueue", name: "a", settings: { partitions: 3 }, shardCount: 2 },
+    { kind: "partitionDone", partitionId: 3, action: "create" },
+  ];
+  const report = fc.record({
+    partitionId: fc.constantFrom(1, 2, 3),
+    revision: fc.constantFrom(0, 1, 5),
+    hashes: fc.subarray([7, 8, 9]),
+  }).map((fields) => stepOf({ kind: "reportUniqueKeys", queueName: "a", ...fields }));
+  compare(settings, fc.oneof(step, report), Math.ceil(RUNS / 20), fc.constant(growth.map(stepOf)));
 });
 
 Deno.test("ShardMachine.apply() matches the reference model with purges of many jobs", () => {

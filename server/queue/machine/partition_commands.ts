@@ -379,7 +379,11 @@ export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTex
   const texts = entriesOf(command.texts).map((one) => ({ ...one, endsMs: one.endsMs + laterMs }));
   if (command.awaitedKeys === undefined) partition.growth?.inherit(from, texts, isLast, isHashed);
   else if (!hasFeature(tables.level, "awaitedKeys")) return tables.notUpgraded();
-  else partition.growth?.awaitOnly(from, command.awaitedKeys.map(hashKey));
+  else {partition.growth?.awaitOnly(
+      from,
+      command.awaitedKeys.map(hashKey),
+      command.uniqueKeys?.map(hashKey),
+    );}
   tables.touch(partition);
   return OK;
 }

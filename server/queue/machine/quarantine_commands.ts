@@ -106,7 +106,7 @@ function emptied(tables: ShardTables, partition: Partition, hasDamage: boolean):
     .stats();
   const header = partition.view().capture().next().value as PartitionPart;
   const { bytesPublished, redelivered, delivered = 0, skipped, gaps } = header;
-  const { drainTo, inheritedFrom, awaitedKeys } = header;
+  const { drainTo, inheritedFrom, awaitedKeys, uniqueKeys } = header;
   const endings = { purged: purged + ready + delayed + leased, dead, expired, dropped, repeated };
   return tables.restorePartition({
     kind: "partition",
@@ -119,5 +119,6 @@ function emptied(tables: ShardTables, partition: Partition, hasDamage: boolean):
     ...(drainTo !== undefined && { drainTo }),
     ...(inheritedFrom !== undefined && { inheritedFrom }),
     ...(awaitedKeys !== undefined && { awaitedKeys }),
+    ...(uniqueKeys !== undefined && { uniqueKeys }),
   });
 }

@@ -201,6 +201,16 @@ export class Deduplicator {
   }
 
   /**
+   * Whether every live message below an offset that owns a deduplication key passes a test. That
+   * includes a key that has ended at delivery, because a release can put it back in effect.
+   */
+  everyOwnerBelow(end: number, passes: (offset: number) => boolean): boolean {
+    return !this.#liveKeys?.some((one) =>
+      one.offset < end && this.#isLive(one) && !passes(one.offset)
+    );
+  }
+
+  /**
    * Drops the deduplication keys that have no window. Called when the partition has no live
    * messages.
    */

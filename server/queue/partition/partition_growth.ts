@@ -24,7 +24,7 @@ import { hashKey } from "../structures/key_hash.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The growth fields of the partition's snapshot header. */
-type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom" | "awaitedKeys">;
+type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom" | "awaitedKeys" | "uniqueKeys">;
 
 /** One check of `isDrained` scans at most this many delayed messages. */
 const SCAN_COUNT_MAX = 4_096;
@@ -51,6 +51,10 @@ export class PartitionGrowth {
   #exemptBelow = 0;
   /** In a new partition, by old partition: the hashes of the keys that have yet to drain there. */
   readonly #awaited = new LargeMap<number, readonly number[]>();
+  /** Likewise, the hashes of the keys that still have a message with `unique` there. */
+  readonly #unique = new LargeMap<number, readonly number[]>();
+  /** All hashes in `#unique`, once every old partition has reported. */
+  #heldUnique: ReadonlySet<number> | undefined;
   /** The progress of `undrainedKeys`, and the paused keys that it found. Not replicated. */
   #scannedBelow = 0;
   readonly #pausedKeys = new LargeSet<string>();
@@ -126,6 +130,20 @@ export class PartitionGrowth {
   }
 
   /**
+   * In an old partition for which `undrainedKeys` returns a list: the keys of its earlier messages
+   * with `unique`, if all of them have a cooldown. Unlike that list, this one covers delayed messages.
+   */
+  uniqueKeys(): string[] | undefined {
+    const { features } = this.#partition;
+    const keys = new Set<string>();
+    const isComplete = features.get(DEDUPLICATION)?.everyOwnerBelow(this.#drainTo!, (offset) => {
+      const key = features.get(COOLDOWNS)?.keyOf(offset);
+      return key !== undefined && keys.add(key).size <= AWAITED_KEYS_MAX;
+    });
+    return isComplete === false ? undefined : [...keys];
+  }
+
+  /**
    * Whether a message has no position in its key's order. It has one if it is delayed only by the
    * queue's default delay, or by an ordered debounce.
    */
@@ -140,13 +158,30 @@ export class PartitionGrowth {
    * Records that an old partition has drained except for some keys. Reports can arrive out of
    * order, but a drained key stays drained, so only the keys in all of them are awaited.
    */
-  awaitOnly(from: number, hashes: readonly number[]): void {
+  awaitOnly(from: number, hashes: readonly number[], uniqueHashes?: readonly number[]): void {
     if (!this.isNew) return;
+    const awaited = this.#narrow(this.#awaited, from, hashes);
+    if (awaited !== undefined) this.#partition.messages.hold(true, awaited);
+    if (uniqueHashes !== undefined) {
+      this.#heldUnique = this.#narrow(this.#unique, from, uniqueHashes);
+    }
+  }
+
+  /** Adds a report, and returns the hashes of all old partitions once each has reported. */
+  #narrow(
+    reports: LargeMap<number, readonly number[]>,
+    from: number,
+    hashes: readonly number[],
+  ): Set<number> | undefined {
     const reported = new LargeSet(hashes);
-    this.#awaited.set(from, (this.#awaited.get(from) ?? hashes).filter((one) => reported.has(one)));
-    const { messages, identity } = this.#partition;
-    if (this.#awaited.size !== identity.growingFrom) return;
-    messages.hold(true, new LargeSet([...this.#awaited.values()].flat()));
+    reports.set(from, (reports.get(from) ?? hashes).filter((one) => reported.has(one)));
+    if (reports.size !== this.#partition.identity.growingFrom) return undefined;
+    return new LargeSet([...reports.values()].flat());
+  }
+
+  /** In a new partition: whether an old one may have a message with `unique` for a partitioning key. */
+  holdsUnique(key: string): boolean {
+    return this.#heldUnique?.has(hashKey(key)) ?? true;
   }
 
   /**
@@ -175,13 +210,18 @@ export class PartitionGrowth {
       ...(this.#drainTo === undefined ? {} : { drainTo: this.#drainTo }),
       ...(from.size === 0 ? {} : { inheritedFrom: Uint32Array.from(from) }),
       ...(this.#awaited.size === 0 ? {} : { awaitedKeys: [...this.#awaited] }),
+      ...(this.#unique.size === 0 ? {} : { uniqueKeys: [...this.#unique] }),
     };
   }
 
-  restore({ drainTo, inheritedFrom = new Uint32Array(), awaitedKeys = [] }: GrowthPart): void {
+  restore(part: GrowthPart): void {
+    const { drainTo, inheritedFrom = new Uint32Array(), awaitedKeys = [], uniqueKeys = [] } = part;
     this.#drainTo = drainTo;
     for (const number of inheritedFrom) this.#inheritedFrom.add(number);
     for (const [from, hashes] of awaitedKeys) this.awaitOnly(from, hashes);
+    for (const [from, hashes] of uniqueKeys) {
+      this.#heldUnique = this.#narrow(this.#unique, from, hashes);
+    }
   }
 
   checkInvariants(): void {

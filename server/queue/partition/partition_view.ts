@@ -69,7 +69,11 @@ interface VisiblePartition {
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
   readonly growth:
-    | { readonly isScanning: boolean; undrainedKeys(): string[] | undefined }
+    | {
+      readonly isScanning: boolean;
+      undrainedKeys(): string[] | undefined;
+      uniqueKeys(): string[] | undefined;
+    }
     | undefined;
   readonly dispatcher: {
     readonly rate: { readonly freeAtMs: number; readonly restsUntilMs: number };
@@ -123,6 +127,11 @@ export class PartitionView {
   /** See `PartitionGrowth.undrainedKeys()`. */
   undrainedKeys(): string[] | undefined {
     return this.#partition.growth?.undrainedKeys();
+  }
+
+  /** See `PartitionGrowth.uniqueKeys()`. */
+  uniqueKeys(): string[] | undefined {
+    return this.#partition.growth?.uniqueKeys();
   }
 
   /** Whether a batch can be added without exceeding a size limit. */

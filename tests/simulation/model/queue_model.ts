@@ -581,6 +581,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "editQueue":
       case "deleteQueue":
       case "partitionDone":
+      case "reportUniqueKeys":
       case "setPolicy":
       case "deletePolicy":
       case "setUser":
