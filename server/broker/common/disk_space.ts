@@ -60,10 +60,13 @@ const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 /** While the disk fills, peers are notified when the free space has changed by this fraction. */
 const ANNOUNCE_FRACTION = 1 / 32;
 
-/** The ballast is this fraction of the floor. It has four steps, and the last is kept for a start. */
+/** The ballast is this fraction of the floor. */
 const BALLAST_FRACTION = 1 / 4;
 
-/** The ballast does not grow for this long after a start, or after it has failed to grow. */
+/** This fraction of the ballast is the working space for a purge and the roll that follows it. */
+const WORKING_FRACTION = 1 / 16;
+
+/** The ballast does not grow for this long after a start, a release, or a failure to grow. */
 const BALLAST_PAUSE_MS = 1_000;
 
 /** The disk space that the next snapshots need. */
@@ -83,6 +86,8 @@ export interface DiskSpaceHost {
   readonly hasBallast?: boolean;
   /** Set for the one thread that resizes it. */
   readonly ballast?: Ballast | undefined;
+  /** Publishes how often this thread has lacked space, and returns the sum of all threads. */
+  shortages(own: number): number;
   /** How many bytes the shards have yet to write. */
   unwrittenBytes(): number;
   /** The size of the logs of all shards, on all threads. */
@@ -120,6 +125,9 @@ export class DiskSpace {
   /** The full size of the ballast. */
   readonly #ballastBytes: number;
   #ballastGrowsAtMs: number;
+  /** How often this thread has lacked space, and the sum of all threads at the last check. */
+  #shortages = 0;
+  #allShortages = 0;
 
   constructor(host: DiskSpaceHost) {
     this.#host = host;
@@ -251,19 +259,29 @@ export class DiskSpace {
     this.#host.changed();
   }
 
+  /** Releases only what is needed now, because the program that fills the disk may take the rest. */
   #resizeBallast(): void {
-    const { ballast, clock, reserveBytes } = this.#host;
-    if (ballast === undefined || this.#ballastBytes === 0 || this.#isClosed) return;
+    const { ballast, clock } = this.#host;
+    if (this.#ballastBytes === 0 || this.#isClosed) return;
+    const { claimedBytes, blockedBytes } = this.#snapshots;
+    const neededBytes = claimedBytes + blockedBytes;
+    const workingBytes = WORKING_FRACTION * this.#ballastBytes;
+    // The roll after a snapshot needs space too, and is skipped without it.
+    if (claimedBytes > 0 && this.#freeBytes < workingBytes / 2) this.#shortages++;
+    const shortages = this.#host.shortages(this.#shortages);
+    const hasLacked = shortages !== this.#allShortages;
+    this.#allShortages = shortages;
+    if (ballast === undefined) return;
     const [nowMs, before] = [clock.monotonic(), ballast.bytes];
-    const leftBytes = this.#freeBytes - this.#snapshots.reservedBytes;
-    const stepBytes = BALLAST_FRACTION * this.#ballastBytes;
-    let bytes = before;
-    // Release late and in steps, because the program that fills the disk may still be writing.
-    if (leftBytes < BALLAST_FRACTION * stepBytes || nowMs < this.#lowUntilMs) {
-      bytes = Math.max(before - stepBytes, Math.min(before, stepBytes));
-    } else if (leftBytes >= diskFloor(reserveBytes)) bytes = this.#ballastBytes;
-    else if (leftBytes >= this.#ballastBytes) bytes = Math.max(before, stepBytes);
+    const totalBytes = before + this.#freeBytes;
+    // Snapshots that do not fit anyway must leave space for the purges that shrink them.
+    const leastBytes = neededBytes > totalBytes ? Math.min(before, this.#ballastBytes / 2) : 0;
+    let bytes = Math.min(this.#ballastBytes, totalBytes - neededBytes - workingBytes);
+    bytes = Math.max(bytes, blockedBytes > 0 ? leastBytes : before);
+    // A quota, or a large write, fails in spite of free space.
+    if (hasLacked) bytes = Math.max(0, Math.min(bytes, before - workingBytes));
     if (bytes > before && nowMs < this.#ballastGrowsAtMs) return;
+    if (bytes < before) this.#ballastGrowsAtMs = nowMs + BALLAST_PAUSE_MS;
     try {
       ballast.resize(Math.floor(bytes));
     } catch {
@@ -291,6 +309,7 @@ export class DiskSpace {
   readonly whenFull = (error: DiskFullError): Promise<void> => {
     if (this.#isClosed) return Promise.reject(error);
     this.#lowUntilMs = this.#host.clock.monotonic() + WRITE_FAILURE_MS;
+    this.#shortages++;
     if (!this.#isFull) {
       this.#isFull = true;
       this.#host.log.error("The disk is full: writes are paused until space is freed", {

@@ -13,6 +13,8 @@ function watch(freeBytes: number, reservedBytes = 0, hasBallast = false) {
   const line = (message: string) => void lines.push(message);
   const log = { debug: line, info: line, warn: line, error: line };
   let changes = 0;
+  const snapshots = { reservedBytes, claimedBytes: 0, blockedBytes: 0 };
+  const otherThreads = { shortages: 0 };
   const space = new DiskSpace({
     files: disk,
     path: "data",
@@ -22,13 +24,14 @@ function watch(freeBytes: number, reservedBytes = 0, hasBallast = false) {
     unwrittenBytes: () => 400,
     tenantBytes: () => 0,
     logBytes: () => 0,
-    snapshots: () => ({ reservedBytes, claimedBytes: 0, blockedBytes: 0 }),
+    snapshots: () => snapshots,
+    shortages: (own) => own + otherThreads.shortages,
     roomChanged: () => {},
     clock,
     log,
     changed: () => changes++,
   });
-  return { disk, diskClock, clock, space, lines, changes: () => changes };
+  return { disk, diskClock, clock, space, lines, snapshots, otherThreads, changes: () => changes };
 }
 
 const full = new DiskFullError("write", "data/x", undefined);
@@ -152,10 +155,9 @@ async function withBallast() {
   return { ...rig, open, directory, sizeWith };
 }
 
-Deno.test("the ballast is released when another program fills the disk, and returns with the space", async () => {
+Deno.test("the ballast is kept while nothing needs space, and counts toward the reserve", async () => {
   const { space, sizeWith } = await withBallast();
-  assertEquals([sizeWith(250), sizeWith(0), space.freeBytes], [4_000, 3_000, 1_000]);
-  assertEquals([sizeWith(15_999), sizeWith(16_000)], [3_000, 4_000]);
+  assertEquals([0, 0, 0].map(sizeWith), [4_000, 4_000, 4_000]);
   assertEquals([sizeWith(80_000), space.isLow, sizeWith(60_000), space.isLow], [
     4_000,
     false,
@@ -164,17 +166,57 @@ Deno.test("the ballast is released when another program fills the disk, and retu
   ]);
 });
 
-Deno.test("the ballast is released when a quota rejects a write", async () => {
-  const { space, sizeWith } = await withBallast();
+Deno.test("a blocked snapshot gets what it needs from the ballast, down to the last byte", async () => {
+  const { space, snapshots, sizeWith } = await withBallast();
+  snapshots.blockedBytes = 750;
+  assertEquals([sizeWith(0), space.freeBytes], [3_000, 1_000]);
+  assertEquals([0, 0, 0].map(sizeWith), [2_000, 1_000, 0]);
+});
+
+Deno.test("a snapshot that cannot fit leaves half of the ballast", async () => {
+  const { snapshots, sizeWith } = await withBallast();
+  snapshots.blockedBytes = 5_000;
+  assertEquals([0, 0].map(sizeWith), [2_000, 2_000]);
+});
+
+Deno.test("a snapshot that barely fits gets space for the roll after it", async () => {
+  const { snapshots, sizeWith } = await withBallast();
+  snapshots.claimedBytes = 10;
+  assertEquals([20, 270].map(sizeWith), [3_750, 3_750]);
+});
+
+Deno.test("each failed write on any thread releases a sixteenth of the ballast, also under a quota", async () => {
+  const { space, otherThreads, sizeWith } = await withBallast();
   const waiting = space.whenFull(full);
-  assertEquals(sizeWith(1_000_000), 3_000);
+  assertEquals([1_000_000, 1_000_000].map(sizeWith), [3_750, 3_750]);
+  otherThreads.shortages++;
+  assertEquals([0, 0].map(sizeWith), [3_500, 3_500]);
   space.close();
   await assertRejects(() => waiting);
 });
 
-Deno.test("a node starts on a full disk, even if another program took the released ballast too", async () => {
+Deno.test("the ballast takes free space back once the need has passed", async () => {
+  const { clock, snapshots, sizeWith } = await withBallast();
+  snapshots.blockedBytes = 2_750;
+  assertEquals(sizeWith(0), 1_000);
+  snapshots.blockedBytes = 0;
+  assertEquals(sizeWith(2_900), 1_000);
+  await clock.advance(1_000);
+  assertEquals(sizeWith(2_900), 3_650);
+});
+
+Deno.test("a node that starts on a nearly full disk takes the free space into its ballast", async () => {
+  const { disk, diskClock, clock, space } = watch(1_000_000, 0, true);
+  await diskClock.run(DataDirectory.open(disk, "data", { nodeId: 1, random: () => 0 }));
+  disk.capacityBytes = disk.usedBytes + 3_700;
+  await clock.advance(1_000);
+  space.check();
+  assertEquals([disk.readFile("data/disk-ballast").length, space.freeBytes], [3_450, 250]);
+});
+
+Deno.test("a node starts on a disk that another program has filled", async () => {
   const { diskClock, open, directory, sizeWith } = await withBallast();
-  assertEquals([0, 0, 0, 0].map(sizeWith), [3_000, 2_000, 1_000, 1_000]);
+  sizeWith(0);
   directory.close();
   const restarted = await open();
   await diskClock.run(restarted.setShards(1));

@@ -13,6 +13,7 @@ export const SLOTS = {
   blockedBytes: POLICIES_MAX + 2,
   loadedShards: POLICIES_MAX + 3,
   level: POLICIES_MAX + 4,
+  shortages: POLICIES_MAX + 5,
 } as const;
 
 /** A thread has a counter for its total, and then one for each tenant and slot. */

@@ -165,6 +165,7 @@ export class NodeThread {
       reserveBytes: config.diskReserveBytes ?? DISK_RESERVE_BYTES,
       hasBallast: config.hasBallast ?? false,
       ballast: thread === 0 ? new Ballast(runtime.files, config.dataDirectory, random) : undefined,
+      shortages: (own) => sumOverThreads(host.logCounters, thread, own, SLOTS.shortages),
       unwrittenBytes: () => this.runner.unwrittenBytes,
       logBytes: () => {
         let bytes = 0;
