@@ -6,8 +6,16 @@
 
 import { formatBytes } from "./sizes.ts";
 
+/** A purge frees space only after a snapshot and a roll of the log, which need this much. */
+export const PURGE_BYTES_MIN = 64 * 1024;
+
 export function blockedSnapshotCause(nodeId: number, bytes: number, freeBytes: number): string {
   return `Node ${nodeId} cannot compact its log: a snapshot needs ${formatBytes(bytes)}, and ` +
-    `${formatBytes(freeBytes)} are free. Free space on its disk, or shrink the snapshot by ` +
-    "purging the queues that use the most memory";
+    `${formatBytes(freeBytes)} are free. ${blockedSnapshotFix(freeBytes)}`;
+}
+
+export function blockedSnapshotFix(freeBytes: number): string {
+  return freeBytes < PURGE_BYTES_MIN
+    ? "Free space on its disk"
+    : "Free space on its disk, or shrink the snapshot by purging the queues that use the most memory";
 }

@@ -11,6 +11,7 @@ import type { NodeId } from "../../../raft/mod.ts";
 import { ENLARGE_DISKS, isMajorOwner, retentionAdvice } from "../../../lib/text/memory_use.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import { formatBytes } from "../../../lib/text/sizes.ts";
+import { PURGE_BYTES_MIN } from "../../../lib/text/snapshots.ts";
 import { canQuotaHelp, limitOf, type Usage } from "../common/shares.ts";
 
 type Sentences = Pick<Verdict, "problem" | "fix">;
@@ -140,14 +141,18 @@ export function describeFloor(node: NodeId, freeBytes: number): Sentences {
   return {
     problem: `The disk of node ${node} is nearly full: its last ${formatBytes(freeBytes)} ` +
       "are kept for requests that free space",
-    fix: `Purge or delete queues, or enlarge the disk. ${STILL_CONSUMED}`,
+    fix: freeBytes < PURGE_BYTES_MIN
+      ? "Free space on the disk"
+      : `Purge or delete queues, or enlarge the disk. ${STILL_CONSUMED}`,
   };
 }
 
 export function describeLastSpace(node: NodeId, freeBytes: number): Sentences {
   return {
     problem: `${describeFloor(node, freeBytes).problem}, and this one must wait for compaction`,
-    fix: "Retry with backoff. Otherwise purge or delete queues, or enlarge the disk",
+    fix: `Retry with backoff. Otherwise ${
+      freeBytes < PURGE_BYTES_MIN ? "free space on" : "purge or delete queues, or enlarge"
+    } the disk`,
   };
 }
 

@@ -1,5 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { excessVerdict } from "./wording.ts";
+import { describeFloor, describeLastSpace, excessVerdict } from "./wording.ts";
+import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 
 /** The advice for a tenant whose only queue keeps `own` of 1,000 bytes. */
 function fixFor(own: number, reserved: number): string {
@@ -14,6 +15,18 @@ function fixFor(own: number, reserved: number): string {
     node: 1,
   }).fix;
 }
+
+Deno.test("a disk without space for compaction gets no advice to purge", () => {
+  const advice = (freeBytes: number) => [
+    describeFloor(1, freeBytes).fix,
+    describeLastSpace(1, freeBytes).fix,
+    blockedSnapshotCause(1, 1 << 20, freeBytes),
+  ];
+  for (const text of advice(0)) {
+    assertEquals([/free space on/i.test(text), /purg/i.test(text)], [true, false]);
+  }
+  for (const text of advice(256 << 10)) assertEquals(/purg/i.test(text), true);
+});
 
 Deno.test("a tenant that has filled the disks is advised a smaller reserve, and no quota", () => {
   assertStringIncludes(fixFor(940, 0), "lower --disk-reserve-bytes");

@@ -61,6 +61,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import { afterSends, soon } from "../../../lib/runtime/soon.ts";
 import { asError } from "../../../lib/runtime/thrown.ts";
+import { blockedSnapshotFix } from "../../../lib/text/snapshots.ts";
 import { AccessGate } from "../clients/access_gate.ts";
 import { ClusterFacts } from "./cluster_facts.ts";
 import { CommitDelay } from "./commit_delay.ts";
@@ -220,8 +221,8 @@ export class Shard implements RunningShard {
       rewritten: (done) => observer?.rewritten?.(this, done),
       blocked: () =>
         host.log.error(
-          "A snapshot does not fit on the disk, so the log cannot be compacted. Free space on the " +
-            "disk, or purge the queues that use the most memory",
+          "A snapshot does not fit on the disk, so the node cannot compact its log. " +
+            blockedSnapshotFix(host.disk.freeBytes),
           { shard: id, snapshotBytes: space.bytes, freeBytes: host.disk.freeBytes },
         ),
       failed: fail,
