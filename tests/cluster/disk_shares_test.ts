@@ -411,6 +411,26 @@ Deno.test("a consumer's ack waits until its result fits, even after extendForMs"
   assertEquals((await client.job(delivery.id)).attempts, 1);
 });
 
+Deno.test("a rejected result gets advice to keep fewer results only if they take the space", async () => {
+  const started = await startWithFullDisk();
+  await using cluster = started.cluster;
+  await using client = started.client;
+  const queue = client.queue("jobs");
+  const ackNext = async (answer: string) => {
+    const { leaseId } = (await queue.receive({ leaseMs: 600_000 }))[0]!;
+    await queue.settle([{ leaseId, operation: "ack", answer }]);
+  };
+  const { message } = await assertRejects(() => ackNext(RESULT), FlowMQError, "Free disk space");
+  assert(!/result-?ttl|max-?results/i.test(message), message);
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 8 * MIB;
+  await cluster.advance(500);
+  await queue.publishBatch(Array(200).fill({ body: "a" }));
+  const fill = async () => {
+    for (;;) await ackNext(RESULT.repeat(6)).then(() => cluster.advance(100));
+  };
+  await assertRejects(fill, FlowMQError, "--max-results");
+});
+
 Deno.test("each rejected ack extends a sessionless lease, so that its job runs once", async () => {
   const started = await startWithFullDisk();
   await using cluster = started.cluster;

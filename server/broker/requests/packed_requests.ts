@@ -241,7 +241,8 @@ function rejectResults(
     ...refusal,
     problem:
       `The disks cannot store the results of queue "${partition.identity.queueName}". ${refusal.problem}`,
-    fix: "Free disk space, or lower its resultTtlMs or maxResults",
+    // A share's advice, like the list of the largest queues, names results if they take the space.
+    fix: refusal.owner.kind === "node" ? "Free disk space" : refusal.fix,
   });
   return true;
 }
