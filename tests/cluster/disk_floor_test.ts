@@ -67,6 +67,7 @@ async function extendBesideLargeLog(
   client: Client,
   node: number,
   logBytes: number,
+  { requests, pauseMs } = { requests: 4, pauseMs: 500 },
 ): Promise<number> {
   // The log ends with a segment that is mostly live.
   for (let bytes = 0; bytes < logBytes; bytes += MIB / 2) {
@@ -87,8 +88,9 @@ async function extendBesideLargeLog(
   };
   const extensions = jobs.map(({ leaseId }) => ({ leaseId, operation: "extend" } as const));
   while (writtenBytes < 3 * RESERVE_BYTES) {
-    await cluster.advanceDuring(Promise.all([1, 2, 3, 4].map(() => queue.settle(extensions))));
-    await cluster.advance(500);
+    const burst = Array.from({ length: requests }, () => queue.settle(extensions));
+    await cluster.advanceDuring(Promise.all(burst));
+    await cluster.advance(pauseMs);
   }
   return lowestBytes;
 }
@@ -106,7 +108,10 @@ Deno.test("it does so on a follower with a smaller disk that is needed for the q
   const [small, stopped] = [1, 2, 3].filter((id) => id !== leader);
   await cluster.stopNode(stopped!);
   await using client = await cluster.connect(leader);
-  const lowestBytes = await extendBesideLargeLog(cluster, client, small!, 20 * RESERVE_BYTES);
+  // A segment that gets entries during a snapshot is freed only by the next one. Each pause outlasts
+  // the snapshot interval, so that the result does not depend on how often that happens.
+  const pace = { requests: 20, pauseMs: 2_500 };
+  const lowestBytes = await extendBesideLargeLog(cluster, client, small!, 20 * RESERVE_BYTES, pace);
   assert(lowestBytes >= hardDiskFloor(RESERVE_BYTES), `${lowestBytes}`);
 });
 
