@@ -180,3 +180,12 @@ export function openEmpty(files: FileSystem, path: string): FileHandle {
 function isPermissionError(error: unknown): boolean {
   return errorCode(error) === "EACCES" || (error as Error).name === "NotCapable";
 }
+
+/** Returns `Infinity` if the query fails. If the disk has failed, the next write reports that. */
+export function freeBytesOf(files: FileSystem, path: string): number {
+  try {
+    return files.freeBytes(path);
+  } catch {
+    return Infinity;
+  }
+}

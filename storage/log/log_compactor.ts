@@ -12,7 +12,7 @@
 
 import { Archive } from "../segments/archive.ts";
 import { DiskFullError } from "../files/errors.ts";
-import { syncDirectory } from "../files/failures.ts";
+import { freeBytesOf, syncDirectory } from "../files/failures.ts";
 import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { invariant } from "../files/invariant.ts";
@@ -235,7 +235,7 @@ export class LogCompactor {
     const keptBytes = Math.min(liveTotal, work.keptBytesMax);
     const { isShortOfSpace = false, isDamaged = () => false } = work;
     const last = this.#lastArchivableIndex(keptBytes, isShortOfSpace);
-    const freeBytes = isShortOfSpace ? this.#freeBytes() : Infinity;
+    const freeBytes = isShortOfSpace ? freeBytesOf(this.#files, this.#directory) : Infinity;
     const copyBytesMax = (1 - spareShareAtStart) * freeBytes;
     // A segment with infinite live bytes is never selected.
     const corrected = ({ segment, liveBytes }: SegmentUse): SegmentUse => {
@@ -320,15 +320,6 @@ export class LogCompactor {
     );
   }
 
-  #freeBytes(): number {
-    try {
-      return this.#files.freeBytes(this.#directory);
-    } catch {
-      // If the disk has failed, the next write reports that.
-      return Infinity;
-    }
-  }
-
   /** The last index that may be archived while `keptBytes` remain in the log. */
   #lastArchivableIndex(keptBytes: number, roundsDown: boolean): number {
     let bytes = 0;
@@ -353,7 +344,8 @@ export class LogCompactor {
     if (this.#isStopped) return false;
     const { shard, segmentBytesMax } = this.#options;
     const isStopped = (): boolean =>
-      this.#isStopped || freeBytesMin > 0 && this.#freeBytes() < freeBytesMin;
+      this.#isStopped ||
+      freeBytesMin > 0 && freeBytesOf(this.#files, this.#directory) < freeBytesMin;
     const copied = new Map<ArchivedSegment, number>();
     const copying = (source: ArchivedSegment, bytes: number): void => {
       copied.set(source, (copied.get(source) ?? 0) + bytes);

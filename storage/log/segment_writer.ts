@@ -31,6 +31,7 @@ import { DiskFullError } from "../files/errors.ts";
 import {
   attempt,
   attemptAsync,
+  freeBytesOf,
   openEmpty,
   removeIfPresent,
   storageError,
@@ -251,7 +252,7 @@ export class SegmentWriter {
     this.#wasSmall = written <= reservingBytesMax;
     if (!wasSmall || !this.#wasSmall || this.#reservedEnd > this.#end) return;
     // A snapshot may need the last free space.
-    if (this.#files.freeBytes(this.#directory) < freeSpaceFactorMin * this.#zeros.length) return;
+    if (freeBytesOf(this.#files, this.#directory) < freeSpaceFactorMin * this.#zeros.length) return;
     // Update first: a failed write may leave some zeros, which `#trim()` must truncate.
     this.#reservedEnd += this.#zeros.length;
     try {

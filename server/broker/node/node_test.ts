@@ -243,8 +243,10 @@ Deno.test("a disk failure during shutdown is reported", async () => {
   const { files } = runtime;
   let isFailing = false;
   const failingFiles: FileSystem = Object.assign(Object.create(files), {
-    // It uses a private member, which an inheriting object lacks.
-    freeBytes: files.freeBytes.bind(files),
+    // This must not stop the log.
+    freeBytes(): never {
+      throw new Error("ENOSYS: no statfs");
+    },
     open(path: string, options: OpenOptions) {
       const file = files.open(path, options);
       const sync = file.syncData.bind(file);
