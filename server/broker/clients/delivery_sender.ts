@@ -28,6 +28,7 @@ import { LeaseNotices } from "./lease_notices.ts";
 import { MessageCopier } from "./message_copier.ts";
 import { OutdatedConsumers } from "./outdated_consumers.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
+import type { SilentConsumers } from "./silent_consumers.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
@@ -73,6 +74,7 @@ export class DeliverySender {
   readonly leaseNotices: LeaseNotices;
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
+  readonly #silent: SilentConsumers;
   /** By token: the time spent reading messages from the disk. */
   readonly #readTimes: TimeShares<string | undefined>;
   /** By session. */
@@ -89,7 +91,13 @@ export class DeliverySender {
   /** The number of barriers so far. */
   #epoch = 0;
 
-  constructor(shard: RunningShard, bindings: SessionBindings, clock: Clock) {
+  constructor(
+    shard: RunningShard,
+    bindings: SessionBindings,
+    clock: Clock,
+    silent: SilentConsumers,
+  ) {
+    this.#silent = silent;
     this.#readTimes = new TimeShares(clock, READ_SLICE_MS);
     this.#shard = shard;
     this.#bindings = bindings;
@@ -358,6 +366,7 @@ export class DeliverySender {
       batch.stalledUntilMs = 0;
       this.#dropStale(batch);
     }
+    if (this.#silent.withdraw(link, batch)) return true;
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
       const copier = new MessageCopier(

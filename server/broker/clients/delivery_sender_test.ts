@@ -78,6 +78,14 @@ class Rig {
     this.#clients.deliveries.leaseNotices.enable(this.#link);
   }
 
+  get silent(): { watch(): void; countPending(change: 1 | -1): void } {
+    const { silent } = this.#clients;
+    return {
+      watch: () => silent.watch(this.#link),
+      countPending: (change) => silent.countPending(this.#link, change),
+    };
+  }
+
   /** What an attach does for a client that assumes this lease duration. */
   sendDuration(knownMs: number): void {
     this.#clients.deliveries.leaseNotices.sendDuration(this.#link, consumer, knownMs);
@@ -303,3 +311,20 @@ Deno.test("an attach reports the queue's lease duration only to a client that ha
   const notice = { kind: "leaseNotice", consumerId: 1, partitionId: 5 };
   assertEquals(rig.notices, [{ ...notice, leftMs: 30_000, leaseMs: 30_000 }]);
 });
+
+for (const exemption of ["none", "old client", "only consumer", "pending command", "resend"]) {
+  Deno.test(`deliveries for a silent client are withdrawn (exemption: ${exemption})`, () => {
+    const rig = new Rig();
+    rig.attach([]);
+    if (exemption !== "only consumer") {
+      rig.apply({ kind: "attachConsumer", ...consumer, consumerId: 2, prefetch: 1, drain: false });
+    }
+    if (exemption !== "old client") rig.silent.watch();
+    if (exemption === "pending command") rig.silent.countPending(1);
+    rig.nowMs += queueSettings({}).leaseMs;
+    rig.publish(0);
+    if (exemption === "resend") rig.attach([]);
+    const isWithdrawn = exemption === "none";
+    assertEquals([rig.endTurn().length === 0, rig.proposed.length], [isWithdrawn, +isWithdrawn]);
+  });
+}

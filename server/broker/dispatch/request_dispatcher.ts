@@ -52,6 +52,7 @@ export class RequestDispatcher {
   }
 
   #serveNow(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
+    shard.clients.silent.noteRequest(link);
     if (shard.clients.moved.tryForward(link, frame, request)) return;
     const { permission, serveFrame } = REQUESTS[request.kind];
     const denial = shard.authorizer.denial(link, request, permission);

@@ -15,6 +15,7 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   const commands: CommandOf<"addSchedule">[] = [];
   const shard = {
     calendarMs: Date.UTC(2027, 0),
+    clients: { silent: { countPending() {} } },
     pollGuard: { polled() {} },
     machine: {
       identity: () => undefined,
@@ -81,7 +82,10 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
     machine,
     access: { isOpen: true },
     authorizer: { denial: () => undefined },
-    clients: { moved: { tryForward: () => false } },
+    clients: {
+      moved: { tryForward: () => false },
+      silent: { noteRequest() {}, countPending() {} },
+    },
     admission: { admit: () => undefined, hold: () => () => {} },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   } as unknown as Shard;

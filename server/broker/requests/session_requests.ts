@@ -183,6 +183,7 @@ function proposeAttach(
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);
     if (leaseNotices === true) clients.deliveries.leaseNotices.enable(link);
+    if (leaseNotices && clients.deliveries.leaseNotices.isAvailable) clients.silent.watch(link);
     clients.deliveries.leaseNotices.sendDuration(link, command, request.leaseMs);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);

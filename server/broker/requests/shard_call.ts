@@ -214,7 +214,9 @@ export class ShardCall {
     const demand = demandOf(command, this.shard.machine);
     if (demand !== undefined && !this.admit(demand)) return ended?.();
     const release = demand && this.shard.admission.hold(demand);
+    this.shard.clients.silent.countPending(this.link, 1);
     this.shard.proposeCommand(command, (outcome) => {
+      this.shard.clients.silent.countPending(this.link, -1);
       release?.();
       ended?.();
       if (outcome.kind !== "applied") return rejectOutcome(this.link, this.frame, outcome);

@@ -16,6 +16,7 @@ import { LastUses } from "../clients/last_uses.ts";
 import { LivenessProbes } from "../clients/liveness_probes.ts";
 import { LongPolls } from "../clients/long_polls.ts";
 import { MovedPartitions } from "../clients/moved_partitions.ts";
+import { SilentConsumers } from "../clients/silent_consumers.ts";
 import type { Shard } from "./shard.ts";
 import { JobNotices } from "../clients/job_notices.ts";
 import { JobWaiters } from "../clients/job_waiters.ts";
@@ -34,6 +35,7 @@ export class ShardClients {
   /** Serves requests for partitions that have moved to another shard. */
   readonly moved: MovedPartitions;
   readonly probes: LivenessProbes;
+  readonly silent: SilentConsumers;
   readonly #shard: Shard;
   /** Sessions of disconnected clients whose detach proposal was rejected. */
   #toDetach: Attachment[] = [];
@@ -41,12 +43,13 @@ export class ShardClients {
   constructor(shard: Shard, host: ShardHost, waitsMax?: number) {
     this.#shard = shard;
     this.moved = new MovedPartitions(shard, this.bindings, host);
-    this.deliveries = new DeliverySender(shard, this.bindings, host.clock);
+    this.probes = new LivenessProbes(shard.id, this.bindings, host.clock);
+    this.silent = new SilentConsumers(shard, this.bindings, this.probes);
+    this.deliveries = new DeliverySender(shard, this.bindings, host.clock, this.silent);
     this.receiveTimes = new TimeShares(host.clock, READ_SLICE_MS);
     this.longPolls = new LongPolls(shard, host.clock, this.bindings, waitsMax);
     this.jobWaiters = new JobWaiters(host.clock, waitsMax);
     this.jobNotices = new JobNotices(shard, this.bindings);
-    this.probes = new LivenessProbes(shard.id, this.bindings, host.clock);
     this.uses = new LastUses(shard, this.longPolls);
   }
 

@@ -366,7 +366,7 @@ export class PartitionView {
   leaseTerm(
     offset: number,
     deliveryCount: number,
-  ): { holder: object; leaseMs: number; endsAtMs: number } | undefined {
+  ): { holder: Readonly<Consumer>; leaseMs: number; endsAtMs: number } | undefined {
     const { messages, messages: { leases } } = this.#lifecycle;
     if (this.#lifecycle.stateOf(offset) !== "leased") return undefined;
     if (messages.deliveryCountOf(offset) !== deliveryCount) return undefined;

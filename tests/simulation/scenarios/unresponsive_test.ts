@@ -36,6 +36,46 @@ Deno.test("a silent consumer costs a job one attempt, and the next jobs go to an
   await stage.end();
 });
 
+Deno.test("a paused host with three workers costs a job one attempt, and they all resume", async () => {
+  const { stage, jobs } = await start(1_000);
+  const { nodes, network } = stage.cluster;
+  const paused = [];
+  for (const name of ["a", "b", "c"]) {
+    const { client, machine } = await stage.connect(nodes, { name });
+    paused.push({ machine, first: client.queue("jobs").consume({ prefetch: 1 }).next() });
+  }
+  await stage.pass(500);
+  const healthy = jobs.consume({ prefetch: 1 });
+  const received = healthy.next();
+  await stage.pass(500);
+  stage.cut(paused.map(({ machine }) => machine), nodes.map(({ machine }) => machine));
+  await stage.wait(jobs.publish("job-0"));
+  const delivery = (await stage.wait(received)).value!;
+  assertEquals(delivery.deliveryCount, 2);
+  await stage.wait(delivery.ack());
+  await stage.wait(healthy.close());
+  network.healAll();
+  await stage.wait(jobs.publishBatch(paused.map((_, i) => ({ body: `job-${i + 1}` }))));
+  const resumed = (await stage.wait(Promise.all(paused.map(({ first }) => first))))
+    .map(({ value }) => value!);
+  assertEquals(resumed.map(({ offset }) => offset).sort(), [1, 2, 3]);
+  await stage.wait(Promise.all(resumed.map((one) => one.ack())));
+  await stage.end();
+});
+
+Deno.test("idle consumers that ping the leader get their deliveries without a withdrawal", async () => {
+  const { stage, worker, jobs } = await start(1_000);
+  const firsts = [0, 1].map(() => worker.client.queue("jobs").consume({ prefetch: 1 }).next());
+  await stage.pass(5_000);
+  await stage.wait(jobs.publishBatch([{ body: "job-0" }, { body: "job-1" }]));
+  const [shard] = stage.cluster.raftChecker.shards(0).filter(({ leading }) => leading);
+  const { appliedIndex } = shard!.machine;
+  const deliveries = await stage.wait(Promise.all(firsts));
+  assertEquals(shard!.machine.appliedIndex, appliedIndex);
+  await stage.wait(Promise.all(deliveries.map(({ value }) => value!.ack())));
+  await stage.end();
+});
+
 Deno.test("the only consumer gets a message that it never settles until it is dead-lettered", async () => {
   const { stage, worker, jobs, next } = await start(200);
   const consumer = worker.client.queue("jobs").consume({ prefetch: 1, extendForMs: 0 });
