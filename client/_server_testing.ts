@@ -401,6 +401,8 @@ export class FakeServer {
       }
       case "attachConsumer":
         return this.behavior.attachConsumer(received);
+      case "controlConsumer":
+        return { kind: "consumerControlled", ready: 0, pulled: false };
       case "openSession":
         return this.behavior.openSession(received);
       case "attachSession":

@@ -86,6 +86,8 @@ export class Attachment {
   partition: PartitionLocation;
   session: Session;
   consumerId: number;
+  /** Caps the share; see `CongestionWindow`. Takes effect with the next attach or `control()`. */
+  prefetchLimit = Infinity;
   readonly #core: ClientCore;
   readonly #owner: AttachmentOwner;
   #options: AttachOptions;
@@ -121,6 +123,10 @@ export class Attachment {
     this.#share = options.share;
     this.consumerId = core.register(owner);
     this.session = core.sessions.get(partition.shard, "consumers");
+  }
+
+  get prefetch(): number {
+    return this.#share.prefetch;
   }
 
   /** Identifies the consumer in a request. */
@@ -227,7 +233,8 @@ export class Attachment {
     const { prefetch, stopped } = this.#share;
     const { held, jobs } = this.#owner.leases;
     // Older nodes know only `attachConsumer`.
-    const isPlain = prefetch > 0 && stopped === undefined && this.#options.exclusive !== true;
+    const isPaused = prefetch === 0 || this.prefetchLimit === 0;
+    const isPlain = !isPaused && stopped === undefined && this.#options.exclusive !== true;
     const { session } = this;
     const sentMs = session.elapsed.now();
     try {
@@ -264,7 +271,7 @@ export class Attachment {
     return {
       kind: "attachConsumer",
       ...this.ids,
-      prefetch: this.#owner.state === "lingering" ? 1 : this.#share.prefetch,
+      prefetch: this.#owner.state === "lingering" ? 1 : Math.min(this.prefetch, this.prefetchLimit),
       drain: this.#owner.state === "open" && this.#options.drain,
       leaseNotices: true,
       // A cluster that cannot report a change must keep the duration that extensions are timed for.
@@ -283,6 +290,12 @@ export class Attachment {
       ...(this.#options.noIsolation === true && { noIsolation: true }),
       ...(isStopped && { stopped: true }),
     };
+  }
+
+  /** Resolves when the deliveries in transit have arrived. */
+  async flush(): Promise<void> {
+    const { connection } = this.session;
+    if (connection !== undefined) await this.#flush(connection, this.partition.shard);
   }
 
   /** A barrier: the deliveries that were sent earlier arrive before its response. */

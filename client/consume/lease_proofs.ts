@@ -1,16 +1,23 @@
 /**
  * Computes until when the leases of a partition consumer are certain to run, however long the
- * client or the network has stalled. `docs/internals/design/consumers.md` has the reasoning.
+ * client or the network has stalled, and limits its prefetch to what arrives in time.
+ * `docs/internals/design/consumers.md` has the reasoning.
  *
  * @module
  */
 
 import { deliveredLeaseShareMin, type PushOf } from "../../lib/wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
 import { CLOCK_RATE_MIN, type ElapsedClock } from "../common/elapsed_clock.ts";
+import { warnOnce } from "../common/warnings.ts";
+import type { Attachment } from "./attachment.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
 
 /** The leader is probed this often per lease, so a delivery arrives with most of its proof left. */
 const PROBES_PER_LEASE = 8;
+
+/** A delivery with this share of its proof left can wait for its first regular extension. */
+const EARLY_SHARE = 3 / 4;
 
 /** How many renewals of settled messages are always tolerated, so that pruning stays cheap. */
 const RENEWALS_SLACK = 64;
@@ -51,6 +58,10 @@ export class LeaseProofs {
     return this.#isStrict ? Infinity : this.#sessionTimeoutMs;
   }
 
+  get isStrict(): boolean {
+    return this.#isStrict;
+  }
+
   get #nowMs(): number {
     return this.#clock.now() + this.#shortenedMs;
   }
@@ -68,6 +79,14 @@ export class LeaseProofs {
     this.#leftMs = Infinity;
     // Every delivery stores the value, and an integer needs no allocation.
     return Math.floor(this.#endOf(contactMs, leftMs));
+  }
+
+  /** Rates a delivery that arrives now. `untilMs` is the result of `delivered()`, if there is one. */
+  arrival(contactMs: number, untilMs?: number): "early" | "inTime" | "late" {
+    const fullMs = this.#endOf(contactMs, this.#leaseMs * deliveredLeaseShareMin);
+    const leftMs = (untilMs ?? fullMs) - this.#nowMs;
+    if (leftMs <= 0) return "late";
+    return leftMs > (fullMs - contactMs - this.#shortenedMs) * EARLY_SHARE ? "early" : "inTime";
   }
 
   /** Records a confirmed extension that was sent at `sentMs`. */
@@ -103,5 +122,107 @@ export class LeaseProofs {
   /** A lease also ends with its session, whose timeout may have begun just after `sinceMs`. */
   #endOf(sinceMs: number, leftMs: number): number {
     return sinceMs + this.#shortenedMs + Math.min(leftMs, this.#sessionTimeoutMs) * CLOCK_RATE_MIN;
+  }
+}
+
+/** After this many cuts without a delivery in time, the prefetch is not the cause. */
+const FUTILE_CUTS = 3;
+
+/** By client: the last queued increase. Its windows share a link, so they grow one at a time. */
+const increases = new WeakMap<ClientCore, Promise<void>>();
+
+/** The part of `PartitionLeases` that its window reads. */
+interface WindowOwner {
+  readonly core: ClientCore;
+  readonly held: LeasedOffsets;
+  readonly proofs: LeaseProofs;
+  readonly hasDeferred: boolean;
+  readonly isClosed: boolean;
+}
+
+/**
+ * Limits the prefetch of a partition consumer whose deliveries arrive too late to be proven. The
+ * confirmation of a lease waits behind the deliveries on the same connection, so a prefetch that
+ * takes longer than the lease to transfer would be lost and transferred again forever.
+ */
+export class CongestionWindow {
+  readonly #leases: WindowOwner;
+  readonly #attachment: Attachment;
+  #step = 1;
+  /** The number of cuts since a delivery arrived in time. */
+  #cuts = 0;
+  #isGrowing = false;
+
+  constructor(leases: WindowOwner, attachment: Attachment) {
+    this.#leases = leases;
+    this.#attachment = attachment;
+  }
+
+  /** Call for each frame of deliveries, with the end of its proof unless the frame is dropped. */
+  arrived(provenUntilMs?: number): void {
+    const { proofs } = this.#leases;
+    const arrival = proofs.arrival(this.#attachment.session.contactMs, provenUntilMs);
+    if (arrival !== "late") return void (this.#cuts = 0);
+    // An older cluster may be unable to pause a consumer.
+    const limit = proofs.isStrict ? 0 : 1;
+    if (this.#attachment.prefetchLimit === limit) return;
+    this.#cuts++;
+    this.#step = 1;
+    void this.#resize(limit);
+  }
+
+  sweep(): void {
+    if (this.#isGrowing || !this.#isFull) return;
+    this.#isGrowing = true;
+    const { core } = this.#leases;
+    increases.set(core, Promise.resolve(increases.get(core)).then(() => this.#grow()));
+  }
+
+  /** Call when a lease is lost. A late delivery whose lease has survived needs no warning. */
+  warnIfLate(leaseMs: number): void {
+    if (this.#cuts === 0) return;
+    const advice = this.#cuts >= FUTILE_CUTS
+      ? "even one at a time. Raise leaseMs above the time that a message takes to arrive."
+      : "because the network is slow or the process stalled. It has lowered its prefetch for now. " +
+        "If this recurs, raise leaseMs, or lower prefetch or concurrency.";
+    const queue = JSON.stringify(this.#attachment.partition.queue);
+    const problem = `receives messages of queue ${queue} too late for their lease of ${leaseMs} ms`;
+    warnOnce(advice, `${problem}, ${advice}`);
+  }
+
+  /** Only a full window shows that the link can carry it, because an idle link always looks fast. */
+  get #isFull(): boolean {
+    return this.#leases.held.size >= this.#attachment.prefetchLimit && !this.#leases.hasDeferred;
+  }
+
+  async #grow(): Promise<void> {
+    const cuts = this.#cuts;
+    const isFast = await this.#isFast(() => this.#attachment.flush());
+    const { prefetch, prefetchLimit } = this.#attachment;
+    // A pause ends on a busy link too, or the other partitions could keep the link to themselves.
+    if ((isFast || prefetchLimit === 0) && this.#isFull && this.#cuts <= cuts) {
+      const limit = prefetchLimit + this.#step;
+      this.#step *= 2;
+      if (!await this.#isFast(() => this.#resize(limit < prefetch ? limit : Infinity))) {
+        this.#step = 1;
+      }
+    }
+    this.#isGrowing = false;
+  }
+
+  /** Whether a delivery that took as long as this round trip would be early. */
+  async #isFast(roundTrip: () => Promise<unknown>): Promise<boolean> {
+    const sentMs = this.#attachment.session.elapsed.now();
+    return await roundTrip().then(
+      () => this.#leases.proofs.arrival(sentMs) === "early",
+      () => false,
+    );
+  }
+
+  /** An attach is only the fallback, because it also resends the deliveries that are in transit. */
+  async #resize(limit: number): Promise<void> {
+    this.#attachment.prefetchLimit = limit;
+    if (this.#leases.proofs.isStrict) await this.#attachment.control({}, true);
+    else if (!this.#leases.isClosed) this.#attachment.reattach();
   }
 }

@@ -55,7 +55,7 @@ import {
   type MessageToQueue,
   type SettlePart,
 } from "./delivery.ts";
-import { LeaseProofs } from "./lease_proofs.ts";
+import { CongestionWindow, LeaseProofs } from "./lease_proofs.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
 import { prepareMessages } from "./messages_with_ack.ts";
@@ -93,6 +93,8 @@ export interface LeaseOptions {
   readonly renewer: LeaseRenewer;
   /** As last looked up. The cluster reports changes. @default {no limits and no results} */
   readonly jobSettings?: JobSettings;
+  /** Turns the congestion window off. */
+  readonly isPrefetchFixed?: boolean;
   readonly resultSchema?: MessageSchema<unknown> | undefined;
 }
 
@@ -117,6 +119,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   readonly jobs: ConsumerJobs;
   readonly settler: Settler;
   readonly proofs: LeaseProofs;
+  readonly window: CongestionWindow | undefined;
   /** Why the application closed the consumer, if it did. */
   end: LeaseEnd | undefined;
   readonly #attachment: Attachment;
@@ -178,6 +181,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const { elapsed } = attachment.session;
     const { sessionTimeoutMs } = core.settings;
     this.proofs = new LeaseProofs(elapsed, this.held, options.renewer.leaseMs, sessionTimeoutMs);
+    // An owner that takes no deliveries back claims none, and so loses none to a missing proof.
+    const isFixed = options.isPrefetchFixed || events.restored === undefined;
+    this.window = isFixed ? undefined : new CongestionWindow(this, attachment);
   }
 
   get partition(): PartitionLocation {
@@ -189,9 +195,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     return this.settler.isBusy || this.#preparing > 0;
   }
 
-  /** Whether a sweep would have no lease to extend and no settle to time out. */
+  /** Whether a sweep would have no lease to extend, no settle to time out and no pause to end. */
   get isIdle(): boolean {
-    return this.held.size === 0 && !this.isSettling && !this.hasDeferred;
+    return this.held.size === 0 && !this.isSettling && !this.hasDeferred &&
+      this.#attachment.prefetchLimit > 0;
   }
 
   get hasDeferred(): boolean {
@@ -289,12 +296,14 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     if (this.#abandoned?.get(offset) === deliveryCount) return;
     this.settleOffset(SettleOperation.return, offset, deliveryCount, UNPROVEN);
     this.releaseOnDetach(delivery);
+    this.window?.warnIfLate(this.#options.renewer.leaseMs);
   }
 
   /** Records the deliveries of a push, and passes the new ones on. */
   receive(payload: Uint8Array): void {
     const memory = new MessageMemory(payload);
     const provenUntilMs = this.proofs.delivered(this.#attachment.session.contactMs);
+    this.window?.arrived(provenUntilMs);
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
       if (this.#abandoned?.get(offset) === deliveryCount) return;
       if (!this.held.receive(offset, deliveryCount)) return;
@@ -565,6 +574,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** Extends leases and times out acks. Runs ten times per second. */
   sweep(nowMs: number): void {
     this.restore();
+    if (this.#owner.state === "open") this.window?.sweep();
     this.#extendLeases(nowMs);
     this.jobs.sweep(nowMs);
     this.settler.sweep(nowMs);

@@ -106,11 +106,13 @@ export class PartitionReader {
       },
     };
     const renewer = new LeaseRenewer(LEASE_MS, Infinity);
-    // An AMQP client may wait for a full prefetch before it acks, so no message is delivered alone.
+    // An AMQP client may wait for a full prefetch before it acks, so no message is delivered alone,
+    // and the prefetch is never cut.
     const options = {
       share,
       exclusive,
       noIsolation: true,
+      isPrefetchFixed: true,
       drain: false,
       leaseMs: LEASE_MS,
       renewer,
