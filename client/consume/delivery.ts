@@ -146,7 +146,7 @@ export interface DeliverySource {
 /** Observes the application's attempts to settle a delivery. */
 export interface SettleObserver {
   /** Aborted when the worker begins to shut down. */
-  readonly shutdown: AbortController;
+  readonly shutdown?: AbortController;
   /** @param hasReply Whether the call was an ack with an `answer`. */
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
 }
