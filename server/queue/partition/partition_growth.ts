@@ -135,7 +135,7 @@ export class PartitionGrowth {
    */
   uniqueKeys(): string[] | undefined {
     const { features } = this.#partition;
-    const keys = new Set<string>();
+    const keys = new LargeSet<string>();
     const isComplete = features.get(DEDUPLICATION)?.everyOwnerBelow(this.#drainTo!, (offset) => {
       const key = features.get(COOLDOWNS)?.keyOf(offset);
       return key !== undefined && keys.add(key).size <= AWAITED_KEYS_MAX;
