@@ -264,7 +264,7 @@ Deno.test("the catalog lists held keys from the last old partition's report to t
   shard.apply({
     kind: "createQueue",
     ...queue,
-    settings: { partitions: 2 },
+    settings: queueSettings({ partitions: 2 }),
     acceptExisting: false,
   });
   for (const id of [1, 2]) done(id, "create");
