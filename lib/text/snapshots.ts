@@ -6,8 +6,8 @@
 
 import { formatBytes } from "./sizes.ts";
 
-/** A purge frees space only after a snapshot and a roll of the log, which need this much. */
-export const PURGE_BYTES_MIN = 64 * 1024;
+/** A purge frees space only after its log entry and a snapshot are written, which need a few blocks. */
+export const PURGE_BYTES_MIN = 16 * 1024;
 
 export function blockedSnapshotCause(nodeId: number, bytes: number, freeBytes: number): string {
   return `Node ${nodeId} cannot compact its log: a snapshot needs ${formatBytes(bytes)}, and ` +
