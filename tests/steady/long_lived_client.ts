@@ -56,7 +56,7 @@ const jobs = await create("jobs", {
   maxDeliveries: 2,
   backoffFirstMs: 1,
 });
-const keyed = await create("keyed", { order: "key", keyRatePerSecond: 100 });
+const keyed = await create("keyed", { order: "key", orderedDebounce: true, keyRatePerSecond: 100 });
 const [items, orders] = [await create("orders.items"), await create("orders.done")];
 const reminders = await create("reminders");
 const events = client.topic("app.events");
@@ -87,6 +87,7 @@ async function useJobFeatures(): Promise<void> {
   await jobs.publish(BODY, { unique: `debounce ${id}`, debounceMs: 10 });
   await jobs.publish("fail");
   await client.cancelJob((await jobs.publish(BODY, { delayMs: KEEP_MS })).id);
+  await keyed.publish(BODY, { key: id, unique: id, debounceMs: 1_000 });
   await keyed.publish(BODY, { key: id });
   await keyed.cooldown({ key: `cooldown ${id}`, forMs: KEEP_MS });
   await events.publish(BODY, { routingKey: `a.${id}` });
