@@ -12,6 +12,7 @@ import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtim
 import { type Client, connect } from "../../../mod.ts";
 import { diskFloor, hardDiskFloor } from "../../../server/broker/common/disk_shares.ts";
 import { LOCAL_KINDS, REQUESTS } from "../../../server/broker/dispatch/request_table.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import { TestCluster } from "../../cluster/test_cluster.ts";
 import { diskBytes } from "../../disk_usage.ts";
@@ -83,8 +84,15 @@ export class SmallNode implements AsyncDisposable {
 
   /** @param realDisk A file system of `DISK_BYTES`. Without it, the disk and the clock are simulated. */
   static async start(realDisk?: SmallDisk): Promise<SmallNode> {
+    const shards: Shard[] = [];
     const cluster = await TestCluster.start(1, {
       shards: 2,
+      observer: {
+        opened: (shard) => void shards.push(shard as Shard),
+        ready() {},
+        durable() {},
+        applied() {},
+      },
       adminTokenHash: hashToken(TOKEN),
       diskReserveBytes: RESERVE_BYTES,
       storage: { segmentBytesMax: 256 * KIB, reserveBytes: 0 },
@@ -112,7 +120,10 @@ export class SmallNode implements AsyncDisposable {
     await admin.policies.set("bank", { pattern: "bank*", diskQuotaBytes: QUOTA_BYTES });
     await node.#publish(node.shop, 1.25 * MIB);
     // The limits apply from the node's next measurement.
-    await node.pass(500);
+    await until("every shard enforces the limits", async () => {
+      await node.pass(500);
+      return shards.every(({ reconcilers }) => reconcilers.diskShares.isMeasuring);
+    });
     return node;
   }
 
