@@ -19,7 +19,6 @@ export interface Context {
     & Pick<RunningShard, "id" | "machine" | "configuration" | "hasBegunTerm" | "leading">
     & {
       readonly full: boolean;
-      readonly proposalBytes: number;
       readonly proposalBytesMax: number;
       readonly transit: TransitBackpressure;
       readonly reconcilers: {

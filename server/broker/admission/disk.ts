@@ -35,8 +35,8 @@ export const lowDisk: Check<LowDiskMode> = (context, demand, { leaves }) =>
   leaves === "reserve" ? reserveShortage(context, demand) : floorShortage(context, demand);
 
 /** Refuses if the leader's own disk would fall below its floor. */
-function floorShortage({ shard, host }: Context, demand: Demand): Shortage | undefined {
-  if (!host.disk.isBelowFloor(shard.proposalBytes + (demand.bytes ?? 0))) return undefined;
+function floorShortage({ host }: Context, demand: Demand): Shortage | undefined {
+  if (!host.disk.isBelowFloor(demand.bytes ?? 0)) return undefined;
   return floorRefusal(host, describeFloor);
 }
 

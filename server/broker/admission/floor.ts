@@ -17,9 +17,6 @@ import type { Context } from "./context.ts";
 import { floorRefusal } from "./disk.ts";
 import { describeLastSpace } from "./wording.ts";
 
-/** The free space is read again after commands of this fraction of the floor. */
-const RECHECK_FRACTION = 1 / 32;
-
 /** The space for snapshots is an estimate, so this fraction of the floor is usable despite it. */
 const USABLE_FRACTION = 1 / 8;
 
@@ -33,7 +30,6 @@ export class Floor {
   /** By kind of command and owner: the bytes written below the floor. */
   #drawn = new Counts<string>();
   #largestLogBytes = 0;
-  #uncheckedBytes = 0;
 
   constructor(
     readonly shard: Context["shard"] & Pick<RunningShard, "store">,
@@ -44,19 +40,10 @@ export class Floor {
     return [this.#drawn.size, ALLOWANCES_MAX];
   }
 
-  /**
-   * Whether `bytes` more would take the floor, or the space for snapshots. Call for every command on
-   * a low disk.
-   */
+  /** Whether `bytes` more would take the floor, or the space for snapshots. */
   isReachedBy(bytes: number): boolean {
-    const { disk } = this.host;
-    const floorBytes = diskFloor(disk.reserveBytes);
-    this.#uncheckedBytes += bytes;
-    if (this.#uncheckedBytes > RECHECK_FRACTION * floorBytes) {
-      this.#uncheckedBytes = 0;
-      disk.check();
-    }
-    const isReached = this.#freeBytesAfter(bytes) - this.#snapshotBytes < floorBytes;
+    const { bytesAfterWrites, reserveBytes } = this.host.disk;
+    const isReached = bytesAfterWrites - bytes - this.#snapshotBytes < diskFloor(reserveBytes);
     if (!isReached && this.#drawn.total > 0) this.#renew();
     return isReached;
   }
@@ -72,7 +59,7 @@ export class Floor {
     // The amounts are estimates, so compaction need not reclaim all of them.
     if (this.#largestLogBytes - logBytes > this.#drawn.total / 3) this.#renew();
     this.#largestLogBytes = Math.max(this.#largestLogBytes, logBytes);
-    const freeBytes = this.#freeBytesAfter(bytes);
+    const freeBytes = disk.bytesAfterWrites - bytes;
     const aboveBytes = freeBytes - hardDiskFloor(disk.reserveBytes);
     // The leader releases jobs so that a shortage does not use their attempts.
     const operation = command.kind === "settle" ? command.operation : undefined;
@@ -92,10 +79,6 @@ export class Floor {
     if (isUsedUp || !isFreeing && aboveBytes < 0) return floorRefusal(this.host, describeLastSpace);
     this.#drawn.add(key, bytes + recordHeaderBytes);
     return undefined;
-  }
-
-  #freeBytesAfter(bytes: number): number {
-    return this.host.disk.bytesAfterWrites - this.shard.proposalBytes - bytes;
   }
 
   /** If a snapshot does not fit anyway, consumers need its space in order to shrink it. */

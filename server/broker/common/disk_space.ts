@@ -48,6 +48,9 @@ const NEARLY_LOW_FACTOR = 2;
 /** The free space is also checked once a thread has used this fraction of it. */
 const RECHECK_FRACTION = 1 / 8;
 
+/** On a low disk, it is checked once a thread has used this fraction of the floor. */
+const LOW_RECHECK_FRACTION = 1 / 32;
+
 /** This fraction of the floor is less than an allowance, which compaction must be able to renew. */
 const DEAD_TAIL_FRACTION = 1 / 32;
 
@@ -88,7 +91,7 @@ export interface DiskSpaceHost {
   readonly ballast?: Ballast | undefined;
   /** Publishes how often this thread has lacked space, and returns the sum of all threads. */
   shortages(own: number): number;
-  /** How many bytes the shards have yet to write. */
+  /** How many bytes the shards of all threads have accepted, and have yet to write. */
   unwrittenBytes(): number;
   /** The size of the logs of all shards, on all threads. */
   logBytes(): number;
@@ -115,7 +118,9 @@ export class DiskSpace {
   #isLow = false;
   #isTight = false;
   #logBytes = 0;
-  /** The bytes that this thread has stored since the last check. */
+  /** The bytes that were accepted but not yet written at the last check. */
+  #unwrittenBytes = 0;
+  /** The bytes that this thread has accepted since the last check. */
   #uncheckedBytes = 0;
   /** `writableBytes` at the last `roomChanged()`; `undefined` while there is plenty of space. */
   #announcedBytes: number | undefined;
@@ -182,7 +187,7 @@ export class DiskSpace {
     const { reserveBytes } = this.#host;
     if (this.#bytesAfterSnapshots >= NEARLY_LOW_FACTOR * reserveBytes) return false;
     this.check();
-    const leftBytes = this.#bytesAfterSnapshots - this.#host.unwrittenBytes() - bytes;
+    const leftBytes = this.#bytesAfterSnapshots - this.#unwrittenBytes - bytes;
     return leftBytes < SNAPSHOT_SHARE * reserveBytes;
   }
 
@@ -196,7 +201,7 @@ export class DiskSpace {
 
   /** Whether writing `bytes` more would take the last free space, which is kept for freeing space. */
   isBelowFloor(bytes: number): boolean {
-    // `stored()` misses entries that are written but not yet applied, which matter on a low disk.
+    // Compaction and other programs write too, which matters on a low disk.
     if (this.#isLow && bytes <= this.#bytesAboveFloor) this.check();
     return bytes > this.#bytesAboveFloor;
   }
@@ -207,7 +212,7 @@ export class DiskSpace {
 
   /** The free space after the writes of the logs, including those that are pending. */
   get bytesAfterWrites(): number {
-    return this.#freeBytes - this.#uncheckedBytes - this.#host.unwrittenBytes();
+    return this.#freeBytes - this.#unwrittenBytes - this.#uncheckedBytes;
   }
 
   /** How much more can be written before the disk is low. */
@@ -218,18 +223,24 @@ export class DiskSpace {
       : Math.max(0, Math.floor(this.#bytesAfterSnapshots - RECOVERY_FACTOR * reserveBytes));
   }
 
-  /** Checks early after many writes, so that a burst cannot take the space for snapshots. */
-  stored(bytes: number): void {
+  /**
+   * Charges entries once the host counts them as unwritten: a leader's when they are proposed, and
+   * a follower's when they are appended. No burst is therefore missing from `bytesAfterWrites`.
+   */
+  charge(bytes: number): void {
     this.#uncheckedBytes += bytes;
-    if (!this.#isLow && this.#uncheckedBytes > RECHECK_FRACTION * this.#bytesAfterSnapshots) {
-      this.check();
-    }
+    const uncheckedMax = Math.max(
+      LOW_RECHECK_FRACTION * diskFloor(this.reserveBytes),
+      this.#isLow ? 0 : RECHECK_FRACTION * (this.#bytesAfterSnapshots - this.#unwrittenBytes),
+    );
+    if (this.#uncheckedBytes > uncheckedMax) this.check();
   }
 
   /** Checks the free space. Called every {@linkcode DISK_CHECK_MS}. */
   check(): void {
     const { files, path, reserveBytes, clock } = this.#host;
     this.#uncheckedBytes = 0;
+    this.#unwrittenBytes = this.#host.unwrittenBytes();
     try {
       this.#freeBytes = files.freeBytes(path);
       this.#freeFiles = files.freeFiles(path);

@@ -14,6 +14,7 @@ export const SLOTS = {
   loadedShards: POLICIES_MAX + 3,
   level: POLICIES_MAX + 4,
   shortages: POLICIES_MAX + 5,
+  unwrittenBytes: POLICIES_MAX + 6,
 } as const;
 
 /** A thread has a counter for its total, and then one for each tenant and slot. */

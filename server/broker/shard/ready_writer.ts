@@ -85,6 +85,9 @@ export class ReadyWriter {
       },
       (error) => this.#fail(error),
     );
+    // A leader has charged its entries when they were proposed.
+    if (this.#shard.leading) return;
+    this.#host.disk.charge(entries.reduce((sum, { data }) => sum + data.length, 0));
   }
 
   /** Reports durable readies to the core, in order. */

@@ -51,7 +51,7 @@ import type {
 } from "../../../raft/mod.ts";
 import { type CommandFrom, hasFeature, type ShardMachine } from "../../queue/mod.ts";
 import { stepCount, stepsSince } from "../../queue/structures/work.ts";
-import { ForgottenEntriesError, type ShardStore } from "../../../storage/mod.ts";
+import { ForgottenEntriesError, recordHeaderBytes, type ShardStore } from "../../../storage/mod.ts";
 import {
   commandTimestampMs,
   decodeCommand,
@@ -312,7 +312,7 @@ export class Shard implements RunningShard {
     this.raftClock.idleTicks = 0;
     const { quarantine, level } = this.#machine;
     if (!quarantine.isEmpty && this.#rejectQuarantined(command, done)) return;
-    if (this.#host.disk.isLow && this.#rejectAtFloor(command, done)) return;
+    if (this.#rejectAtFloor(command, done)) return;
     const ended = this.access.proposing(command);
     const releaseDisk = this.admission.holdDisk(command);
     this.#proposals.add(
@@ -325,6 +325,7 @@ export class Shard implements RunningShard {
       // The command for a group may be paused.
       quarantine.isEmpty && hasFeature(level, "settleGroups"),
     );
+    this.#host.disk.charge(command.length + recordHeaderBytes);
     this.#host.busy();
     this.wake();
   }
@@ -789,7 +790,6 @@ export class Shard implements RunningShard {
     const steps = stepsSince(stepsBefore);
     this.#snapshots.applied(commands, bytes, steps);
     this.pollGuard.count((steps + commands) / STEPS_PER_MS + bytes / BYTES_PER_MS);
-    this.#host.disk.stored(bytes);
     // A follower does not read applied entries again. Cached, they would be promoted to old space.
     if (!this.#leading) this.store.evictThrough(index);
   }

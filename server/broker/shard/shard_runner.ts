@@ -157,10 +157,10 @@ export class ShardRunner {
     return idleMs;
   }
 
-  /** How many bytes the shards have yet to write. */
+  /** How many bytes the shards have accepted, and have yet to write. */
   get unwrittenBytes(): number {
     let bytes = 0;
-    for (const { store } of this.list()) bytes += store.pendingBytes;
+    for (const { store, proposalBytes } of this.list()) bytes += store.pendingBytes + proposalBytes;
     return bytes;
   }
 

@@ -166,7 +166,8 @@ export class NodeThread {
       hasBallast: config.hasBallast ?? false,
       ballast: thread === 0 ? new Ballast(runtime.files, config.dataDirectory, random) : undefined,
       shortages: (own) => sumOverThreads(host.logCounters, thread, own, SLOTS.shortages),
-      unwrittenBytes: () => this.runner.unwrittenBytes,
+      unwrittenBytes: () =>
+        sumOverThreads(host.logCounters, thread, this.runner.unwrittenBytes, SLOTS.unwrittenBytes),
       logBytes: () => {
         let bytes = 0;
         for (const { store } of this.runner.list()) bytes += store.logBytes;

@@ -54,3 +54,13 @@ for (const operation of ["extend", "nack", "reject", "return"] as const) {
   Deno.test(`settle (${operation}), ${CLAIM}`, () =>
     exhaust("settle", (caller) => settle(caller, operation)));
 }
+
+// Together, the concurrent requests are larger than the disk, and arrive before its next check.
+for (const kind of ["saveCheckpoint", "reportProgress", "publish", "settleAndPublish"] as const) {
+  Deno.test(`a burst of ${kind} requests leaves the floor of a disk without tenants`, async () => {
+    await using node = await SmallNode.start();
+    for (const name of ["shop", "bank"]) await node.admin.policies.delete(name);
+    await node.pass(2_000);
+    await node.repeat(NATIVE_SAMPLES[kind] as Step, (count) => count >= 64);
+  });
+}
