@@ -157,7 +157,7 @@ export function connectionWarnings(
   });
 }
 
-/** What a running cluster reports about its load. */
+/** The load that a running cluster reports. */
 interface Load {
   readonly health: ClusterHealth;
   readonly connections: readonly Pick<ConnectionInfo, "nodeId" | "protocol">[];

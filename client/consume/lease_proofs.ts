@@ -35,7 +35,7 @@ export class LeaseProofs {
   #leaseMs: number;
   /** Added to the clock. A shorter lease duration thus shortens all earlier proofs. */
   #shortenedMs = 0;
-  /** What a notice has reported for the next deliveries. */
+  /** The lease time that is left for the next deliveries, from a `leaseNotice`. */
   #leftMs = Infinity;
   /** Set by the first notice. Older clusters also confirm the extension of a settled message. */
   #isStrict = false;

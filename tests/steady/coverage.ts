@@ -21,7 +21,7 @@ import { PARTITION_FEATURES } from "../../server/queue/partition/features.ts";
 import { HTTP_SAMPLES } from "../tenants/repeat/http_samples.ts";
 import { SHARDS, type Stage } from "./stage.ts";
 
-/** What the workload does not use, by reason. */
+/** The requests and features that the workload omits, by reason. */
 const EXCLUDED: Readonly<Record<string, readonly string[]>> = {
   "It changes the cluster itself, which happens a few times in its life": [
     ...["joinCluster", "removeNode", "drainNode", "editCluster", "finishUpgrade"],

@@ -68,7 +68,7 @@ export interface Memory {
   readonly resident: number;
   /** Objects and buffers. */
   readonly heap: number;
-  /** What the C library has allocated, except for buffers. */
+  /** The bytes that the C library has allocated, except for buffers. */
   readonly native: number;
 }
 

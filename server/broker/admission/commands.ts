@@ -129,7 +129,7 @@ const STEPS_OF_CONSUMING = new Set<Command["kind"]>(
   ["openSession", "attachSession", "attachConsumer", "controlConsumer", "receive"],
 );
 
-/** What a command needs the last disk space for. Controlling access counts as freeing. */
+/** Classifies a command for the disk floor. Access control counts as freeing space. */
 export function floorUseOf(command: Command): "frees" | "consumes" | "stores" | "other" {
   if (STEPS_OF_CONSUMING.has(command.kind)) return "consumes";
   if (command.kind === "settle" && command.operation !== SettleOperation.ack) return "other";

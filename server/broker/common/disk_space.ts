@@ -95,7 +95,7 @@ export interface DiskSpaceHost {
   unwrittenBytes(): number;
   /** The size of the logs of all shards, on all threads. */
   logBytes(): number;
-  /** What a tenant keeps in them, as far as it has been measured. */
+  /** A tenant's bytes in those logs, as far as they have been measured. */
   tenantBytes(tenant: number): number;
   /** The sums of all shards, on all threads. */
   snapshots(): SnapshotNeeds;
