@@ -954,9 +954,10 @@ export const COMMANDS = {
   /** Remove a subscription. Idempotent. */
   unsubscribe: {
     code: 153,
-    from: ["client"],
+    from: ["client", "leader"],
     level: FEATURES.topics,
-    fields: { subscription: "subscription" },
+    // An eviction is counted, and changes only a topic with `evictStalled`, which needs level 6.
+    fields: { subscription: "subscription", isEviction: "boolean?" },
   },
 
   // Users. Shard 0 owns them, and the other shards have a copy.

@@ -62,6 +62,10 @@ export interface TopicSettings {
   readonly autoDelete?: true;
   /** The limit on the bytes that its waiting copies keep on disk. */
   readonly maxPendingBytes?: number;
+  /** Set if the leader may unsubscribe its stalled queues. */
+  readonly evictStalled?: true;
+  /** The number of subscriptions that the leader has removed. */
+  readonly evictions?: number;
   /** It has lost its last subscription, and is deleted once no copies wait in it. */
   readonly isUnused?: true;
 }
@@ -80,6 +84,11 @@ export interface TopicOptions {
    * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
    */
   readonly maxPendingBytes?: number;
+  /**
+   * Unsubscribe a queue that has stopped accepting copies, instead of making publishers wait. The
+   * queue misses later messages. Requires nodes at 0.7.0 or later. @default {false}
+   */
+  readonly evictStalled?: boolean;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
   readonly tags?: Tags;
   /** Sets individual tags, or removes them with `null`. */
@@ -100,6 +109,10 @@ export interface TopicInfo {
   readonly autoDelete: boolean;
   /** The limit on the bytes that its waiting copies keep on disk, if one is set. */
   readonly maxPendingBytes?: number;
+  /** Present if the topic unsubscribes stalled queues. */
+  readonly evictStalled?: boolean;
+  /** The number of subscriptions that `evictStalled` has removed, if any. */
+  readonly evictions?: number;
   /** The topic's tags. */
   readonly tags: Tags;
   /** For an AMQP exchange: its type, flags and arguments. The AMQP port maintains them. */
@@ -133,19 +146,21 @@ export function topicNameOf(target: string): string | undefined {
 
 /** The stored form of a topic's options. */
 export function topicSettings(
-  { fallback = "", autoDelete, maxPendingBytes = 0 }: TopicOptions,
+  { fallback = "", autoDelete, maxPendingBytes = 0, evictStalled }: TopicOptions,
 ): TopicSettings {
   return {
     ...(fallback !== "" && { fallback }),
     ...(autoDelete && { autoDelete }),
     ...(maxPendingBytes > 0 && { maxPendingBytes }),
+    ...(evictStalled && { evictStalled }),
   };
 }
 
 /** The same without the options that a feature level lacks, which older replicas ignore. */
 export function topicSettingsAt(level: number, options: TopicOptions): TopicSettings {
-  const isKnown = hasFeature(level, "topicByteLimits");
-  return topicSettings(isKnown ? options : { ...options, maxPendingBytes: 0 });
+  const known = hasFeature(level, "topicByteLimits") ? options : { ...options, maxPendingBytes: 0 };
+  const canEvict = hasFeature(level, "subscriberEviction");
+  return topicSettings(canEvict ? known : { ...known, evictStalled: false });
 }
 
 export function topicNotFoundMessage(topic: string): string {

@@ -55,6 +55,7 @@ export function topicWarnings(before: TopicSettings, after: TopicSettings): stri
   return applicable({
     "messages that match no subscription are dropped": !!before.fallback && !after.fallback,
     "the topic is deleted with its last subscription": !before.autoDelete && !!after.autoDelete,
+    "stalled subscribers miss messages": !before.evictStalled && !!after.evictStalled,
   });
 }
 

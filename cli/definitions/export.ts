@@ -11,6 +11,7 @@ import {
   ROUTING_KEY_HEADER,
   subscriptionKey,
   topicNameOf,
+  topicSettings,
   topicTarget,
 } from "../../format/topic.ts";
 import {
@@ -81,7 +82,7 @@ export function exportDefinitions(state: ClusterState): Readonly<Record<string, 
     topics: entries.filter(({ topic }) => topic !== undefined).map((entry) => {
       const { name, topic, settings: { tags, amqpDeclaration } } = entry;
       const maps = withoutEmpty({ tags, amqpDeclaration });
-      return { name: topicNameOf(name), ...topic, ...maps, ...exemptionsOf(entry) };
+      return { name: topicNameOf(name), ...topicSettings(topic!), ...maps, ...exemptionsOf(entry) };
     }),
     subscriptions: sorted(state.subscriptions, subscriptionKey).map(normalSubscription)
       .filter(({ topic, target }) => names.has(topicTarget(topic)) && names.has(target)),

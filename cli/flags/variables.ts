@@ -69,8 +69,8 @@ const released = keysByCommand({
   "queue rm": `${cluster} ifEmpty ifUnused`,
   "queue schedule add": `${cluster} cron every tz id replace body file key header ttl priority
     uniqueUntil routingKey`,
-  "topic add": `${cluster} fallback autoDelete maxPendingBytes`,
-  "topic edit": `${cluster} fallback autoDelete maxPendingBytes`,
+  "topic add": `${cluster} fallback autoDelete maxPendingBytes evictStalled`,
+  "topic edit": `${cluster} fallback autoDelete maxPendingBytes evictStalled`,
   "topic rm": `${cluster} ifUnused force`,
   "topic subscribe": `${cluster} routingKey pattern match name`,
   "topic unsubscribe": `${cluster} routingKey pattern match name`,

@@ -19,6 +19,7 @@ export function describeOptions(topic: TopicInfo): string {
     fallback === undefined ? "drops unmatched messages" : `fallback ${fallback}`,
     ...autoDelete ? ["deleted with its last subscription"] : [],
     ...maxPendingBytes ? [`at most ${formatBytes(maxPendingBytes)} of pending copies`] : [],
+    ...topic.evictStalled ? ["evicts stalled subscribers"] : [],
     ...Object.keys(tags).length === 0 ? [] : [`tags ${oneLine(writeTags(tags), 80)}`],
   ].join(", ");
 }

@@ -15,7 +15,8 @@ interface TopicExplanation {
 export function topicCountsLine(topic: TopicInfo): string {
   return `${formatMany(topic.subscriptions, "subscription")}, ` +
     `${formatCount(topic.published)} published, ${formatCount(topic.unmatched)} unmatched, ` +
-    formatMany(topic.pendingCopies, "pending copy", "pending copies");
+    formatMany(topic.pendingCopies, "pending copy", "pending copies") +
+    (topic.evictions ? `, ${formatMany(topic.evictions, "evicted subscription")}` : "");
 }
 
 /** Reports the queues that do not accept the topic's copies. */

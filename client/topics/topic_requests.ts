@@ -69,6 +69,11 @@ export interface EditTopicOptions extends WaitOptions {
    * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
    */
   readonly maxPendingBytes?: number | undefined;
+  /**
+   * Unsubscribe a queue that has stopped accepting copies, instead of making publishers wait. The
+   * queue misses later messages. Requires nodes at 0.7.0 or later. @default {false}
+   */
+  readonly evictStalled?: boolean | undefined;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
   readonly tags?: Tags | undefined;
   /** Sets individual tags, or removes them with `null`. Other tags are unchanged. */
@@ -114,6 +119,7 @@ const topicOptionNames: OptionNames<EditTopicOptions> = [
   "fallback",
   "autoDelete",
   "maxPendingBytes",
+  "evictStalled",
   "tags",
   "changeTags",
 ];
@@ -176,10 +182,14 @@ export async function putTopic(
     ...(action === "edit" && { mustExist: true }),
   } as const;
   const reply = await topicRequest(core, action === "edit" ? "change" : "create", request, given);
-  if (given.maxPendingBytes && !given.acceptExisting && !reply.topic.maxPendingBytes) {
+  // An older leader ignores the options that it does not know.
+  for (
+    const [name, version] of [["maxPendingBytes", "0.5.0"], ["evictStalled", "0.7.0"]] as const
+  ) {
+    if (!given[name] || given.acceptExisting || reply.topic[name]) continue;
     throw new FlowMQError(
-      `Topic ${JSON.stringify(topic)} was saved without maxPendingBytes, which requires all ` +
-        "nodes to be running FlowMQ 0.5.0 or later",
+      `Topic ${JSON.stringify(topic)} was saved without ${name}, which requires all ` +
+        `nodes to be running FlowMQ ${version} or later`,
       { code: ErrorCode.unknownRequest, maybeApplied: true },
     );
   }

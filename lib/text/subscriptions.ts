@@ -4,6 +4,8 @@
  * @module
  */
 
+import { shellWord } from "./shell.ts";
+
 /** The fields of a subscription that select messages. */
 interface Filter {
   readonly routingKey?: string | undefined;
@@ -28,6 +30,19 @@ export function parseHeaderFilter(text: string): readonly [name: string, value: 
   const name = (colon === -1 ? text : text.slice(0, colon)).trim();
   if (name === "") throw new SyntaxError("expected NAME:VALUE, or NAME for any value");
   return [name, colon === -1 ? null : text.slice(colon + 1).trimStart()];
+}
+
+/** The command line that creates a subscription. */
+export function subscribeCommand(
+  { topic, target, routingKey, pattern, headers = {}, match, name }:
+    & Filter
+    & { readonly topic: string; readonly target: string; readonly name?: string },
+): string {
+  const flags = Object.entries({ "routing-key": routingKey, pattern, match, name })
+    .flatMap(([flag, value]) => value === undefined ? [] : [`--${flag}=${value}`]);
+  const filters = Object.entries(headers)
+    .map(([header, value]) => `--header=${value === null ? header : `${header}:${value}`}`);
+  return `flowmq topic subscribe ${[topic, target, ...flags, ...filters].map(shellWord).join(" ")}`;
 }
 
 /** Whether an exact routing key has a word that a pattern would treat as a wildcard. */

@@ -101,6 +101,8 @@ const TOPIC_OPTIONS: Table<TopicOptions> = {
   fallback: oneOf("", "topic:t", ...QUEUES),
   autoDelete: flag,
   maxPendingBytes: oneOf(0, 1, 2_000),
+  // The ledger expects a copy for every subscription that the run has not removed.
+  evictStalled: oneOf(false),
   tags: QUEUE_SETTINGS.tags,
   changeTags: QUEUE_SETTINGS.changeTags,
 };

@@ -99,6 +99,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/connection_quotas_test.ts",
   "tests/cluster/connections_test.ts",
   "tests/cluster/database_outbox_test.ts",
+  "tests/cluster/eviction_test.ts",
   "tests/cluster/failed_jobs_test.ts",
   "tests/cluster/finished_batches_test.ts",
   "tests/cluster/http_requests_test.ts",

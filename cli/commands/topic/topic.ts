@@ -35,6 +35,9 @@ const optionFlags = {
     minimum: 0,
     maximum: Number.MAX_SAFE_INTEGER,
   }),
+  evictStalled: toggleFlag({
+    help: "Unsubscribe a stalled queue before publishers have to wait. It misses later messages.",
+  }),
   tag: tagsFlag({ help: "A tag for labeling the topic. topic ls --tag filters by them." }),
 };
 
@@ -57,8 +60,8 @@ const topicAdd = clusterCommand({
   async answer({ flags: { tag, ...flags }, positionals: [name] }, withCluster) {
     const tags = tag.length === 0 ? undefined : Object.fromEntries(tag);
     return await withCluster(async (client) => {
-      const { fallback, autoDelete, maxPendingBytes } = flags;
-      const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, tags });
+      const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
+      const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, evictStalled, tags });
       const topic = await client.topics.create(topicName(name!), options);
       return {
         json: topic,
@@ -85,8 +88,14 @@ const topicEdit = clusterCommand({
     const name = topicName(text!);
     const changes = [...tag, ...untag.map((name) => [name, null] as const)];
     const changeTags = changes.length === 0 ? undefined : Object.fromEntries(changes);
-    const { fallback, autoDelete, maxPendingBytes } = flags;
-    const given = omitUndefined({ fallback, autoDelete, maxPendingBytes, changeTags });
+    const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
+    const given = omitUndefined({
+      fallback,
+      autoDelete,
+      maxPendingBytes,
+      evictStalled,
+      changeTags,
+    });
     if (Object.keys(given).length === 0) {
       throw new UsageError("nothing to change: pass an option, such as --fallback QUEUE");
     }

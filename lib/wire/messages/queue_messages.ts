@@ -113,7 +113,14 @@ const requestedSettings = map as Reader<GivenSettings>;
 
 const topic: Reader<TopicSettings> = Object.assign(
   (value: unknown, field: string) => topicSettings(topicOptions(value, field)),
-  { shape: { "fallback?": text, "autoDelete?": boolean, "maxPendingBytes?": uint } },
+  {
+    shape: {
+      "fallback?": text,
+      "autoDelete?": boolean,
+      "maxPendingBytes?": uint,
+      "evictStalled?": boolean,
+    },
+  },
 );
 
 const queue: Reader<QueueInfo> = record({

@@ -32,6 +32,7 @@ export const topicOptions: Reader<TopicOptions> = record({
   "fallback?": text,
   "autoDelete?": boolean,
   "maxPendingBytes?": uint,
+  "evictStalled?": boolean,
   "tags?": mapOf(text),
   "changeTags?": mapOf(orNull(text)),
 });
@@ -45,6 +46,8 @@ export const topicInfo: Reader<TopicInfo> = record({
   "fallback?": text,
   autoDelete: boolean,
   "maxPendingBytes?": uint,
+  "evictStalled?": boolean,
+  "evictions?": uint,
   tags: mapOf(text),
   "amqpDeclaration?": mapOf(text),
   subscriptions: uint,

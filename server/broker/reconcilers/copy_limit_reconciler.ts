@@ -7,22 +7,29 @@
  * what was published since. It measures again when that sum is halfway to the limit, or above it.
  *
  * The copies for a queue that a topic no longer reaches cannot grow, and have a higher limit. So
- * unsubscribing a stalled queue lets the publishers continue, and loses no confirmed copy.
+ * unsubscribing a stalled queue lets the publishers continue, and loses no confirmed copy. For a
+ * topic with `evictStalled`, the leader does that itself, after a measurement.
  *
  * @module
  */
 
 import type { Policy } from "../../../format/queue_info.ts";
-import { topicNameOf } from "../../../format/topic.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { type Subscription, topicNameOf } from "../../../format/topic.ts";
 import type { Verdict } from "../../../format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { lowestByteLimit } from "../../queue/policies/policies.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import type { Topics } from "../../queue/topics/topics.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
 import { formatBytes } from "../../../lib/text/sizes.ts";
+import { subscribeCommand } from "../../../lib/text/subscriptions.ts";
+import type { ShardHost } from "../cluster/shard_host.ts";
+import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
+import type { OutboxReconciler } from "./outbox_reconciler.ts";
 import { Reconciler } from "./reconciler.ts";
+import { BLOCKED_MS } from "./transit_reports.ts";
 
 /**
  * The default limit is this part of the disk space that can still be written. It shrinks as the disk
@@ -40,7 +47,13 @@ const PAUSE_FACTOR = 10;
  */
 const UNSUBSCRIBED_FACTOR = 2;
 
-/** A full source is measured again after this, because its subscriptions may have changed. */
+/** Eviction starts at this part of a limit. The rest is for the publishes until it takes effect. */
+const EVICTION_SHARE = 1 / 2;
+
+/**
+ * A full source is measured again after this, because its subscriptions may have changed. So is a
+ * topic with `evictStalled` while it has copies, because a queue may have stalled.
+ */
 const FULL_PAUSE = { factor: 100, msMin: 1_000 };
 
 /** How often the policies of a queue with `feeds` are fetched while it gets messages. */
@@ -57,6 +70,8 @@ interface Measurement {
   readonly staleAtMs: number;
   /** Set if the topic has a tenant, and a queue outside that tenant has the most copies. */
   readonly isForeign?: boolean;
+  /** Set if turning `evictStalled` on would bring the topic below its limit. */
+  readonly wouldEvict?: boolean;
 }
 
 /** A task is the id of a partition to measure. */
@@ -72,6 +87,10 @@ export class CopyLimitReconciler extends Reconciler<number> {
   readonly #due = new Set<number>();
   /** By partition with `feeds`: the policy that caps its copies, and when to fetch it again. */
   readonly #policies = new Map<number, { policy: Policy | undefined; nextAtMs: number }>();
+
+  constructor(shard: RunningShard, host: ShardHost, private readonly outbox: OutboxReconciler) {
+    super(shard, host);
+  }
 
   override setLeading(leading: boolean): void {
     this.#measurements.clear();
@@ -99,23 +118,21 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const stats = this.appliesTo(partitionId) && this.shard.machine.stats(partitionId);
     if (!stats) return undefined;
     const identity = this.shard.machine.identity(partitionId)!;
-    const { catalog } = this.shard.machine;
-    const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
-      Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
-    const policy = identity.isTopic
-      ? catalog?.policies.topicLimit(identity.queueName)
-      : this.#policyOf(identity);
-    const bytesMax = Math.min(ownMax, capOf(identity, policy));
+    const { bytesMax, policy } = this.#limitOf(identity);
     const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
       (this.#proposed.get(partitionId) ?? 0);
     if (bytes < bytesMax) return undefined;
     const { queueName, isTopic } = identity;
     const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;
     const used = Math.round(bytes);
-    const { isForeign } = this.#measurements.get(partitionId)!;
+    const { isForeign, wouldEvict } = this.#measurements.get(partitionId)!;
     const queues = isForeign ? "another tenant's queues" : "full or slow queues";
     const fix = `${isTopic ? "Consume, purge or unsubscribe" : "Consume or purge"} the queues ` +
       `that flowmq explain ${queueName} names`;
+    const eviction = wouldEvict
+      ? `. To unsubscribe stalled queues automatically, run: flowmq topic edit ` +
+        `${shellWord(topicNameOf(queueName)!)} --evict-stalled`
+      : "";
     return {
       used,
       limit: bytesMax,
@@ -123,8 +140,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
         `${formatBytes(used)} on disk, and the limit is ${formatBytes(bytesMax)}`,
       // A higher limit would only give the subscriber more of this tenant's quota.
       fix: isForeign
-        ? `${fix} to an admin. An unsubscribed queue still gets the copies that wait`
-        : `${fix}, or ${fixOf(identity, bytesMax < ownMax ? policy : undefined)}`,
+        ? `${fix} to an admin. An unsubscribed queue still gets the copies that wait${eviction}`
+        : `${fix}, or ${fixOf(identity, policy)}`,
     };
   }
 
@@ -150,25 +167,94 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const { bytesPublished } = machine.stats(partitionId)!;
     const transfers = this.#transfersOf(identity);
     const backlogs = this.#backlogsOf(identity, transfers);
-    const unsubscribed = new Set(backlogs.keys())
-      .difference(targetsOf(machine.catalog?.topics, identity.queueName));
+    const targets = machine.catalog?.topics.targetsOf(identity.queueName) ?? new Set();
+    const unsubscribed = new Set(backlogs.keys()).difference(targets);
     const isForeign = this.#isForeign(identity.queueName, backlogs);
     // Both captures precede the first `await`, so that they show the same state.
     const all = partsWithCopies(partition.capture(), transfers);
     const growing = unsubscribed.size > 0
       ? partsWithCopies(partition.capture(), transfers, unsubscribed)
       : undefined;
-    let bytes = await this.#bytesOf(all);
-    if (growing !== undefined) {
-      bytes = Math.max(await this.#bytesOf(growing), bytes / UNSUBSCRIBED_FACTOR);
-    }
+    const total = await this.#bytesOf(all);
+    const bytes = growing === undefined
+      ? total
+      : Math.max(await this.#bytesOf(growing), total / UNSUBSCRIBED_FACTOR);
     if (term.aborted) return;
+    const { bytesMax } = this.#limitOf(identity);
+    const isFilling =
+      Math.max(bytes / bytesMax, copies / machine.limits.topicCopies) >= EVICTION_SHARE;
+    const stalled = isFilling ? this.#stalledSubscriptions(identity.queueName, backlogs) : [];
+    if (stalled.length > 0 && this.#evicts(identity.queueName)) {
+      await Promise.all(stalled.map(([subscription, queue]) => this.#evict(subscription, queue)));
+      // The measurement counts the evicted queues, so it could make publishers wait needlessly.
+      return void this.#due.add(partitionId);
+    }
+    const wouldEvict = stalled.length > 0 && total < UNSUBSCRIBED_FACTOR * bytesMax;
     const durationMs = clock.monotonic() - startMs;
     const nextAtMs = startMs + PAUSE_FACTOR * durationMs;
     const staleAtMs = startMs + Math.max(FULL_PAUSE.msMin, FULL_PAUSE.factor * durationMs);
     this.#due.delete(partitionId);
-    const measurement = { bytes, copies, bytesPublished, nextAtMs, staleAtMs, isForeign };
+    const measurement = {
+      bytes,
+      copies,
+      bytesPublished,
+      nextAtMs,
+      staleAtMs,
+      isForeign,
+      wouldEvict,
+    };
     this.#measurements.set(partitionId, measurement);
+  }
+
+  /** `policy` is set if the limit is its cap. */
+  #limitOf(identity: PartitionIdentity): { bytesMax: number; policy: Policy | undefined } {
+    const { catalog } = this.shard.machine;
+    const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
+      Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
+    const policy = identity.isTopic
+      ? catalog?.policies.topicLimit(identity.queueName)
+      : this.#policyOf(identity);
+    const bytesMax = Math.min(ownMax, capOf(identity, policy));
+    return { bytesMax, policy: bytesMax < ownMax ? policy : undefined };
+  }
+
+  #evicts(name: string): boolean {
+    return this.shard.machine.catalog?.find(name)?.topic?.evictStalled === true;
+  }
+
+  /**
+   * The subscriptions that `evictStalled` would remove, each with its stalled queue. On each path to
+   * the queue, that is the last subscription of a topic with the setting.
+   */
+  #stalledSubscriptions(topic: string, backlogs: Counts<string>): [Subscription, string][] {
+    const { catalog, outbox, level } = this.shard.machine;
+    if (catalog === undefined || !hasFeature(level, "subscriberEviction")) return [];
+    const { topics } = catalog;
+    const targets = [...topics.targetsOf(topic)];
+    // Queues that stall together go together, but one with few copies is not what fills the topic.
+    const most = targets.reduce((most, queue) => Math.max(most, backlogs.of(queue)), 1);
+    const stalled = new Set(targets.filter((queue) =>
+      2 * backlogs.of(queue) >= most &&
+      outbox.lanesTo(queue).some(({ target }) => this.outbox.failingMs(target) >= BLOCKED_MS)
+    ));
+    if (stalled.size === 0) return [];
+    const isCut = (name: string) => name === topic || this.#evicts(name);
+    return targets.filter(isCut)
+      .flatMap((name) => [...topics.subscriptions.ofTopic(topicNameOf(name)!).values()])
+      .flatMap((subscription) => {
+        const [queue] = stalled.intersection(topics.targetsOf(subscription.target, isCut));
+        return queue === undefined ? [] : [[subscription, queue]];
+      });
+  }
+
+  #evict(subscription: Subscription, queue: string): Promise<void> {
+    // The line comes first, because the command can be applied after this node has stopped leading.
+    this.host.log.warn("Unsubscribing a stalled queue, which will miss later messages", {
+      topic: subscription.topic,
+      queue,
+      resubscribe: subscribeCommand(subscription),
+    });
+    return this.proposeOwn({ kind: "unsubscribe", subscription, isEviction: true });
   }
 
   async #bytesOf(parts: Iterable<SnapshotPart>): Promise<number> {
@@ -213,18 +299,25 @@ export class CopyLimitReconciler extends Reconciler<number> {
   /** An upper bound for the bytes, except before the first measurement of a term. */
   #estimate(identity: PartitionIdentity, bytesPublished: number, bytesMax: number): number {
     const copies = this.#countOf(identity);
+    const nowMs = this.host.clock.monotonic();
     let last = this.#measurements.get(identity.id);
     if (last === undefined && this.#measurements.size >= this.#pruneAt) this.#prune();
     if (last === undefined || copies === 0) {
-      last = { bytes: 0, copies: 0, bytesPublished, nextAtMs: 0, staleAtMs: 0 };
+      last = {
+        bytes: 0,
+        copies: 0,
+        bytesPublished,
+        nextAtMs: 0,
+        staleAtMs: nowMs + FULL_PAUSE.msMin,
+      };
       this.#measurements.set(identity.id, last);
     }
     const added = bytesPublished - last.bytesPublished;
     const isUnmeasured = added === 0 && copies > last.copies;
     const isNearLimit = 2 * added >= bytesMax - last.bytes && (added > 0 || copies !== last.copies);
-    const { clock } = this.host;
-    const hasChanged = (isUnmeasured || isNearLimit) && clock.monotonic() >= last.nextAtMs;
-    const isStale = last.bytes >= bytesMax && clock.monotonic() >= last.staleAtMs;
+    const hasChanged = (isUnmeasured || isNearLimit) && nowMs >= last.nextAtMs;
+    const isStale = nowMs >= last.staleAtMs &&
+      (last.bytes >= bytesMax || this.#evicts(identity.queueName));
     if (hasChanged || isStale) {
       this.#due.add(identity.id);
       this.check();
@@ -278,21 +371,6 @@ function* partsWithCopies(
     else if (part.kind === "batches") yield part;
     else if (part.kind === "copies" && !omitted.has(part.queue)) yield part;
   }
-}
-
-/** The topics and queues that a topic's messages can reach, whatever the filters. */
-function targetsOf(topics: Topics | undefined, topic: string): ReadonlySet<string> {
-  const targets = new Set([topic]);
-  if (topics === undefined) return targets;
-  // The iterator also yields the targets that are added meanwhile.
-  for (const name of targets) {
-    const node = topics.topicNode(name);
-    if (node === undefined) continue;
-    if (node.fallback !== undefined) targets.add(node.fallback);
-    const subscriptions = topics.subscriptions.ofTopic(topicNameOf(name)!);
-    for (const { target } of subscriptions.values()) targets.add(target);
-  }
-  return targets;
 }
 
 /** A policy's limit on `maxBytes` caps the copies. The partitions of a queue divide it. */

@@ -21,6 +21,7 @@ import {
   topicDifferences,
   topicNotFound,
 } from "../../queue/topics/topics.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
@@ -28,7 +29,7 @@ import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
-import type { ShardCall } from "./shard_call.ts";
+import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
 /** The approximate size of a page, chosen so that encoding it takes only a few milliseconds. */
@@ -38,6 +39,7 @@ const PAGE_CHARACTERS = 128 << 10;
 const PAGE_ITEMS = 1_000;
 
 const BLOCKED_QUEUES_MAX = 10;
+const UNSUBSCRIBED = "The queue is no longer subscribed, and misses new messages.";
 
 export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   createTopic: {
@@ -96,6 +98,9 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
 
 function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const { topic, options, portTags } = request;
+  if (options.evictStalled && !hasFeature(call.shard.machine.level, "subscriberEviction")) {
+    return rejectUnsupported(call.link, call.frame, call.shard, "subscriberEviction");
+  }
   const current = call.shard.machine.catalog!.topics.find(topic)?.settings;
   // The state machine does not limit the size of a declaration here, but a restore does.
   const { amqpDeclaration = {} } = withoutReservedTags<GivenSettings>(
@@ -187,7 +192,10 @@ function blockedQueues(
     ) continue;
     if (obstacles.set(target.queue, obstacle).size === BLOCKED_QUEUES_MAX) break;
   }
-  return Array.from(obstacles, ([queue, obstacle]) => ({ queue, obstacle }));
+  return Array.from(obstacles, ([queue, obstacle]) => {
+    const isReached = machine.catalog!.topics.targetsOf(topicTarget(name)).has(queue);
+    return { queue, obstacle: isReached ? obstacle : `${UNSUBSCRIBED} ${obstacle}` };
+  });
 }
 
 function changeSubscription(

@@ -56,7 +56,7 @@ export class ShardReconcilers {
   constructor(shard: Shard, host: ShardHost) {
     this.schedules = new ScheduleReconciler(shard, host);
     this.outbox = new OutboxReconciler(shard, host);
-    this.copyLimits = new CopyLimitReconciler(shard, host);
+    this.copyLimits = new CopyLimitReconciler(shard, host, this.outbox);
     this.diskShares = new DiskShareReconciler(shard, host);
     this.throttles = new ThrottleReconciler(shard, host, shard.admission);
     this.transit = new TransitReports(shard, this.outbox, host.clock);

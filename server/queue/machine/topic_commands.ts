@@ -36,7 +36,7 @@ export function applyTopicCommand(tables: ShardTables, command: TopicCommand): R
     case "subscribe":
       return catalog.topics.subscribe(command.subscription);
     case "unsubscribe":
-      return catalog.topics.unsubscribe(command.subscription);
+      return catalog.topics.unsubscribe(command.subscription, command.isEviction);
   }
 }
 
@@ -110,7 +110,7 @@ function waitingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
 /** Describes a topic, given its catalog entry. */
 export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
   const { id, revision, settings: { tags, amqpDeclaration } } = info;
-  const { fallback, autoDelete = false, maxPendingBytes } = info.topic!;
+  const { fallback, autoDelete = false, maxPendingBytes, evictStalled, evictions } = info.topic!;
   const name = topicNameOf(info.name)!;
   const stats = tables.partitions.stats(info.partitions[0]!.id);
   return {
@@ -120,6 +120,8 @@ export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
     ...(fallback !== undefined && { fallback }),
     autoDelete,
     ...(maxPendingBytes !== undefined && { maxPendingBytes }),
+    ...(evictStalled && { evictStalled }),
+    ...(evictions !== undefined && { evictions }),
     tags,
     ...(Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration }),
     subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,

@@ -191,3 +191,18 @@ Deno.test("costly patterns are limited, and patterns with the same layout count 
   cluster.apply({ kind: "unsubscribe", subscription });
   assertEquals(subscribe("#.b.#.b"), "subscription");
 });
+
+Deno.test("an eviction changes only a topic with evictStalled, and is counted once", () => {
+  for (const [level, evictStalled, evictions] of [[6, true, 1], [6, false], [5, true]] as const) {
+    const cluster = new Cluster({}, level);
+    cluster.createQueue("q");
+    cluster.reconcile();
+    cluster.createTopic("t", { evictStalled });
+    cluster.subscribe("t", "q");
+    const subscription = { topic: "t", target: "q" };
+    cluster.apply({ kind: "unsubscribe", subscription, isEviction: true });
+    cluster.apply({ kind: "unsubscribe", subscription, isEviction: true });
+    assertEquals(cluster.links, evictions ? [] : ["t>q"]);
+    assertEquals(cluster.machine.catalog!.find("topic:t")!.topic!.evictions, evictions);
+  }
+});

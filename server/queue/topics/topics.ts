@@ -30,7 +30,6 @@ import {
   topicNotFoundMessage,
   topicOptionsProblem,
   type TopicSettings,
-  topicSettings,
   topicSettingsAt,
   topicTarget,
 } from "../../../format/topic.ts";
@@ -113,6 +112,25 @@ export class Topics implements TopicGraph {
   *sourcesOf(target: string): Generator<string> {
     for (const { topic } of this.#table.ofTarget(target).values()) yield topicTarget(topic);
     for (const [name, { fallback }] of this.#nodes) if (fallback === target) yield name;
+  }
+
+  /**
+   * The topics and queues that the messages for a target can reach, whatever the filters.
+   *
+   * @param isCut Selects the topics whose subscriptions are not followed. Their fallbacks still are.
+   */
+  targetsOf(start: string, isCut?: (name: string) => boolean): ReadonlySet<string> {
+    const targets = new Set([start]);
+    // The iterator also yields the targets that are added meanwhile.
+    for (const name of targets) {
+      const node = this.#nodes.get(name);
+      if (node?.fallback !== undefined) targets.add(node.fallback);
+      if (node === undefined || isCut?.(name)) continue;
+      for (const { target } of this.#table.ofTopic(topicNameOf(name)!).values()) {
+        targets.add(target);
+      }
+    }
+    return targets;
   }
 
   isQueue(name: string): boolean {
@@ -220,10 +238,16 @@ export class Topics implements TopicGraph {
   }
 
   /** Removes a subscription. Idempotent. */
-  unsubscribe(subscription: Subscription): Reply {
+  unsubscribe(subscription: Subscription, isEviction = false): Reply {
     const problem = subscriptionProblem(subscription);
     if (problem !== undefined) return refused("invalidArgument", problem);
-    const changed = this.#remove(subscriptionKey(subscription));
+    const { name, topic } = this.find(subscription.topic) ?? {};
+    // The owner may have turned the setting off since the leader decided.
+    const isAllowed = !isEviction || topic?.evictStalled === true;
+    const changed = isAllowed && this.#remove(subscriptionKey(subscription));
+    if (changed && isEviction) {
+      this.#host.change(name!, { topic: { ...topic, evictions: (topic!.evictions ?? 0) + 1 } });
+    }
     if (changed) this.#markIfUnused(subscription.topic);
     return { kind: "subscription", changed };
   }
@@ -388,7 +412,8 @@ export class Topics implements TopicGraph {
     const info = this.find(subscription.topic)!;
     const { name, topic, settings: { tags } } = info;
     if (isDeletedExchange(info)) this.#host.change(name, { settings: sharedSettings({ tags }) });
-    if (topic!.isUnused) this.#host.change(name, { topic: topicSettings(topic!) });
+    const { isUnused, ...used } = topic!;
+    if (isUnused) this.#host.change(name, { topic: used });
   }
 
   #remove(key: string): boolean {
@@ -465,6 +490,7 @@ export function topicDifferences(
     ...topic.fallback === existing.topic!.fallback ? [] : ["fallback"],
     ...topic.autoDelete === existing.topic!.autoDelete ? [] : ["autoDelete"],
     ...topic.maxPendingBytes === existing.topic!.maxPendingBytes ? [] : ["maxPendingBytes"],
+    ...topic.evictStalled === existing.topic!.evictStalled ? [] : ["evictStalled"],
     ...isSameSetting(settings.tags, existing.settings.tags) ? [] : ["tags"],
     ...isDeclaredAlike || !portTags ? [] : ["amqpDeclaration"],
   ];
@@ -478,7 +504,9 @@ function withOptions(
 ): { readonly settings: QueueSettings; readonly topic: TopicSettings } {
   const { tags = current?.settings.tags ?? {}, changeTags, ...options } = request.options;
   const given = { ...current?.settings, tags, ...(changeTags && { changeTags }) };
-  const topic = topicSettingsAt(level, { ...current?.topic, ...options });
+  const chosen = topicSettingsAt(level, { ...current?.topic, ...options });
+  const evictions = current?.topic?.evictions;
+  const topic = evictions === undefined ? chosen : { ...chosen, evictions };
   return {
     settings: sharedSettings(
       hasFeature(level, "portSettings")

@@ -89,6 +89,7 @@ function Counts({ topic }: { topic: Topic }) {
             "Limit on pending copies",
             topic.maxPendingBytes !== undefined && formatBytes(topic.maxPendingBytes),
           ],
+          ["Evicts stalled queues", !!topic.evictStalled && `${topic.evictions ?? 0} so far`],
           ...Object.entries(tags).map(([name, value]) => [`Tag ${name}`, value || " "] as const),
         ]}
       />

@@ -16,6 +16,7 @@ const OPTION_NOTES = {
   autoDelete: "Whether the topic is deleted when its last subscription is removed.",
   maxPendingBytes: "Publishers wait while pending copies keep this many bytes on disk. " +
     "By default, the limit follows the free disk space.",
+  evictStalled: "Whether a stalled queue is unsubscribed before publishers have to wait.",
 } as const;
 
 export const options = fieldsOf(topicOptions, {
@@ -30,6 +31,7 @@ export const topic = named(
   fieldsOf(topicInfo, {
     ...OPTION_NOTES,
     amqpDeclaration: "For an AMQP exchange: its type, flags and arguments.",
+    evictions: "Subscriptions that evictStalled has removed. Absent if there are none.",
     unmatched: "Messages that were dropped because they reached no queue.",
     blocked: "Up to 10 queues that reject copies, and why. Only GET of one topic reports them.",
     backpressure: "Why publishers wait, if they do. Only GET of one topic reports it.",

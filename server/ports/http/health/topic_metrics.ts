@@ -12,6 +12,7 @@ const METRICS = [
   ["messages_unmatched_total", "counter", "Messages that reached no queue", "unmatched"],
   ["pending_copies", "gauge", "Copies that wait for a full or slow queue", "pendingCopies"],
   ["subscriptions", "gauge", "Subscriptions of the topic", "subscriptions"],
+  ["evictions_total", "counter", "Subscriptions removed because a queue stalled", "evictions"],
 ] as const;
 
 export function topicMetrics(topics: readonly TopicInfo[]): Metric[] {
@@ -20,7 +21,7 @@ export function topicMetrics(topics: readonly TopicInfo[]): Metric[] {
       `topic_${name}`,
       type,
       help,
-      topics.map((one) => ({ value: one[field], labels: { topic: one.name } })),
+      topics.map((one) => ({ value: one[field] ?? 0, labels: { topic: one.name } })),
     )
   );
 }
