@@ -206,3 +206,15 @@ Deno.test("an eviction changes only a topic with evictStalled, and is counted on
     assertEquals(cluster.machine.catalog!.find("topic:t")!.topic!.evictions, evictions);
   }
 });
+
+Deno.test("the eviction of its last subscriber does not delete a topic with autoDelete", () => {
+  const cluster = new Cluster();
+  cluster.createQueue("q");
+  cluster.createTopic("t", { evictStalled: true, autoDelete: true });
+  cluster.subscribe("t", "q");
+  cluster.reconcile();
+  const subscription = { topic: "t", target: "q" };
+  cluster.apply({ kind: "unsubscribe", subscription, isEviction: true });
+  cluster.reconcile();
+  assertEquals([cluster.names, cluster.links], [["q", "topic:t"], []]);
+});

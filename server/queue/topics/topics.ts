@@ -248,7 +248,8 @@ export class Topics implements TopicGraph {
     if (changed && isEviction) {
       this.#host.change(name!, { topic: { ...topic, evictions: (topic!.evictions ?? 0) + 1 } });
     }
-    if (changed) this.#markIfUnused(subscription.topic);
+    // An eviction must not delete a topic with `autoDelete`, whose publishers are to continue.
+    if (changed && !isEviction) this.#markIfUnused(subscription.topic);
     return { kind: "subscription", changed };
   }
 
