@@ -13,6 +13,9 @@
  * Sockets are not read in a fair order, so some responses are late even by that measure. The
  * lookups that they cause are rate limited for as long as the node responds on any connection.
  *
+ * After a block, the event loop **yields**: no handler starts until the responses that all consumers
+ * await have arrived, or until the next sweep. The consumers then take turns.
+ *
  * @module
  */
 
@@ -21,6 +24,7 @@ import { soon } from "../../lib/runtime/soon.ts";
 import { ElapsedClock } from "../common/elapsed_clock.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
+import { atEndOfTurn } from "../common/turn.ts";
 
 /** A node that has recently responded. */
 interface LiveNode {
@@ -73,8 +77,14 @@ export class EventLoop {
   #lateMs = 0;
   /** The time of the last sweep, on `elapsed`. */
   #sweptMs = 0;
-  /** Set while no handler may start, until the event loop has turned. */
-  isYielding = false;
+  /** Set during a yield: the sessions and consumers that await a response. */
+  #awaited: Set<object> | undefined;
+  /** The tasks that wait for their turn, oldest first, each with the consumer that it serves. */
+  readonly #turns = new Map<() => void, object>();
+  /** The consumer whose turn it is. */
+  #turnOwner: object | undefined;
+  /** Set from the end of a yield until no task waits. */
+  #isCatchingUp = false;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
@@ -99,10 +109,52 @@ export class EventLoop {
 
   /** Sweeps at once if the sweep is overdue, as of the last reading of `elapsed`. */
   mustYield(): boolean {
-    if (this.elapsed.lastMs - this.#sweptMs <= sweepIntervalMs + BLOCKED_MS) return this.isYielding;
-    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
-    this.#sweep();
-    return this.isYielding = true;
+    if (this.elapsed.lastMs - this.#sweptMs > sweepIntervalMs + BLOCKED_MS) {
+      if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
+      this.#sweep(true);
+    }
+    return this.#awaited !== undefined;
+  }
+
+  /** Whether a consumer may start a handler now. A new delivery must not overtake waiting tasks. */
+  mayStart(owner: object): boolean {
+    return !this.mustYield() && (!this.#isCatchingUp || this.#turnOwner === owner);
+  }
+
+  /** Makes the current yield, if there is one, last until `responded(party)`. */
+  awaitResponse(party: object): void {
+    this.#awaited?.add(party);
+  }
+
+  responded(party: object): void {
+    if (this.#awaited?.delete(party) && this.#awaited.size === 0) this.#endYield();
+  }
+
+  /**
+   * Runs a task that hands messages to the application, after the tasks that already wait. A turn
+   * lasts a few microtasks, so that a handler that blocks does so before the next task's claims.
+   */
+  inTurn(owner: object, task: () => void): void {
+    this.#turns.set(task, owner);
+    if (this.#turnOwner === undefined) this.#nextTurn();
+  }
+
+  #nextTurn(): void {
+    this.#turnOwner = undefined;
+    if (this.#turns.size === 0) return void (this.#isCatchingUp = false);
+    this.elapsed.now();
+    if (this.mustYield()) return;
+    const [task, owner] = this.#turns.entries().next().value!;
+    this.#turns.delete(task);
+    this.#turnOwner = owner;
+    atEndOfTurn(() => 1, () => this.#nextTurn());
+    task();
+  }
+
+  #endYield(): void {
+    this.#awaited = undefined;
+    this.#isCatchingUp = true;
+    if (this.#turnOwner === undefined) this.#nextTurn();
   }
 
   /**
@@ -242,13 +294,14 @@ export class EventLoop {
     this.#next = withResolvers();
     this.#lateMs = 0;
     this.#liveNodes.clear();
+    this.#awaited = undefined;
+    this.#turns.clear();
   }
 
-  #sweep(): void {
+  #sweep(isOverdue = false): void {
     const nowMs = this.#clock.monotonic();
     this.#lateMs = nowMs - this.#dueMs;
     this.#sweptMs = this.elapsed.now();
-    this.isYielding = false;
     for (const [address, node] of this.#liveNodes) {
       node.responseMs *= DECAY;
       node.lookups = 0;
@@ -257,5 +310,12 @@ export class EventLoop {
     this.#needsTimer = true;
     this.#next.resolve(nowMs);
     this.#next = withResolvers();
+    // A yield ends even if this sweep is late too, so that a dead node cannot stop all handlers.
+    // The caller may be in the middle of a claim, which a turn must not overtake.
+    if (this.#awaited !== undefined) return soon(() => this.#endYield());
+    if (!isOverdue && !this.wasBlocked) return;
+    // The clients' sweeps run in microtasks, and add the responses that they await.
+    this.#awaited = new Set([this]);
+    atEndOfTurn(() => 1, () => this.responded(this));
   }
 }

@@ -137,6 +137,7 @@ export class Session {
   /** The connection of the pending probe. One that the session has left may never respond. */
   #probingOn: Connection | undefined;
   readonly #cluster: Cluster;
+  readonly #eventLoop: EventLoop;
   readonly #producer: string | undefined;
   readonly #members = new Set<SessionMember>();
   readonly #closing = new AbortController();
@@ -175,7 +176,8 @@ export class Session {
   ) {
     this.#producer = producer;
     this.#cluster = cluster;
-    this.elapsed = EventLoop.of(cluster.runtime.clock).elapsed;
+    this.#eventLoop = EventLoop.of(cluster.runtime.clock);
+    this.elapsed = this.#eventLoop.elapsed;
     this.#backoff = new Backoff(clientLimits.backoff, cluster.runtime.random);
   }
 
@@ -284,9 +286,12 @@ export class Session {
   /** A ping would not do: the connection's node answers it, ahead of deliveries that it relays. */
   probeIfDue(): void {
     const connection = this.#connection;
-    if (this.#probeIntervalMs === Infinity || !connection || connection === this.#probingOn) return;
+    if (this.#probeIntervalMs === Infinity) return;
     const sentMs = this.elapsed.now();
     if (sentMs - this.contactMs < this.#probeIntervalMs) return;
+    // Deliveries may be unread in the socket, where their leases are not extended.
+    this.#eventLoop.awaitResponse(this);
+    if (!connection || connection === this.#probingOn) return;
     this.#probingOn = connection;
     const answered = () => this.noteContact(this.shard, sentMs);
     connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
@@ -294,6 +299,7 @@ export class Session {
       if (hasCode(error, ErrorCode.unknownRequest)) answered();
     }).finally(() => {
       if (this.#probingOn === connection) this.#probingOn = undefined;
+      this.#eventLoop.responded(this);
     });
   }
 

@@ -78,6 +78,7 @@ export class Consumer<Value = unknown>
   /** The queue name. */
   readonly queue: string;
   readonly #core: ClientCore;
+  readonly #eventLoop: EventLoop;
   readonly #options: CheckedConsumeOptions;
   readonly #schema: MessageSchema<Value> | undefined;
   readonly #resultSchema: MessageSchema<unknown> | undefined;
@@ -162,6 +163,7 @@ export class Consumer<Value = unknown>
     this.#resultSchema = resultSchema;
     if (core.isClosed) throw new ClientClosedError();
     this.#core = core;
+    this.#eventLoop = EventLoop.of(core.runtime.clock);
     this.queue = queue;
     const { create, signal } = this.#options;
     this.#watch = new QueueWatch(core, queue, {
@@ -271,7 +273,7 @@ export class Consumer<Value = unknown>
   }
 
   async *#batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
-    const { elapsed } = EventLoop.of(this.#core.runtime.clock);
+    const { elapsed } = this.#eventLoop;
     let isExited = true;
     let current: ConsumerBatch<Value> | undefined;
     try {
@@ -419,33 +421,33 @@ export class Consumer<Value = unknown>
 
   #received(delivery: Delivery): void {
     this.#core.parts.wake(this.#part);
-    if (this.#waiters.length === 0) this.#buffer.push(delivery);
-    else if (delivery.claim() === "granted") this.#handOut(delivery);
+    this.#buffer.push(delivery);
+    if (this.#waiters.length > 0) this.#eventLoop.inTurn(this.#events, this.#serveWaiters);
   }
 
   #restored(deliveries: readonly Delivery[]): void {
     if (this.#isEnded) return deliveries.forEach((delivery) => delivery.releaseOnDetach());
     this.#buffer.restore(deliveries);
+    this.#serveWaiters();
+  }
+
+  readonly #serveWaiters = (): void => {
     while (this.#waiters.length > 0) {
       const delivery = this.#buffer.take();
       if (delivery === undefined) return this.#endIfDrained();
-      this.#handOut(delivery);
+      const waiter = this.#waiters.shift()!;
+      waiter.taker.current = delivery;
+      waiter.resolve({ done: false, value: delivery });
     }
-  }
-
-  #handOut(delivery: Delivery): void {
-    const waiter = this.#waiters.shift()!;
-    waiter.taker.current = delivery;
-    waiter.resolve({ done: false, value: delivery });
-  }
+  };
 
   #drained(partition: PartitionConsumer): void {
     this.#notDrained.delete(partition);
-    this.#endIfDrained();
+    if (this.#isDrained) this.#eventLoop.inTurn(this.#events, this.#serveWaiters);
   }
 
   #endIfDrained(): void {
-    if (!this.#isDrained || this.#waiters.length === 0) return;
+    if (!this.#isDrained) return;
     if (this.#drainError !== undefined) this.#waiters.shift()!.reject(this.#drainError);
     this.#linger();
   }

@@ -98,8 +98,9 @@ for (const api of ["work", "consume", "batches"] as const) {
       rig.block(1_000);
     };
     outcomeOf((async () => {
-      if (api === "work") return void await rig.queue.work(handle, { concurrency: 8 });
-      const consumer = rig.queue.consume();
+      const leaseMs = 3_000;
+      if (api === "work") return void await rig.queue.work(handle, { concurrency: 8, leaseMs });
+      const consumer = rig.queue.consume({ leaseMs });
       for await (const one of api === "consume" ? consumer : consumer.batches(1)) {
         handle();
         outcomeOf<unknown>(one.ack());
@@ -110,13 +111,66 @@ for (const api of ["work", "consume", "batches"] as const) {
     rig.server.behavior.settle = () => "silence";
     rig.deliver(1, 2);
     rig.server.deliver(rig.consumerId(1), 101, [{ offset: 7, body: "x" }]);
-    await rig.clock.advance(10);
+    // Without responses, each wait lasts until the next sweep.
+    await rig.clock.advance(300);
     const offsetsOf = (operation: number) =>
       sentAtStart.map((sent) =>
         sent.filter(([one]) => one === operation).flatMap(([, ...offsets]) => offsets)
       );
     assertEquals(offsetsOf(ack).map(({ length }) => length), [0, 1, 2]);
     assertEquals([2, 7].filter((offset) => offsetsOf(extend)[1]!.includes(offset)), [2, 7]);
+  });
+}
+
+for (const api of ["work", "consume", "batches"] as const) {
+  Deno.test(`blocking handlers of many ${api}() calls take turns and keep their leases`, async () => {
+    await using rig = await start();
+    const { server, clock } = rig;
+    const [count, leaseMs] = [12, 3_000];
+    const started: number[] = [];
+    const expired: number[] = [];
+    const expiresMs = new Map<number, number>();
+    const nowMs = () => clock.monotonic() + 900 * started.length;
+    const handle = (worker: number) => {
+      started.push(worker);
+      rig.block(900);
+    };
+    for (let worker = 0; worker < count; worker++) {
+      outcomeOf((async () => {
+        if (api === "work") return void await rig.queue.work(() => handle(worker), { leaseMs });
+        const consumer = rig.queue.consume({ leaseMs });
+        for await (const one of api === "consume" ? consumer : consumer.batches(1)) {
+          handle(worker);
+          outcomeOf<unknown>(one.ack());
+        }
+      })());
+      await runMicrotasks();
+    }
+    // Frames are unread until the event loop has turned, and then arrive together.
+    const unread: (() => void)[] = [];
+    const send = (write: () => void) => {
+      if (unread.push(write) > 1) return;
+      clock.setTimeout(() => unread.splice(0).forEach((one) => one()), 5);
+    };
+    const lease = (worker: number, offset: number) => {
+      expiresMs.set(offset, nowMs() + leaseMs);
+      send(() => server.deliver(rig.consumerId(worker), 100, [{ offset, body: "1" }]));
+    };
+    const { settle } = server.behavior;
+    server.behavior.settle = (received) => {
+      const { operation, offsets } = received.command;
+      for (const offset of offsets) {
+        if (nowMs() >= expiresMs.get(offset)!) expired.push(offset);
+        expiresMs.set(offset, nowMs() + leaseMs);
+        if (operation === ack && offset < 2 * count) lease(offset % count, offset + count);
+      }
+      send(() => server.respond(received, settle(received)));
+      return "silence";
+    };
+    const workers = Array.from({ length: count }, (_, worker) => worker);
+    for (const worker of workers) lease(worker, worker);
+    await clock.advance(1_000);
+    assertEquals([expired, started], [[], [...workers, ...workers, ...workers]]);
   });
 }
 

@@ -23,7 +23,6 @@ import {
   SettleStatus,
   visitDeliveries,
 } from "../../lib/wire/mod.ts";
-import type { TimerId } from "../../lib/runtime/runtime.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { EventLoop } from "../cluster/event_loop.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
@@ -139,8 +138,6 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** The deliveries whose leases are in doubt, and whose extensions are pending. */
   #verifying: Set<Delivery> | undefined;
   readonly #eventLoop: EventLoop;
-  /** Set while deliveries are deferred until the event loop has turned. */
-  #yieldTimer: TimerId | undefined;
   #incarnation = 1;
   /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
   #preparing = 0;
@@ -230,8 +227,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   claim(delivery: Delivery, provenUntilMs: number): Claim {
     const proof = this.proofs.check(delivery.offset, provenUntilMs);
     if (proof === "running" && this.#deferred === undefined) {
-      if (!this.#eventLoop.mustYield()) return "granted";
-      this.#yield(delivery);
+      if (this.#eventLoop.mayStart(this.#events)) return "granted";
+      this.#eventLoop.inTurn(this.#events, this.#restore);
     }
     if (proof === "unknowable") {
       this.giveUp(delivery);
@@ -241,22 +238,6 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     // A delivery with a proof waits too, because it must not overtake an earlier one.
     (this.#deferred ??= []).push(delivery);
     return "deferred";
-  }
-
-  /** Lets the client send its acks and extensions before the next handler can block. */
-  #yield({ offset, deliveryCount }: Delivery): void {
-    this.#yieldTimer ??= this.core.runtime.clock.setTimeout(() => this.#endYield(), 0);
-    // A response ends the wait too, because fake timers may never run.
-    if (this.settler.isBusy) return;
-    this.settleOffset(SettleOperation.extend, offset, deliveryCount, plainSettle);
-  }
-
-  #endYield(): void {
-    if (this.#yieldTimer === undefined) return;
-    this.core.runtime.clock.clearTimeout(this.#yieldTimer);
-    this.#yieldTimer = undefined;
-    this.#eventLoop.isYielding = false;
-    this.restore();
   }
 
   /** See `Delivery.verify()`. */
@@ -278,17 +259,21 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     }, answered);
   }
 
-  /** Hands the deferred deliveries back, unless they still wait for an extension or a turn. */
+  /** Hands the deferred deliveries back in their turn, unless they still wait for an extension. */
   restore(): void {
+    if (this.isClosed) this.#restore();
+    else if (this.hasDeferred) this.#eventLoop.inTurn(this.#events, this.#restore);
+  }
+
+  readonly #restore = (): void => {
     const deferred = this.#deferred;
-    const isWaiting = this.#yieldTimer !== undefined || (this.#verifying?.size ?? 0) > 0;
-    if (deferred === undefined || isWaiting && !this.isClosed) return;
+    if (deferred === undefined || (this.#verifying?.size ?? 0) > 0 && !this.isClosed) return;
     this.#deferred = undefined;
     // A delivery that is claimed again after its validation is deferred after later ones.
     const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
     deferred.sort((a, b) => (ranks.get(a.offset) ?? -1) - (ranks.get(b.offset) ?? -1));
     this.#events.restored?.(deferred);
-  }
+  };
 
   /** See `Delivery.giveUp()`. */
   giveUp(delivery: Delivery): void {
@@ -302,11 +287,16 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** Records the deliveries of a push, and passes the new ones on. */
   receive(payload: Uint8Array): void {
     const memory = new MessageMemory(payload);
-    const provenUntilMs = this.proofs.delivered(this.#attachment.session.contactMs);
+    const { contactMs } = this.#attachment.session;
+    const provenUntilMs = this.proofs.delivered(contactMs);
     this.window?.arrived(provenUntilMs);
+    // These leases aged in the socket during a block, and the next handler may block again.
+    const isAged = this.#eventLoop.mustYield() && this.#options.renewer.extendForMs > 0 &&
+      this.proofs.arrival(contactMs, provenUntilMs) === "inTime";
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
       if (this.#abandoned?.get(offset) === deliveryCount) return;
       if (!this.held.receive(offset, deliveryCount)) return;
+      if (isAged) this.settleOffset(SettleOperation.extend, offset, deliveryCount, plainSettle);
       this.#events.received(
         new Delivery(
           this,
@@ -578,6 +568,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.#extendLeases(nowMs);
     this.jobs.sweep(nowMs);
     this.settler.sweep(nowMs);
+    if (this.settler.isBusy) this.#eventLoop.awaitResponse(this);
   }
 
   #extendLeases(nowMs: number): void {
@@ -610,6 +601,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   }
 
   settling(): void {
+    this.#eventLoop.awaitResponse(this);
     this.#events.settling?.();
   }
 
@@ -632,7 +624,6 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     batch.complete(this.partition, settled, (...delivery) => renewer.expiryReason(...delivery));
     this.#owner.closeIfLingeringDone();
     this.#afterSettle();
-    this.#endYield();
     if (this.isIdle) this.#events.idle?.();
   }
 
@@ -687,6 +678,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   #afterSettle(): void {
     this.#attachment.followMove();
     this.#owner.detachIfSettled();
+    if (!this.settler.isBusy) this.#eventLoop.responded(this);
   }
 
   /** Forgets all leases. The cluster redelivers their messages. */
