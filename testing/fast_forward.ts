@@ -70,7 +70,9 @@ export class FastForward {
       );
     let running = await settle();
     const startMs = clock.monotonic();
-    const endMs = startMs + ms;
+    // Log time is rounded, so a delay of exactly `ms` can end a millisecond later. Real time usually
+    // covers that, but not under Bun's fake timers.
+    const endMs = startMs + ms + Math.sign(ms);
     // Only the timeouts that are pending now are stops. Later ones include those of long polls,
     // which repeat forever.
     const timeouts = clock.clientTimeouts();
