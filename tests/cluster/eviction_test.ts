@@ -31,14 +31,14 @@ function measured(): Promise<void> {
   return realSleep(0);
 }
 
-/** Publishes twice per second, and fails if a publish has to wait. */
+/** Publishes once per second, and fails if a publish has to wait. */
 async function publish(cluster: TestCluster, client: Client, count: number): Promise<void> {
   const topic = client.topic(TOPIC);
   for (let at = 0; at < count; at++) {
     assertEquals((await topic.info()).backpressure, undefined);
     await topic.publish(BODY, { routingKey: "paid.eu", headers: { region: "north sea" } });
     await measured();
-    await cluster.advance(500);
+    await cluster.advance(1_000);
   }
 }
 
@@ -49,7 +49,7 @@ async function targetsOf(client: Client, topic = TOPIC): Promise<string[]> {
 /** Publishes one batch above the limit, and waits until its subscriber counts as stalled. */
 async function fill(cluster: TestCluster, client: Client): Promise<void> {
   await client.topic(TOPIC).publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
-  for (let turn = 0; turn < 10; turn++) {
+  for (let turn = 0; turn < 20; turn++) {
     await cluster.advance(1_500);
     await client.topic(TOPIC).info();
     await measured();
@@ -77,6 +77,7 @@ Deno.test("a stalled subscriber does not stop another tenant's topic with evictS
   const flags = ["--pattern=paid.*", "--header=region:north sea"];
   assertEquals(warnings.filter((fields) => "resubscribe" in fields), [{
     topic: TOPIC,
+    target: "shop.feed",
     queue: "shop.feed",
     resubscribe: `flowmq ${words.join(" ")} '${flags.join("' '")}'`,
   }]);
@@ -127,6 +128,50 @@ Deno.test("a slow queue that accepts copies gets backpressure, and is not evicte
 });
 
 for (
+  const [kind, partitions, hasKeys, jobMs] of [
+    ["several partitions", 8, false, 5_000],
+    ["keys in many partitions", 32, true, 2_000],
+    ["long jobs", 1, false, 15_000],
+  ] as const
+) {
+  Deno.test(`a working subscriber with ${kind} is not evicted until it stops`, async () => {
+    await using cluster = await TestCluster.start(1, SMALL);
+    await using client = await cluster.connect();
+    const [topic, work] = [await setUp(client), client.queue("shop.work")];
+    await client.createQueue("shop.work", { partitions, maxMessages: partitions });
+    await topic.subscribe("shop.work");
+    const body = BODY.slice(0, 2_000);
+    await topic.publishBatch(
+      Array.from({ length: 600 }, (_, at) => ({ body, ...hasKeys && { key: `k${at}` } })),
+    );
+    for (let ms = 0; ms < 45_000; ms += jobMs) {
+      const [delivery] = await cluster.advanceDuring(work.receive({ waitMs: 10_000 }));
+      await cluster.advance(jobMs);
+      // This request starts a measurement, as a publish would.
+      await topic.info();
+      await measured();
+      await work.settle([{ leaseId: delivery!.leaseId, operation: "ack" }]);
+    }
+    assertEquals(await targetsOf(client), ["bank.ledger", "shop.work"]);
+    const isEvicted = async () => (await topic.info()).evictions === 1;
+    await cluster.advanceUntil("the idle queue is evicted", isEvicted, 1_000);
+  });
+}
+
+Deno.test("a publisher on a full topic waits for the eviction, and does not time out", async () => {
+  await using cluster = await TestCluster.start(1, SMALL);
+  await using client = await cluster.connect();
+  const topic = await setUp(client);
+  await topic.subscribe("shop.feed");
+  const startMs = cluster.now();
+  await topic.publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
+  // This is the default timeout. Test clients have a shorter one.
+  await cluster.advanceDuring(topic.publish(BODY, { timeoutMs: 30_000 }));
+  assert(cluster.now() - startMs >= 20_000);
+  assertEquals(await targetsOf(client), ["bank.ledger"]);
+});
+
+for (
   const [path, options, outer, inner] of [
     ["a topic without the setting", {}, [], ["shop.feed"]],
     ["a topic with the setting", { evictStalled: true }, ["topic:shop.in"], []],
@@ -134,7 +179,11 @@ for (
   ] as const
 ) {
   Deno.test(`a stalled queue behind ${path} is cut off by a topic that has opted in`, async () => {
-    await using cluster = await TestCluster.start(1, SMALL);
+    const targets: unknown[] = [];
+    const warn = (_message: string, fields: LogFields = {}) => {
+      if ("resubscribe" in fields) targets.push(fields.target);
+    };
+    await using cluster = await TestCluster.start(1, { ...SMALL, log: { ...silentLogger, warn } });
     await using client = await cluster.connect();
     const topic = await setUp(client);
     await client.topics.create("shop.in", options);
@@ -143,6 +192,7 @@ for (
     await publish(cluster, client, 60);
     assertEquals(await targetsOf(client), ["bank.ledger", ...outer]);
     assertEquals(await targetsOf(client, "shop.in"), [...inner]);
+    assertEquals(targets, [outer.length === 0 ? "topic:shop.in" : "shop.feed"]);
   });
 }
 

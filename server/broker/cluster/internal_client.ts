@@ -59,6 +59,8 @@ export type LastUse = number | null;
 export interface CommandResponse {
   /** Why the state machine rejected it. */
   readonly refused?: string;
+  /** Set if the reason is a limit of the queue or its tenant, and not the state of the cluster. */
+  readonly isFull?: boolean;
   /** After a transfer: the last ID that the target has accepted. */
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
@@ -77,6 +79,11 @@ export interface CommandResponse {
   readonly isFounder?: boolean;
   /** For a named producer's session: its position in each partition. */
   readonly producers?: readonly ProducerPosition[];
+}
+
+/** Whether a command failed because the target reported that its queue is full. */
+export function isQueueFull(error: unknown): boolean {
+  return error instanceof Error && (error.cause as CommandResponse | undefined)?.isFull === true;
 }
 
 export interface TransferResponse extends Pick<CommandResponse, "grownTo" | "capacity"> {
@@ -317,7 +324,7 @@ export class InternalClient implements ClientLink, ClusterClient {
       throw new Error(`Shard ${shardId} is not available`);
     }
     const response = decodeCborMap(frame.payload) as CommandResponse;
-    if (response.refused !== undefined) throw new Error(response.refused);
+    if (response.refused !== undefined) throw new Error(response.refused, { cause: response });
     return response;
   }
 

@@ -116,11 +116,14 @@ function rejectionOf({ admission, machine }: Shard, demand: Demand): CommandResp
     if (admission.preview(part) === undefined) return { takenId: 0, capacity };
   }
   const refusal = admission.admit(part);
-  return refusal ? { refused: refusalMessage(refusal) } : { takenId: 0, capacity: 1 };
+  if (refusal === undefined) return { takenId: 0, capacity: 1 };
+  return { refused: refusalMessage(refusal), isFull: refusal.owner.kind !== "node" };
 }
 
 function responseOf(reply: Reply): CommandResponse {
-  if (reply.kind === "refused") return { refused: reply.message };
+  if (reply.kind === "refused") {
+    return { refused: reply.message, isFull: reply.reason === "queueFull" };
+  }
   if (reply.kind === "batchVerdict") return { verdict: reply.verdict };
   if (reply.kind === "usersCopied") return { revision: reply.revision };
   if (reply.kind === "sessionOpened") {

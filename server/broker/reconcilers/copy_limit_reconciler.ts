@@ -29,7 +29,6 @@ import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import type { OutboxReconciler } from "./outbox_reconciler.ts";
 import { Reconciler } from "./reconciler.ts";
-import { BLOCKED_MS } from "./transit_reports.ts";
 
 /**
  * The default limit is this part of the disk space that can still be written. It shrinks as the disk
@@ -227,16 +226,15 @@ export class CopyLimitReconciler extends Reconciler<number> {
    * the queue, that is the last subscription of a topic with the setting.
    */
   #stalledSubscriptions(topic: string, backlogs: Counts<string>): [Subscription, string][] {
-    const { catalog, outbox, level } = this.shard.machine;
+    const { catalog, level } = this.shard.machine;
     if (catalog === undefined || !hasFeature(level, "subscriberEviction")) return [];
     const { topics } = catalog;
     const targets = [...topics.targetsOf(topic)];
     // Queues that stall together go together, but one with few copies is not what fills the topic.
     const most = targets.reduce((most, queue) => Math.max(most, backlogs.of(queue)), 1);
-    const stalled = new Set(targets.filter((queue) =>
-      2 * backlogs.of(queue) >= most &&
-      outbox.lanesTo(queue).some(({ target }) => this.outbox.failingMs(target) >= BLOCKED_MS)
-    ));
+    const stalled = new Set(
+      targets.filter((queue) => 2 * backlogs.of(queue) >= most && this.outbox.isStalled(queue)),
+    );
     if (stalled.size === 0) return [];
     const isCut = (name: string) => name === topic || this.#evicts(name);
     return targets.filter(isCut)
@@ -249,11 +247,15 @@ export class CopyLimitReconciler extends Reconciler<number> {
 
   #evict(subscription: Subscription, queue: string): Promise<void> {
     // The line comes first, because the command can be applied after this node has stopped leading.
-    this.host.log.warn("Unsubscribing a stalled queue, which will miss later messages", {
-      topic: subscription.topic,
-      queue,
-      resubscribe: subscribeCommand(subscription),
-    });
+    this.host.log.warn(
+      "Evicting a subscription of a stalled queue; its target will miss later messages",
+      {
+        topic: subscription.topic,
+        target: subscription.target,
+        queue,
+        resubscribe: subscribeCommand(subscription),
+      },
+    );
     return this.proposeOwn({ kind: "unsubscribe", subscription, isEviction: true });
   }
 

@@ -37,6 +37,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import { needsAnyOf } from "../../../format/transfer.ts";
 import { describeCorruptTransit } from "../../../lib/text/corruption_advice.ts";
+import { isQueueFull } from "../cluster/internal_client.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader, READ_SLICE_MS } from "../common/message_reader.ts";
@@ -92,6 +93,20 @@ type Diverted = Diversion & {
 const SUSPEND_WAIT_MS = 1_000;
 const SUSPEND_POLL_MS = 5;
 
+/**
+ * A queue that is full for this long is stalled. With a retry delay and a measurement, that stays
+ * below the 30 seconds for which a publisher waits by default.
+ */
+const STALLED_MS = 20_000;
+
+/** An unbroken series of transfers that a queue rejected because it was full. */
+interface Stall {
+  durationMs: number;
+  lastAtMs: number;
+  /** The lanes that were rejected after the duration had reached `STALLED_MS`. */
+  readonly confirmed: WeakSet<TransferLane>;
+}
+
 /** The maximum number of queues in the lookup cache. */
 const QUEUES_MAX = 1_000;
 
@@ -104,6 +119,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   readonly #delayedCopies = new DelayedCopies(() => this.shard.machine.catalog);
   /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
   readonly #countsMax = new WeakMap<TransferLane, number>();
+
+  /** By queue, while it has lanes. */
+  readonly #stalls = new Map<string, Stall>();
 
   /** By tenant: when its last large retry is due. */
   readonly #retriesUntilMs = new Map<number | undefined, number>();
@@ -126,6 +144,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     // A leader installs no snapshot, so it keeps this outbox for its whole term.
     outbox.watch(leading ? (target) => this.#newLanes.push(target) : undefined);
     this.#newLanes = leading ? Array.from(outbox.lanes, ({ target }) => target) : [];
+    this.#stalls.clear();
     super.setLeading(leading);
   }
 
@@ -139,6 +158,30 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   /** How long transfers to a partition have been failing. */
   failingMs(target: TransferTarget): number {
     return this.failedForMs(this.keyOf(target));
+  }
+
+  /**
+   * Whether a queue has rejected every transfer as full for `STALLED_MS`, and each of its lanes once
+   * more after that. A retry delay thus cannot hide that a partition has capacity.
+   */
+  isStalled(queue: string): boolean {
+    const confirmed = this.#stalls.get(queue)?.confirmed;
+    const lanes = this.shard.machine.outbox.lanesTo(queue);
+    return confirmed !== undefined && lanes.every((lane) => confirmed.has(lane));
+  }
+
+  /** Extends a queue's stall if it is full. Any other failure is no evidence, and ends the stall. */
+  #noteFailure(lane: TransferLane, error: unknown): void {
+    const { queue } = lane.target;
+    if (!isQueueFull(error)) return void this.#stalls.delete(queue);
+    const nowMs = this.host.clock.monotonic();
+    const stall = this.#stalls.get(queue) ??
+      { durationMs: 0, lastAtMs: nowMs, confirmed: new WeakSet() };
+    // A longer pause than the usual retry delay says nothing about the queue.
+    stall.durationMs += Math.min(nowMs - stall.lastAtMs, this.retries.msMax);
+    stall.lastAtMs = nowMs;
+    if (stall.durationMs >= STALLED_MS) stall.confirmed.add(lane);
+    this.#stalls.set(queue, stall);
   }
 
   /**
@@ -172,6 +215,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     this.#scheduler.remove(target);
     const isPending = this.leading && this.shard.machine.outbox.lane(target) !== undefined;
     if (isPending) this.#newLanes.push(target);
+    else this.#stalls.delete(target.queue);
     return isPending;
   }
 
@@ -264,11 +308,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { ids, replyQueues, command } = this.#timeShareOf(target)?.measure(read) ?? read();
     const { length } = command;
     if (length >= LARGE_BYTES) this.#sent.set(target, { shard: place.shard, bytes: length });
-    const sent = client.transfer(place.shard, command);
-    const { takenId, grownTo, capacity } =
-      await (length < LARGE_BYTES
-        ? sent
-        : sent.catch((error) => this.#failSlowly(error, target, length)));
+    const { takenId, grownTo, capacity } = await client.transfer(place.shard, command).catch(
+      (error) => {
+        if (!term.aborted) this.#noteFailure(lane, error);
+        return length < LARGE_BYTES
+          ? Promise.reject(error)
+          : this.#failSlowly(error, target, length);
+      },
+    );
+    this.#stalls.delete(target.queue);
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
     if (takenId < ids[0]! || this.#countsMax.has(lane)) {
       const { smallTransferCountMax } = COMMAND_BOUNDS;

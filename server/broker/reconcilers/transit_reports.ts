@@ -17,7 +17,7 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { OutboxReconciler } from "./outbox_reconciler.ts";
 
 /** A queue that rejects transfers for a shorter time only applies backpressure. */
-export const BLOCKED_MS = 5_000;
+const BLOCKED_MS = 5_000;
 const BLOCKED_MAX = 10;
 const BACKLOGS_MAX = 1_000;
 const SOURCES_MAX = 10;
