@@ -36,7 +36,7 @@ const optionFlags = {
     maximum: Number.MAX_SAFE_INTEGER,
   }),
   evictStalled: toggleFlag({
-    help: "Unsubscribe a stalled queue before publishers have to wait. It misses later messages.",
+    help: "Unsubscribe a stalled queue, so that publishers continue. It misses later messages.",
   }),
   tag: tagsFlag({ help: "A tag for labeling the topic. topic ls --tag filters by them." }),
 };

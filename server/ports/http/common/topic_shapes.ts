@@ -16,7 +16,7 @@ const OPTION_NOTES = {
   autoDelete: "Whether the topic is deleted when its last subscription is removed.",
   maxPendingBytes: "Publishers wait while pending copies keep this many bytes on disk. " +
     "By default, the limit follows the free disk space.",
-  evictStalled: "Whether a stalled queue is unsubscribed before publishers have to wait.",
+  evictStalled: "Whether a stalled queue is unsubscribed, so that publishers continue.",
 } as const;
 
 export const options = fieldsOf(topicOptions, {
