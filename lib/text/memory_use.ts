@@ -138,8 +138,8 @@ interface Whole {
   readonly isComplete: boolean;
 }
 
-const OTHERS = "Other queues or shards use most of it. An admin can see which with: " +
-  "flowmq cluster status";
+const OTHERS = "Most of it is in queues or shards that are not listed here. " +
+  "An admin can see which with: flowmq cluster status";
 
 /**
  * Appends the three largest owners to a message, and the advice that it lacks for the first. It

@@ -151,7 +151,7 @@ Deno.test("a tenant's queues and subscriptions leave memory for those of others"
     client.topic("shop.events").subscribe("shop.in", { headers: headers(i) });
   const message = await fill(cluster, subscribe);
   assertMatch(message, /their definitions use .* queues of its policy.* Delete unused/);
-  assertNotMatch(message, /Other queues/);
+  assertNotMatch(message, /not listed here/);
   await fill(cluster, (i) => client.createQueue(`shop.${i}`));
   await assertUsable(cluster, client);
   await client.deleteQueue("shop.in");

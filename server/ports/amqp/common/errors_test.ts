@@ -18,7 +18,7 @@ Deno.test("a refusal keeps its advice within the length of a reply text", () => 
   // A leader lists no queue if the backlog is in another shard.
   assertEquals(
     textOf(withLargestQueues(refusal, [], { totalBytes: 1_000, isComplete: false })),
-    `${problem}. Other queues or shards use most of it. An admin can see which with: ` +
-      "flowmq cluster status",
+    `${problem}. Most of it is in queues or shards that are not listed here. ` +
+      "An admin can see which with: flowmq cluster status",
   );
 });
