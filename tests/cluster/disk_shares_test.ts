@@ -425,8 +425,13 @@ Deno.test("a rejected result gets advice to keep fewer results only if they take
   cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 8 * MIB;
   await cluster.advance(500);
   await queue.publishBatch(Array(200).fill({ body: "a" }));
+  // Deliveries slow down before results wait, so all jobs start first.
+  const jobs = await queue.receive({ max: 200, leaseMs: 600_000 });
   const fill = async () => {
-    for (;;) await ackNext(RESULT.repeat(6)).then(() => cluster.advance(100));
+    for (const { leaseId } of jobs) {
+      await queue.settle([{ leaseId, operation: "ack", answer: RESULT.repeat(6) }]);
+      await cluster.advance(100);
+    }
   };
   await assertRejects(fill, FlowMQError, "--max-results");
 });

@@ -255,3 +255,73 @@ Deno.test("a cycle of acks drains while its tenant is above its maximum of disk 
     await cluster.advance(100);
   }
 });
+
+/** Leases 100 jobs, and saves checkpoints until they are refused. Only the first one is small. */
+async function fillWithCheckpoints(cluster: TestCluster, queue: Queue): Promise<string[]> {
+  const saved: string[] = [];
+  for (const { leaseId } of await queue.receive({ max: 100 })) {
+    const checkpoint = "c".repeat(saved.length === 0 ? 1_000 : 60_000);
+    try {
+      await cluster.advanceDuring(queue.saveCheckpoint(leaseId, checkpoint, { timeoutMs: 2_000 }));
+    } catch (error) {
+      assert(error instanceof FlowMQError && error.resource === "disk", `${error}`);
+      return saved;
+    }
+    saved.push(leaseId);
+  }
+  throw new Error("No checkpoint was refused");
+}
+
+const SETTLES = {
+  "a small result": { operation: "ack", answer: "r".repeat(500) },
+  "a result below the checkpoint's size": { operation: "ack", answer: "r".repeat(50_000) },
+  "a result above the checkpoint's size": { operation: "ack", answer: "r".repeat(62_000) },
+  "a message": { operation: "ack", publish: [{ queue: "shop.jobs", body: "m".repeat(5_000) }] },
+  "a nack": { operation: "nack" },
+  "a rejection": { operation: "reject" },
+} as const;
+
+for (const limit of ["their tenant's maximum", "the disk reserve"]) {
+  for (const [name, settle] of Object.entries(SETTLES)) {
+    Deno.test(`jobs whose checkpoints have taken ${limit} settle with ${name}`, async () => {
+      await using cluster = await start();
+      await using client = await cluster.connect();
+      const queue = await backlog(cluster, client, 100);
+      const isLow = limit === "the disk reserve";
+      // An ack that frees about as much as it stores may have to wait until results expire.
+      const mayWait = name.includes("above") || isLow && name.includes("below");
+      await client.editQueue("shop.jobs", { resultTtlMs: mayWait ? 1_000 : 3_600_000 });
+      if (isLow) cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 1.2 * MIB;
+      await cluster.advance(500);
+      for (const leaseId of await fillWithCheckpoints(cluster, queue)) {
+        await cluster.advanceUntil("the job has settled", async () => {
+          try {
+            await cluster.advanceDuring(queue.settle([{ leaseId, ...settle }]));
+            return true;
+          } catch (error) {
+            if (mayWait && `${error}`.includes("cannot store the results")) return false;
+            throw error;
+          }
+        });
+      }
+    });
+  }
+}
+
+Deno.test("above a maximum that a backlog has taken, results wait only for other results", async () => {
+  await using cluster = await start();
+  await using client = await cluster.connect();
+  await client.createQueue("shop.jobs", { leaseMs: 3_600_000, resultTtlMs: 60_000 });
+  const queue = client.queue("shop.jobs");
+  for (let i = 0; i < 30; i++) await queue.publishBatch(Array(100).fill({ body: "a".repeat(999) }));
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: MIB });
+  await cluster.advance(3_000);
+  const ids = (await queue.receive({ max: 22 })).map(({ leaseId }) => leaseId);
+  const ack = (leaseId: string) =>
+    queue.settle([{ leaseId, operation: "ack", answer: "r".repeat(50_000) }]);
+  for (const id of ids.slice(1)) await ack(id);
+  const error = await assertRejects(() => ack(ids[0]!), FlowMQError, "cannot store the results");
+  assertStringIncludes(error.message, "--result-ttl");
+  await cluster.advance(65_000);
+  await ack(ids[0]!);
+});

@@ -5,8 +5,9 @@
  */
 
 import { decodeSettleAndPublish } from "../../../lib/wire/mod.ts";
+import type { JobData } from "../cluster/disk_allowance.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
-import { DISK_SHARES } from "../common/disk_shares.ts";
+import { DISK_SHARES, diskFloor } from "../common/disk_shares.ts";
 import { type Check, type Context, ownerOf, queueOf, type Shortage } from "./context.ts";
 import { describeFloor, describeLowDisks, excessVerdict } from "./wording.ts";
 
@@ -17,11 +18,11 @@ export interface DiskMode {
    * - `entries`: log entries that its partition keeps;
    * - `transfer`: the same, but an empty partition may take them beyond its owner's limit;
    * - `transit`: entries that the outbox keeps, which count like a partition of each target;
-   * - `checkpoint`: an entry that may use `allowances` times the allowance of its owner;
+   * - `checkpoints`, `results`: entries that may use `allowances` times the allowance of its owner;
    * - `deliveries`: nothing yet, but their jobs may store checkpoints and results;
    * - `state`: only memory, which takes disk space in snapshots.
    */
-  readonly adds: "entries" | "transfer" | "transit" | "checkpoint" | "deliveries" | "state";
+  readonly adds: "entries" | "transfer" | "transit" | JobData | "deliveries" | "state";
   readonly shares: number;
   readonly allowances?: number;
 }
@@ -30,6 +31,9 @@ export interface LowDiskMode {
   /** The free space that the source must leave. */
   readonly leaves: "reserve" | "floor";
 }
+
+/** Checkpoints stop at the floor, so the acks that free them may use this fraction of it. */
+const ACKS_FLOOR_FRACTION = 1 / 4;
 
 export const lowDisk: Check<LowDiskMode> = (context, demand, { leaves }) =>
   leaves === "reserve" ? reserveShortage(context, demand) : floorShortage(context, demand);
@@ -60,6 +64,8 @@ function reserveShortage(context: Context, demand: Demand): Shortage | undefined
   const { shard, host: { capacity, disk } } = context;
   const nodes = capacity.blockingNodes(shard.configuration);
   if (nodes.length === 0) return undefined;
+  const excessBytes = (demand.bytes ?? 0) - ACKS_FLOOR_FRACTION * diskFloor(disk.reserveBytes);
+  if (demand.hasCheckpoints && !disk.isBelowFloor(excessBytes)) return undefined;
   const { diskShares } = shard.reconcilers;
   if (diskShares.honorsQuota(queueOf(context, demand), demand.bytes ?? 0)) return undefined;
   return {
@@ -76,15 +82,18 @@ export const disk: Check<DiskMode> = (context, demand, { adds, shares, allowance
   const { shard: { machine, reconcilers: { diskShares } }, host } = context;
   if (!diskShares.isMeasuring) return undefined;
   if (adds === "transit") return transitShortage(context, demand, shares);
-  if (adds === "checkpoint" && diskShares.allowsCheckpoint(partitionId, allowances)) {
-    return undefined;
-  }
+  const isJobData = adds === "checkpoints" || adds === "results";
+  if (isJobData && diskShares.allows(adds, partitionId, allowances)) return undefined;
   if (adds === "deliveries" && !machine.partition(partitionId)?.storedBytes) return undefined;
   const memoryBytes = adds === "state" ? demand.memoryBytes : undefined;
   const excess = diskShares.excess(partitionId, bytes, shares, memoryBytes);
   if (excess === undefined) return undefined;
   if (adds === "transfer" && diskShares.lendTo(partitionId)) return undefined;
-  const { usage, use, waitsFor: target } = excess;
+  const { usage, use: { name, resultBytes = 0, resultCount = 0 }, waitsFor: target } = excess;
+  // Only results use up their allowance, so the advice must be about them, and not to ack.
+  const use = adds === "results" && resultBytes > 0
+    ? { name, bytes: resultBytes, resultBytes, resultCount }
+    : excess.use;
   return excessVerdict({
     ...{ resource: "disk", owner: ownerOf(context, use.name), usage, use, node: host.nodeId },
     shares: DISK_SHARES * shares,

@@ -54,11 +54,11 @@ const BUDGET: MemoryMode = { of: "budget", shares: 1 };
 
 // The modes of `disk`.
 const ENTRIES: DiskMode = { adds: "entries", shares: 1 };
-const ENTRIES_X2: DiskMode = { adds: "entries", shares: 2 };
 const TRANSFER_X2: DiskMode = { adds: "transfer", shares: 2 };
 const IN_TRANSIT: DiskMode = { adds: "transit", shares: 1 };
-const ALLOWANCE: DiskMode = { adds: "checkpoint", shares: JOB_SHARES, allowances: 1 };
+const ALLOWANCE: DiskMode = { adds: "checkpoints", shares: JOB_SHARES, allowances: 1 };
 const ALLOWANCE_X2: DiskMode = { ...ALLOWANCE, allowances: 2 };
+const RESULTS: DiskMode = { ...ALLOWANCE, adds: "results" };
 const JOB_DATA: DiskMode = { adds: "deliveries", shares: JOB_SHARES };
 const STATE: DiskMode = { adds: "state", shares: 1 };
 
@@ -88,8 +88,8 @@ export const RULES: { readonly [S in Source]: Rule } = {
   forward:      ["diskFull",       [YES,    RESERVE, LATER, DRAINS, TARGETS,   IN_TRANSIT,   EARLY,    LATER, NONE]],
   // A step of a redrive, whose messages are charged to their target while they are in transit.
   redrive:      ["diskFull",       [DRAINS, LATER,   LATER, LATER,  LATER,     IN_TRANSIT,   LATER,    LATER, NONE]],
-  // An ack whose results are larger than the messages that it frees.
-  result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    ENTRIES_X2,   NONE,     NONE,  NONE]],
+  // An ack whose results are larger than the messages and checkpoints that it frees.
+  result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    RESULTS,      NONE,     NONE,  NONE]],
   // A job's first checkpoint. Released clients retry only this code and `overloaded`.
   checkpoint:   ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE,    NONE,     NONE,  NONE]],
   // A larger one. It has more, or the jobs that have used the allowance could not finish.

@@ -8,10 +8,20 @@
  * @module
  */
 
+import type { PartitionView } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 
 /** A tenant's index, or the name of a queue without a tenant. */
 export type AllowanceOwner = number | string;
+
+/** The data that running jobs store. Each kind has its own part, so neither can block the other. */
+export type JobData = "checkpoints" | "results";
+
+/** The size of the checkpoints that acking these jobs frees. A repeated offset counts once. */
+export function freedCheckpointBytes(partition: PartitionView, offsets: Iterable<number>): number {
+  return new Set(offsets).values().filter((offset) => partition.find(offset)?.lease)
+    .reduce((sum, offset) => sum + (partition.checkpoints?.get(offset)?.bytes ?? 0), 0);
+}
 
 /** How many places of a tenant may each take one write beyond its limit. */
 const LOANS_MAX = 8;
@@ -34,13 +44,13 @@ export class Loans<Place> {
 
 interface Draw {
   readonly owner: AllowanceOwner;
-  /** The lowest size of the partition's checkpoints since it reached its limit. */
+  /** The lowest size of the partition's data since it reached its limit. */
   readonly baseBytes: number;
   readonly bytes: number;
 }
 
-/** Counts by how much the checkpoints of each owner's partitions have grown beyond their limits. */
-export class CheckpointDraws {
+/** Counts by how much one kind of job data has grown in each owner's partitions beyond their limits. */
+export class Draws {
   readonly #byPartition = new Map<number, Draw>();
   readonly #byOwner = new Counts<AllowanceOwner>();
 
@@ -48,7 +58,7 @@ export class CheckpointDraws {
     return [...this.#byPartition.keys()];
   }
 
-  /** Records the size of the checkpoints of a partition at its limit. Returns its owner's total. */
+  /** Records the size of that data in a partition at its limit. Returns its owner's total. */
   update(partitionId: number, owner: AllowanceOwner, sizeBytes: number): number {
     const baseBytes = Math.min(
       sizeBytes,

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import { CheckpointDraws, Loans } from "./disk_allowance.ts";
+import { Draws, Loans } from "./disk_allowance.ts";
 
 Deno.test("the checkpoints of an owner's partitions draw from one allowance, and return to it", () => {
-  const draws = new CheckpointDraws();
+  const draws = new Draws();
   assertEquals([draws.update(1, 0, 500), draws.update(2, 0, 0)], [0, 0]);
   assertEquals([draws.update(1, 0, 800), draws.update(2, 0, 100)], [300, 400]);
   assertEquals(draws.update(3, "other", 900), 0);

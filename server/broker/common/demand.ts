@@ -48,6 +48,8 @@ export interface Demand {
   readonly memoryBytes?: number;
   /** Reads the use of the table of fixed size that gets a row. */
   readonly table?: (() => TableUse) | undefined;
+  /** Set for an ack in a partition with checkpoints, which may have taken the disk reserve. */
+  readonly hasCheckpoints?: boolean;
   /** The command of a client's `publish` or `forward`. */
   readonly command?: Uint8Array | undefined;
   /** Reads the targets of a `forward` or a `redrive`. */

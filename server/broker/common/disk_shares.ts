@@ -13,7 +13,7 @@ export const DISK_SHARES = 8;
 /** The overshoot depends on the write rate, so a larger reserve needs no larger second one. */
 const SECOND_RESERVE_BYTES_MAX = 64 << 20;
 
-/** Jobs may add this fraction of the second reserve to their owner's limit, as checkpoints. */
+/** Jobs may add this fraction of the second reserve to their owner's limit, for each kind of data. */
 const ALLOWANCE_FRACTION = 1 / 8;
 
 /** The floor is this fraction of the reserve, or of the second reserve if that is smaller. */
@@ -49,7 +49,7 @@ export function hardDiskFloor(reserveBytes: number): number {
   return diskFloor(reserveBytes) / 2;
 }
 
-export function checkpointAllowance({ reserveBytes }: DiskUse): number {
+export function jobAllowance({ reserveBytes }: DiskUse): number {
   const secondReserveBytes = Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
   return Math.max(SMALL_DISK_BYTES, ALLOWANCE_FRACTION * secondReserveBytes);
 }

@@ -16,15 +16,21 @@ import { isMajorOwner, unchargedCause, withDeadSpace } from "../../../lib/text/m
 import { blockedSnapshotCause } from "../../../lib/text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { diskHeadroom } from "../cluster/decisions.ts";
-import { type AllowanceOwner, CheckpointDraws, Loans } from "../cluster/disk_allowance.ts";
+import {
+  type AllowanceOwner,
+  Draws,
+  freedCheckpointBytes,
+  type JobData,
+  Loans,
+} from "../cluster/disk_allowance.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {
-  checkpointAllowance,
   DISK_SHARES,
   diskCapacity,
   type DiskUse,
   isDiskFilling,
   isDiskTight,
+  jobAllowance,
   SMALL_DISK_BYTES,
   smallestShare,
 } from "../common/disk_shares.ts";
@@ -48,7 +54,7 @@ const PAUSES: Record<Round, { readonly factor: number; readonly msMin: number }>
 /** About what the log entry of a checkpoint takes beside its value. */
 const CHECKPOINT_ENTRY_BYTES = 128;
 
-/** Checkpoints draw from the allowance at this many shares, where their deliveries slow down. */
+/** Checkpoints and results draw from allowances at this many shares, where deliveries slow down. */
 export const JOB_SHARES = 2;
 
 /** While the disks are low, tenants within their quotas may add this fraction of the reserve. */
@@ -103,7 +109,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
   );
   /** For owners at their limit: how much more their acks have freed than they have published. */
   readonly #forwardCredits = new Map<AllowanceOwner, number>();
-  readonly #checkpointDraws = new CheckpointDraws();
+  #draws = { checkpoints: new Draws(), results: new Draws() };
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
   /** Whether that round is due for the messages in transit. */
@@ -274,9 +280,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (targets.some(({ queue }) => this.#ownerOf(queue) !== owner)) return undefined;
     const { published, bytesPublished } = partition.stats();
     const count = offsets.filter((offset) => partition.find(offset)?.lease).length;
-    const freedBytes = count * (bytesPublished / Math.max(1, published) + FORWARD_SLACK_BYTES);
+    const freedBytes = count * (bytesPublished / Math.max(1, published) + FORWARD_SLACK_BYTES) +
+      freedCheckpointBytes(partition, offsets);
     const bytes = (this.#forwardCredits.get(owner) ?? 0) + freedBytes - addedBytes;
-    const allowanceBytes = checkpointAllowance(this.#shares!.use);
+    const allowanceBytes = jobAllowance(this.#shares!.use);
     const bytesMin = addedBytes <= FORWARD_FACTOR_MAX * freedBytes ? -allowanceBytes : 0;
     return bytes < bytesMin ? undefined : { owner, bytes: Math.min(bytes, allowanceBytes) };
   }
@@ -320,20 +327,21 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return this.#transferLoans.take(this.host.memory.tenants.of(name), id);
   }
 
-  /** Whether a partition's checkpoints are within its limit, plus that many allowances of its owner. */
-  allowsCheckpoint(id: number, allowances: number): boolean {
-    const drawnBytes = this.#drawnByCheckpoints(id);
+  /** Whether a partition's data is within its limit, plus that many allowances of its owner. */
+  allows(data: JobData, id: number, allowances: number): boolean {
+    const drawnBytes = this.#drawnBy(data, id);
     return drawnBytes === undefined ||
-      drawnBytes < allowances * checkpointAllowance(this.#shares!.use);
+      drawnBytes < allowances * jobAllowance(this.#shares!.use);
   }
 
   /** How much of its allowance a partition's owner has used; `undefined` if the partition needs none. */
-  #drawnByCheckpoints(id: number): number | undefined {
+  #drawnBy(data: JobData, id: number): number | undefined {
     const name = this.excess(id, 0, JOB_SHARES)?.use.name;
-    if (name === undefined) return void this.#checkpointDraws.delete(id);
-    const { storedBytes = 0, size = 0 } = this.shard.machine.partition(id)!.checkpoints ?? {};
-    const bytes = storedBytes + size * CHECKPOINT_ENTRY_BYTES + this.#pending.of(id);
-    return this.#checkpointDraws.update(id, this.#ownerOf(name), bytes);
+    if (name === undefined) return void this.#draws[data].delete(id);
+    const partition = this.shard.machine.partition(id)!;
+    const entries = data === "checkpoints" ? partition.checkpoints?.size ?? 0 : 0;
+    const bytes = (partition[data]?.storedBytes ?? 0) + entries * CHECKPOINT_ENTRY_BYTES;
+    return this.#draws[data].update(id, this.#ownerOf(name), bytes + this.#pending.of(id));
   }
 
   /** Adds the owners of the disk space to the message for a user. */
@@ -404,7 +412,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
     for (const target of [...this.#forwarded.keys()]) this.#refreshForwarded(target);
     if (round === "all") {
       this.#report = undefined;
-      for (const id of this.#checkpointDraws.partitions()) this.#drawnByCheckpoints(id);
+      for (const id of this.#draws.checkpoints.partitions()) this.#drawnBy("checkpoints", id);
+      for (const id of this.#draws.results.partitions()) this.#drawnBy("results", id);
     }
     const { factor, msMin } = PAUSES[round];
     this.#nextAtMs[round] = startMs + Math.max(msMin, factor * (clock.monotonic() - startMs));
@@ -446,7 +455,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     this.#forwardCredits.clear();
     this.#byTenant.clear();
     this.#due.clear();
-    for (const id of this.#checkpointDraws.partitions()) this.#checkpointDraws.delete(id);
+    this.#draws = { checkpoints: new Draws(), results: new Draws() };
   }
 
   /** The sums by tenant, for the current policies. */

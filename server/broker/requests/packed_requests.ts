@@ -41,6 +41,7 @@ import {
   rejectWithReply,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import { freedCheckpointBytes } from "../cluster/disk_allowance.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations, PackedKind } from "./declaration.ts";
 import { limitsAtLevel, rejectOversized } from "./large_messages.ts";
@@ -190,7 +191,15 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;
   const targets = () => decodeSettleAndPublish(frame.payload).targets;
   const { payload: command, payload: { length: bytes } } = frame;
-  const demand: Demand = { source: "forward", bytes, memoryBytes, targets, command };
+  const hasCheckpoints = !!shard.machine.partition(commandPartitionId(command))?.checkpoints?.size;
+  const demand: Demand = {
+    source: "forward",
+    bytes,
+    memoryBytes,
+    targets,
+    command,
+    hasCheckpoints,
+  };
   const { refusedAcks, transit } = shard;
   if (!admit(link, frame, shard, demand)) {
     refusedAcks.add(decodeSettleAndPublish(command));
@@ -215,16 +224,16 @@ function rejectResults(
 ): boolean {
   const { admission, machine } = shard;
   const partitionId = commandPartitionId(frame.payload);
-  const demand: Demand = { source: "result", partitionId };
+  const hasCheckpoints = !!machine.partition(partitionId)?.checkpoints?.size;
+  const demand: Demand = { source: "result", partitionId, hasCheckpoints };
   const refusal = admission.preview(demand);
   const partition = refusal && machine.partition(partitionId);
   if (!refusal || !partition?.results || !hasFeature(machine.level, "storedResults")) return false;
   const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
   const { published, bytesPublished } = partition.stats();
-  const freedBytes = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
-  if (results.reduce((sum, { length }) => sum + length, 0) <= results.length * freedBytes) {
-    return false;
-  }
+  const messageBytes = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
+  const freedBytes = results.length * messageBytes + freedCheckpointBytes(partition, offsets);
+  if (results.reduce((sum, { length }) => sum + length, 0) <= freedBytes) return false;
   const leases = {
     kind: "settle",
     sessionId,
