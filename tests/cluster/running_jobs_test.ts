@@ -226,7 +226,8 @@ Deno.test("a move that has closed its partition finishes below the floor", async
   const disk = cluster.disk(1);
   // Before that, each shard may preallocate a segment.
   const fullAtBytes = disk.usedBytes + 2 * SETTINGS.storage.segmentBytesMax + 50 * KIB;
-  disk.freeBytes = () => disk.usedBytes < fullAtBytes ? 4 * MIB : 0.2 * MIB;
+  let isFull = false;
+  disk.freeBytes = () => (isFull ||= disk.usedBytes >= fullAtBytes) ? 0.2 * MIB : 4 * MIB;
   await cluster.advance(500);
   await cluster.advanceDuring(
     queue.move({ shards: [1 - partitions[0]!.shard], timeoutMs: 20_000 }),
