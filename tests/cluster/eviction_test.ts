@@ -127,6 +127,31 @@ Deno.test("a slow queue that accepts copies gets backpressure, and is not evicte
   assertEquals(await targetsOf(client), ["bank.ledger", "shop.feed"]);
 });
 
+Deno.test("a working subscriber whose tenant stays at its quota is not evicted until it stops", async () => {
+  await using cluster = await TestCluster.start(1, SMALL);
+  await using client = await cluster.connect();
+  const [topic, work] = [await setUp(client), client.queue("shop.work")];
+  await client.createQueue("shop.work");
+  await work.publishBatch(Array.from({ length: 200 }, () => ({ body: BODY })));
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 1 << 20 });
+  await cluster.advance(2_000);
+  await topic.subscribe("shop.work");
+  await topic.publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
+  for (let second = 0; second < 45; second++) {
+    const [delivery] = await cluster.advanceDuring(work.receive({ waitMs: 10_000 }));
+    await cluster.advance(1_000);
+    await topic.info();
+    await measured();
+    await work.settle([{ leaseId: delivery!.leaseId, operation: "ack" }]);
+  }
+  assertEquals(await targetsOf(client), ["bank.ledger", "shop.work"]);
+  await until("the stopped subscriber is evicted", async () => {
+    await cluster.advance(1_000);
+    await measured();
+    return (await topic.info()).evictions === 1;
+  });
+});
+
 for (
   const [kind, partitions, hasKeys, jobMs] of [
     ["several partitions", 8, false, 5_000],

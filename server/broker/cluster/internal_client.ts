@@ -61,6 +61,8 @@ export interface CommandResponse {
   readonly refused?: string;
   /** Set if the reason is a limit of the queue or its tenant, and not the state of the cluster. */
   readonly isFull?: boolean;
+  /** With `isFull`, after a transfer: how many messages the partition has acked so far. */
+  readonly acked?: number;
   /** After a transfer: the last ID that the target has accepted. */
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
@@ -81,9 +83,9 @@ export interface CommandResponse {
   readonly producers?: readonly ProducerPosition[];
 }
 
-/** Whether a command failed because the target reported that its queue is full. */
-export function isQueueFull(error: unknown): boolean {
-  return error instanceof Error && (error.cause as CommandResponse | undefined)?.isFull === true;
+/** If a transfer failed because its queue is full: how many messages the partition has acked. */
+export function ackedWhenFull(error: unknown): number | undefined {
+  return error instanceof Error ? (error.cause as CommandResponse | undefined)?.acked : undefined;
 }
 
 export interface TransferResponse extends Pick<CommandResponse, "grownTo" | "capacity"> {

@@ -57,11 +57,17 @@ export function proposeForNode(
   const isFull = command.kind === "transfer" && shard.hasBegunTerm &&
     shard.machine.earlyTransferRejection(command);
   const rejection = isFull ? responseOf(isFull) : demand && rejectionOf(shard, demand);
+  const respondWith = (answer: CommandResponse): void => {
+    const stats = answer.isFull && command.kind === "transfer" &&
+      shard.machine.stats(command.partitionId);
+    const acked = stats && { acked: stats.acked };
+    link.send(encodeCommandReply(frame.correlationId, { ...answer, ...acked }));
+  };
   if (rejection !== undefined) {
     if (command.kind === "transfer") {
       shard.transit.noteRejected(command.partitionId, command.sourceShard);
     }
-    return link.send(encodeCommandReply(frame.correlationId, rejection));
+    return respondWith(rejection);
   }
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
@@ -79,9 +85,6 @@ export function proposeForNode(
     if (outcome.reply.kind === "arriving" && outcome.reply.isThere) {
       shard.flow.arrived(shard.machine, commandPartitionId(frame.payload));
     }
-    const respondWith = (answer: CommandResponse) => {
-      link.send(encodeCommandReply(frame.correlationId, answer));
-    };
     if (command.kind === "updatePartition" || command.kind === "createPartition") {
       return shard.deadlines.afterBulkChange(
         command.partitionId,

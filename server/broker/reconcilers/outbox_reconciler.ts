@@ -37,7 +37,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import { needsAnyOf } from "../../../format/transfer.ts";
 import { describeCorruptTransit } from "../../../lib/text/corruption_advice.ts";
-import { isQueueFull } from "../cluster/internal_client.ts";
+import { ackedWhenFull } from "../cluster/internal_client.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader, READ_SLICE_MS } from "../common/message_reader.ts";
@@ -103,6 +103,8 @@ const STALLED_MS = 20_000;
 interface Stall {
   durationMs: number;
   lastAtMs: number;
+  /** By lane: how many messages its partition had acked at the last rejection. */
+  readonly acked: WeakMap<TransferLane, number>;
   /** The lanes that were rejected after the duration had reached `STALLED_MS`. */
   readonly confirmed: WeakSet<TransferLane>;
 }
@@ -170,16 +172,22 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     return confirmed !== undefined && lanes.every((lane) => confirmed.has(lane));
   }
 
-  /** Extends a queue's stall if it is full. Any other failure is no evidence, and ends the stall. */
+  /**
+   * Extends a queue's stall if it is full. Any other failure is no evidence, and ends the stall. So
+   * does an ack, because a tenant at its quota can stay full while its workers make progress.
+   */
   #noteFailure(lane: TransferLane, error: unknown): void {
     const { queue } = lane.target;
-    if (!isQueueFull(error)) return void this.#stalls.delete(queue);
+    const acked = ackedWhenFull(error);
+    const ackedBefore = this.#stalls.get(queue)?.acked.get(lane) ?? acked;
+    if (acked === undefined || acked !== ackedBefore) return void this.#stalls.delete(queue);
     const nowMs = this.host.clock.monotonic();
     const stall = this.#stalls.get(queue) ??
-      { durationMs: 0, lastAtMs: nowMs, confirmed: new WeakSet() };
+      { durationMs: 0, lastAtMs: nowMs, acked: new WeakMap(), confirmed: new WeakSet() };
     // A longer pause than the usual retry delay says nothing about the queue.
     stall.durationMs += Math.min(nowMs - stall.lastAtMs, this.retries.msMax);
     stall.lastAtMs = nowMs;
+    stall.acked.set(lane, acked);
     if (stall.durationMs >= STALLED_MS) stall.confirmed.add(lane);
     this.#stalls.set(queue, stall);
   }
