@@ -148,7 +148,7 @@ export const nodeSettings = {
     maximum: MESSAGE_BYTES_MAX,
   }),
   segmentBytes: sizeFlag({
-    help: "Maximum size of a log segment file. Disk space is reclaimed one segment at a time.",
+    help: "Maximum size of a log segment file. Segments are smaller while free space is short.",
     default: "64MiB",
     minimum: 4 << 10,
     maximum: 1 << 30,

@@ -17,7 +17,7 @@ import type { FileSystem } from "../../lib/runtime/file_system.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { invariant } from "../files/invariant.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";
-import { resolveLogOptions } from "../segments/log_options.ts";
+import { resolveLogOptions, segmentBytesNow } from "../segments/log_options.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordIndex } from "../segments/record_index.ts";
 import type { RecordEntry } from "../files/record.ts";
@@ -248,7 +248,7 @@ export class LogCompactor {
       ? limitsWhenShort(archivable, this.#gainBytesMin, copyBytesMax)
       : undefined;
     const freeBytesMin = freeBytes < Infinity ? spareShareMin * freeBytes : 0;
-    const chooser = new RewriteChooser(this.#options.segmentBytesMax, limits);
+    const chooser = new RewriteChooser(segmentBytesNow(this.#options), limits);
     for (const use of [...archivable, undefined]) {
       const chosen = use === undefined
         ? chooser.finish()
@@ -342,7 +342,6 @@ export class LogCompactor {
     fetch?: FetchEntries,
   ): Promise<boolean> {
     if (this.#isStopped) return false;
-    const { shard, segmentBytesMax } = this.#options;
     const isStopped = (): boolean =>
       this.#isStopped ||
       freeBytesMin > 0 && freeBytesOf(this.#files, this.#directory) < freeBytesMin;
@@ -353,10 +352,10 @@ export class LogCompactor {
     const rewriting = await rewriteSegments(
       this.#files,
       this.#directory,
-      shard,
+      this.#options.shard,
       chosen,
       live,
-      segmentBytesMax,
+      segmentBytesNow(this.#options),
       pace,
       { isStopped, isRetired: () => this.#isRetired, copying },
       fetch,

@@ -10,7 +10,7 @@ import type { Entry } from "../../raft/state/types.ts";
 import { joinPath } from "../../lib/runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
 import type { LogContents } from "./log_contents.ts";
-import type { SegmentedLogOptions } from "../segments/log_options.ts";
+import { segmentBytesNow, type SegmentedLogOptions } from "../segments/log_options.ts";
 import {
   encodeRecord,
   markBytes,
@@ -172,7 +172,7 @@ export class LogPlanner {
 
   #isFull(segment: Segment, size: number): boolean {
     const isEmpty = segment.lastIndex < segment.firstIndex;
-    return !isEmpty && segment.bytes + size > this.#options.segmentBytesMax;
+    return !isEmpty && segment.bytes + size > segmentBytesNow(this.#options);
   }
 
   /**

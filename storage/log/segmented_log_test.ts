@@ -340,3 +340,14 @@ Deno.test("SegmentedLog.open() rejects invalid options", async () => {
   await assertRejects(() => open({ segmentBytesMax: -1 }), RangeError, "segmentBytesMax");
   await assertRejects(() => open({ readAheadBytes: 10 }), RangeError, "4096");
 });
+
+Deno.test("segments shrink to an eighth of the free space, so that compaction can copy them", async () => {
+  const [rig, MIB] = [new Rig(), 1 << 20];
+  let freeBytes = 80 * MIB;
+  const log = await rig.open({ segmentBytesMax: 64 * MIB, freeBytes: () => freeBytes });
+  for (let index = 1; index <= 17; index++) {
+    if (index === 10) freeBytes = MIB;
+    await rig.append(log, [{ ...entryAt(index), data: new Uint8Array(MIB) }]);
+  }
+  assertEquals(log.segments.map(({ firstIndex }) => firstIndex), [1, 10, 13, 16]);
+});

@@ -104,6 +104,13 @@ export interface SegmentedLogOptions {
    */
   readonly whenFull?: DiskFullHandler;
   /**
+   * A recent reading of the disk's free space, which limits the size of segments. It is called for
+   * every entry.
+   *
+   * @default {returns Infinity}
+   */
+  readonly freeBytes?: () => number;
+  /**
    * The journal through which this log shares syncs with other logs.
    *
    * @default {each log is synced by itself}
@@ -116,13 +123,26 @@ export type DiskFullHandler = (error: DiskFullError) => Promise<void>;
 /** Fails at once instead of waiting for free space. */
 export const failWhenFull: DiskFullHandler = (error) => Promise.reject(error);
 
+/** A new segment takes at most this fraction of the free space. */
+const FREE_SPACE_FRACTION = 1 / 8;
+const SMALL_SEGMENT_BYTES = 4 * 1024 * 1024;
+
+/**
+ * The size limit for a segment that is written now. Compaction frees a segment only after it has
+ * copied the live entries, so segments shrink with the free space, and their copies still fit.
+ */
+export function segmentBytesNow(options: Required<SegmentedLogOptions>): number {
+  const bytes = Math.max(SMALL_SEGMENT_BYTES, FREE_SPACE_FRACTION * options.freeBytes());
+  return Math.min(options.segmentBytesMax, bytes);
+}
+
 /**
  * Fills in the defaults, and checks the options.
  *
  * @throws {RangeError} when an option is invalid.
  */
 export function resolveLogOptions(options: SegmentedLogOptions): Required<SegmentedLogOptions> {
-  const { whenFull = failWhenFull, journal, ...sizes } = options;
+  const { whenFull = failWhenFull, freeBytes = () => Infinity, journal, ...sizes } = options;
   const complete = {
     segmentBytesMax: 64 * 1024 * 1024,
     recentBytesMax: 32 * 1024 * 1024,
@@ -149,5 +169,5 @@ export function resolveLogOptions(options: SegmentedLogOptions): Required<Segmen
     );
   }
   if (complete.pageBytes === 0) throw new RangeError("Cannot open a log: pageBytes is 0");
-  return { ...complete, whenFull, journal };
+  return { ...complete, whenFull, freeBytes, journal };
 }

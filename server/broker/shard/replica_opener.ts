@@ -7,13 +7,7 @@
  */
 
 import { bootstrapConfiguration } from "../../../raft/mod.ts";
-import {
-  CorruptFileError,
-  type DataDirectory,
-  type DiskFullHandler,
-  Journal,
-  ShardStore,
-} from "../../../storage/mod.ts";
+import { CorruptFileError, type DataDirectory, Journal, ShardStore } from "../../../storage/mod.ts";
 import {
   DEFAULT_TIMINGS,
   memoryLimitOf,
@@ -34,7 +28,6 @@ export class ReplicaOpener {
   readonly #runtime: NodeRuntime;
   readonly #directory: DataDirectory;
   readonly #host: ShardHost;
-  readonly #whenFull: DiskFullHandler;
   /** The journal shared by this thread's shards, named after the first of them. */
   #journal: Journal | undefined;
   #firstShard: number | undefined;
@@ -44,13 +37,11 @@ export class ReplicaOpener {
     runtime: NodeRuntime,
     directory: DataDirectory,
     host: ShardHost,
-    whenFull: DiskFullHandler,
   ) {
     this.#config = config;
     this.#runtime = runtime;
     this.#directory = directory;
     this.#host = host;
-    this.#whenFull = whenFull;
   }
 
   /**
@@ -107,6 +98,7 @@ export class ReplicaOpener {
   ): Promise<Shard> {
     const directory = this.#directory;
     const { files } = this.#runtime;
+    const { disk } = this.#host;
     const limits = storageLimits(this.#config, sharing);
     this.#firstShard ??= id;
     this.#journal ??= new Journal(files, directory.path, `journal-${id}`, directory.salt, limits);
@@ -114,7 +106,8 @@ export class ReplicaOpener {
       shard: id,
       replica,
       salt: directory.salt,
-      whenFull: this.#whenFull,
+      whenFull: disk.whenFull,
+      freeBytes: () => disk.freeBytes,
       journal: this.#journal,
       configuration: bootstrapConfiguration(this.#host.members.ids),
       ...limits,

@@ -71,7 +71,7 @@ export class ShardRunner {
       this.#joining.recordJoinRequest(shard, node);
     const shardHost: ShardHost = { ...host, joinRequested };
     const { directory, disk } = host;
-    this.#opener = new ReplicaOpener(config, runtime, directory, shardHost, disk.whenFull);
+    this.#opener = new ReplicaOpener(config, runtime, directory, shardHost);
     this.#reminders = new Reminders((to, parts) => host.send(to, parts));
     this.#joining = new Joining({
       clock: host.clock,
