@@ -77,7 +77,7 @@ export class PostHandler implements JobHandler, Disposable {
       throw new ReleaseError("not sent, because the worker is shutting down", {});
     }
     // The process may have stalled while the circuit breaker was open.
-    await job.confirmLease(signal);
+    await job.confirmLease(signal, () => {});
     const headers = requestHeaders(
       job,
       coreOf(this.#client).cluster.identity,

@@ -14,7 +14,10 @@
  * lookups that they cause are rate limited for as long as the node responds on any connection.
  *
  * After a block, the event loop **yields**: no handler starts until the responses that all consumers
- * await have arrived, or until the next sweep. The consumers then take turns.
+ * await have arrived, or until the next sweep.
+ *
+ * A loop gets its message through a promise, a few microtasks after the claim. It therefore claims
+ * only in a **turn** of its own, during which no other handler starts, and so none can block.
  *
  * @module
  */
@@ -52,6 +55,9 @@ const RESPONSE_MS_MAX = 15_000;
 /** A sweep that is later than this indicates that the application blocks the event loop. */
 const BLOCKED_MS = 50;
 
+/** The length of a recovery. It covers a reattach, the congestion window's growth and short jobs. */
+const RECOVERY_MS = 500;
+
 const MANY_CLIENTS = 20;
 
 const STARVED_PING_FACTOR = 4;
@@ -59,6 +65,8 @@ const STARVED_PING_FACTOR = 4;
 type Sweep = (nowMs: number) => void;
 
 const eventLoops = new WeakMap<Clock, EventLoop>();
+
+function noop(): void {}
 
 export class EventLoop {
   readonly elapsed: ElapsedClock;
@@ -83,8 +91,16 @@ export class EventLoop {
   readonly #turns = new Map<() => void, object>();
   /** The consumer whose turn it is. */
   #turnOwner: object | undefined;
-  /** Set from the end of a yield until no task waits. */
-  #isCatchingUp = false;
+  /** The owner's loop that has claimed messages in this turn. */
+  #turnLoop: object | undefined;
+  /** Counts the calls of `takeTurn()`, each of which prolongs the turn. It is never 0. */
+  #takenCount = 1;
+  /** When the last yield began, on `elapsed`. */
+  #yieldedMs = -Infinity;
+  /** The consumers that have lost deliveries to a block, and have not had their recovery yet. */
+  readonly #recovering = new Set<object>();
+  /** Set during a recovery: its end, on `elapsed`. */
+  #recoveryEndMs: number | undefined;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
@@ -118,7 +134,35 @@ export class EventLoop {
 
   /** Whether a consumer may start a handler now. A new delivery must not overtake waiting tasks. */
   mayStart(owner: object): boolean {
-    return !this.mustYield() && (!this.#isCatchingUp || this.#turnOwner === owner);
+    return !this.mustYield() && (this.#turnOwner ?? owner) === owner && this.#isAdmitted(owner);
+  }
+
+  /** Like `mayStart()`, but also excludes all other handlers until `loop` has its message. */
+  takeTurn(owner: object, loop: object): boolean {
+    if (!this.mayStart(owner) || (this.#turnLoop ??= loop) !== loop) return false;
+    this.#takenCount++;
+    if (this.#turnOwner === undefined) this.#runTurn(owner);
+    return true;
+  }
+
+  /** Resolves in a turn of `owner`. The caller must check again that it may start. */
+  awaitTurn(owner: object): Promise<void> {
+    return new Promise((resolve) => this.inTurn(owner, resolve));
+  }
+
+  /**
+   * Call when a consumer has lost a delivery. If a block was the cause, the next one would expire the
+   * redelivery too, so such consumers get a **recovery**: one long turn, which they share.
+   */
+  lostDelivery(owner: object): void {
+    if (this.elapsed.now() - this.#yieldedMs > RECOVERY_MS) return;
+    this.#recovering.add(owner);
+    // The recovery begins with the next turn of any of them, so there must be one.
+    this.inTurn(owner, noop);
+  }
+
+  #isAdmitted(owner: object): boolean {
+    return this.#recoveryEndMs === undefined || this.#recovering.has(owner);
   }
 
   /** Makes the current yield, if there is one, last until `responded(party)`. */
@@ -140,20 +184,24 @@ export class EventLoop {
   }
 
   #nextTurn(): void {
-    this.#turnOwner = undefined;
-    if (this.#turns.size === 0) return void (this.#isCatchingUp = false);
+    this.#turnOwner = this.#turnLoop = undefined;
+    if (this.#turns.size === 0) return;
     this.elapsed.now();
     if (this.mustYield()) return;
-    const [task, owner] = this.#turns.entries().next().value!;
-    this.#turns.delete(task);
+    for (const [task, owner] of this.#turns) {
+      if (this.#isAdmitted(owner) && this.#turns.delete(task)) return this.#runTurn(owner, task);
+    }
+  }
+
+  #runTurn(owner: object, task = noop): void {
     this.#turnOwner = owner;
-    atEndOfTurn(() => 1, () => this.#nextTurn());
+    if (this.#recovering.has(owner)) this.#recoveryEndMs ??= this.elapsed.now() + RECOVERY_MS;
     task();
+    atEndOfTurn(() => this.#takenCount, () => this.#nextTurn());
   }
 
   #endYield(): void {
     this.#awaited = undefined;
-    this.#isCatchingUp = true;
     if (this.#turnOwner === undefined) this.#nextTurn();
   }
 
@@ -294,8 +342,10 @@ export class EventLoop {
     this.#next = withResolvers();
     this.#lateMs = 0;
     this.#liveNodes.clear();
-    this.#awaited = undefined;
-    this.#turns.clear();
+    this.#recoveryEndMs = undefined;
+    this.#recovering.clear();
+    // A task may be all that a loop still waits for.
+    this.#endYield();
   }
 
   #sweep(isOverdue = false): void {
@@ -310,10 +360,17 @@ export class EventLoop {
     this.#needsTimer = true;
     this.#next.resolve(nowMs);
     this.#next = withResolvers();
+    const isBlocked = isOverdue || this.wasBlocked;
+    if (this.#recoveryEndMs !== undefined && (isBlocked || this.#sweptMs >= this.#recoveryEndMs)) {
+      this.#recoveryEndMs = undefined;
+      this.#recovering.clear();
+      soon(() => this.#turnOwner ?? this.#nextTurn());
+    }
+    if (isBlocked) this.#yieldedMs = this.#sweptMs;
     // A yield ends even if this sweep is late too, so that a dead node cannot stop all handlers.
     // The caller may be in the middle of a claim, which a turn must not overtake.
     if (this.#awaited !== undefined) return soon(() => this.#endYield());
-    if (!isOverdue && !this.wasBlocked) return;
+    if (!isBlocked) return;
     // The clients' sweeps run in microtasks, and add the responses that they await.
     this.#awaited = new Set([this]);
     atEndOfTurn(() => 1, () => this.responded(this));

@@ -148,6 +148,8 @@ export class Session {
   #newestIndex = 0;
   #newestTerm = 0;
   #connection: Connection | undefined;
+  /** Like `connection`, but stays set during a reattach. */
+  lastConnection: Connection | undefined;
   /** While attached: ends the attachment with an error. */
   #interrupt: ((error: FlowMQError) => void) | undefined;
   #lastError: FlowMQError | undefined;
@@ -299,7 +301,8 @@ export class Session {
       if (hasCode(error, ErrorCode.unknownRequest)) answered();
     }).finally(() => {
       if (this.#probingOn === connection) this.#probingOn = undefined;
-      this.#eventLoop.responded(this);
+      // A session that has begun to reattach is not ready for the next block.
+      if (this.#connection !== undefined) this.#eventLoop.responded(this);
     });
   }
 
@@ -462,7 +465,7 @@ export class Session {
   /** Lets the members use the connection until it fails. Always throws. */
   async #serve(connection: Connection, signal: AbortSignal): Promise<never> {
     const failure = new Promise<FlowMQError>((resolve) => this.#interrupt = resolve);
-    this.#connection = connection;
+    this.#connection = this.lastConnection = connection;
     const watch = connection.whenEnded((error) => this.#interrupt?.(error));
     const stop = () => this.#interrupt?.(asFlowMQError(signal.reason));
     addAbortCallback(signal, stop);

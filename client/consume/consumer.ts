@@ -90,6 +90,7 @@ export class Consumer<Value = unknown>
   readonly #events: PartitionConsumerEvents = {
     received: (delivery) => this.#received(delivery),
     restored: (deliveries) => this.#restored(deliveries),
+    buffered: () => this.#buffer.peek(),
     drained: (partition) => this.#drained(partition),
     corrupt: (partition, error) => {
       if (!this.#options.drain) return;
@@ -206,9 +207,10 @@ export class Consumer<Value = unknown>
   async #takeValid(taker: LoopState): Promise<IteratorResult<Delivery, undefined>> {
     for (;;) {
       const result = await this.#take(taker);
-      if (result.done || await this.#validate(result.value) && this.#claimAgain(result.value)) {
-        return result;
-      }
+      if (result.done) return result;
+      if (!await this.#validate(result.value)) continue;
+      while (!this.#takeTurn(taker)) await this.#eventLoop.awaitTurn(this.#events);
+      if (this.#claimAgain(result.value)) return result;
     }
   }
 
@@ -224,8 +226,20 @@ export class Consumer<Value = unknown>
     return claim === "granted";
   }
 
+  #takeTurn(taker: LoopState): boolean {
+    return this.#eventLoop.takeTurn(this.#events, taker);
+  }
+
+  /** If it is not this loop's turn, the messages stay in the buffer, and a turn is requested. */
+  #takeInTurn(taker: LoopState): Delivery | undefined {
+    if (this.#buffer.isEmpty) return undefined;
+    if (this.#takeTurn(taker)) return this.#buffer.take();
+    this.#eventLoop.inTurn(this.#events, this.#serveWaiters);
+    return undefined;
+  }
+
   #take(taker: LoopState): Promise<IteratorResult<Delivery, undefined>> {
-    const delivery = taker.current = this.#buffer.take();
+    const delivery = taker.current = this.#takeInTurn(taker);
     if (delivery !== undefined) return Promise.resolve({ done: false, value: delivery });
     if (this.#error !== undefined) {
       const { reason } = this.#error;
@@ -274,11 +288,12 @@ export class Consumer<Value = unknown>
 
   async *#batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
     const { elapsed } = this.#eventLoop;
+    const taker: LoopState = {};
     let isExited = true;
     let current: ConsumerBatch<Value> | undefined;
     try {
       while (true) {
-        const { value: first } = await this.#take({});
+        const { value: first } = await this.#take(taker);
         if (first === undefined) {
           isExited = false;
           return;
@@ -291,7 +306,7 @@ export class Consumer<Value = unknown>
             deliveries.push(next);
           }
         });
-        const valid = this.#schema === undefined ? deliveries : await this.#filterValid(deliveries);
+        const valid = this.#schema ? await this.#filterValid(deliveries, taker) : deliveries;
         if (valid.length === 0) continue;
         current = new ConsumerBatch(valid as Delivery<Value>[]);
         yield current;
@@ -304,8 +319,9 @@ export class Consumer<Value = unknown>
     }
   }
 
-  async #filterValid(deliveries: readonly Delivery[]): Promise<Delivery[]> {
+  async #filterValid(deliveries: readonly Delivery[], taker: LoopState): Promise<Delivery[]> {
     const fits = await Promise.all(deliveries.map((delivery) => this.#validate(delivery)));
+    while (!this.#takeTurn(taker)) await this.#eventLoop.awaitTurn(this.#events);
     return deliveries.filter((delivery, at) => fits[at] && this.#claimAgain(delivery));
   }
 
@@ -433,7 +449,7 @@ export class Consumer<Value = unknown>
 
   readonly #serveWaiters = (): void => {
     while (this.#waiters.length > 0) {
-      const delivery = this.#buffer.take();
+      const delivery = this.#takeInTurn(this.#waiters[0]!.taker);
       if (delivery === undefined) return this.#endIfDrained();
       const waiter = this.#waiters.shift()!;
       waiter.taker.current = delivery;
@@ -469,7 +485,7 @@ export class Consumer<Value = unknown>
     const attached = this.#partitions.length;
     // Partitions that the consumer has not attached to yet may have messages.
     const hasAll = attached > 0 && attached >= (wanted?.length ?? this.#watch.partitionCount);
-    return drain && hasAll && this.#notDrained.size === 0 &&
+    return drain && hasAll && this.#notDrained.size === 0 && this.#buffer.isEmpty &&
       !this.#partitions.some(({ leases }) => leases.hasDeferred);
   }
 

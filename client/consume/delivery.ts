@@ -118,6 +118,10 @@ export interface DeliverySource {
   holds(incarnation: number, delivery: Delivery): boolean;
   claim(delivery: Delivery, provenUntilMs: number): Claim;
   verify(delivery: Delivery, provenUntilMs: number): boolean;
+  /** Returns `undefined` if a handler may start now. */
+  awaitTurn(delivery: Delivery): Promise<void> | undefined;
+  /** The deliveries whose `awaitTurn()` is pending. */
+  readonly awaitingTurn: ReadonlySet<Delivery> | undefined;
   giveUp(delivery: Delivery): void;
   releaseOnDetach(delivery: Delivery): void;
   isCanceled(offset: number): boolean;
@@ -606,16 +610,32 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * For a handler that has waited before its actual work: resolves once the lease is proven again.
+   * For a handler that has waited before its actual work: calls `start` once the lease is proven
+   * again, synchronously, so that no other handler can block in between.
    *
    * @throws {LeaseExpiredError} when the lease is lost.
    * @ignore
    */
-  async confirmLease(signal: AbortSignal): Promise<void> {
-    while (this.isHeld && !this.verify()) await this.#source.core.pause(VERIFY_POLL_MS, signal);
-    if (this.isHeld) return;
+  async confirmLease<T>(signal: AbortSignal, start: () => T): Promise<Awaited<T>> {
+    while (this.isHeld) {
+      const wait = this.verify()
+        ? this.#source.awaitTurn(this)
+        : this.#source.core.pause(VERIFY_POLL_MS, signal);
+      if (wait === undefined) return await start();
+      await wait;
+      signal.throwIfAborted();
+    }
     this.giveUp();
     throw new LeaseExpiredError(this.queue, this.partition, this.offset);
+  }
+
+  /**
+   * Whether `confirmLease()` waits for other handlers.
+   *
+   * @ignore
+   */
+  get isAwaitingTurn(): boolean {
+    return this.#source.awaitingTurn?.has(this) === true;
   }
 
   /**

@@ -18,6 +18,15 @@ export class DeliveryBuffer {
   /** The index of the next message to take. */
   #first = 0;
 
+  get isEmpty(): boolean {
+    return this.#deliveries.length === 0;
+  }
+
+  /** The messages that were not taken yet. */
+  peek(): Delivery[] {
+    return this.#deliveries.slice(this.#first) as Delivery[];
+  }
+
   push(delivery: Delivery): void {
     this.#deliveries.push(delivery);
   }
@@ -43,7 +52,7 @@ export class DeliveryBuffer {
 
   /** Removes and returns all messages, including those whose leases have ended. */
   empty(): Delivery[] {
-    const left = this.#deliveries.slice(this.#first) as Delivery[];
+    const left = this.peek();
     this.#deliveries = [];
     this.#first = 0;
     return left;

@@ -72,7 +72,8 @@ for (const stall of ["block", "suspend"] as const) {
     rig[stall](31_000);
     loseLeases(rig.server, [2]);
     await rig.clock.advance(100);
-    assertEquals([offsets, rig.settles()], [[1, 3], [[extend, 1, 2, 3], [release, 2]]]);
+    const settles = rig.settles().map(([operation, ...all]) => [operation, ...new Set(all)]);
+    assertEquals([offsets, settles], [[1, 3], [[extend, 1, 2, 3], [release, 2]]]);
   });
 }
 

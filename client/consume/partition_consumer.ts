@@ -213,9 +213,11 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
   }
 
   delivered(connection: Connection, payload: Uint8Array): void {
-    // Drop messages from a connection that the session has left. They are resent on the new one,
-    // and may already be acked. On a slow link, all deliveries can arrive during a reattach.
-    if (this.#attachment.session.connection !== connection) return this.leases.window?.arrived();
+    // Drop messages from a connection that another has replaced. They are resent on the new one, and
+    // may already be acked. Keep those that arrive before the reattach: if their leases expire, they
+    // are not resent, and only this client can have their attempts refunded.
+    const { lastConnection } = this.#attachment.session;
+    if (lastConnection !== connection) return this.leases.window?.arrived();
     // Drop messages from a leader that was paused and deposed, because it does not know about later
     // acks.
     if (isFromFormerLeader(payload, this.#attachment.session.term)) return;

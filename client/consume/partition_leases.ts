@@ -73,6 +73,8 @@ export interface LeaseEvents {
   received(delivery: Delivery): void;
   /** Hands back, in order, the deliveries that `claim()` has deferred. Their leases may be lost. */
   restored?(deliveries: Delivery[]): void;
+  /** The deliveries that wait unclaimed, possibly for long. */
+  buffered?(): Delivery[];
   /** Called when a delivery was canceled. */
   canceled?(): void;
   /** Called when a settle begins, which can happen even if no message is leased anymore. */
@@ -121,6 +123,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   readonly window: CongestionWindow | undefined;
   /** Why the application closed the consumer, if it did. */
   end: LeaseEnd | undefined;
+  awaitingTurn: Set<Delivery> | undefined;
   readonly #attachment: Attachment;
   readonly #options: LeaseOptions;
   readonly #owner: LeaseOwner;
@@ -137,6 +140,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   #deferred: Delivery[] | undefined;
   /** The deliveries whose leases are in doubt, and whose extensions are pending. */
   #verifying: Set<Delivery> | undefined;
+  /** Shared by all jobs, so that a high concurrency gets no more turns than other consumers. */
+  #turn: Promise<void> | undefined;
+  /** The deliveries that were released unseen. A later claim must not release them again. */
+  #givenUp: WeakSet<Delivery> | undefined;
   readonly #eventLoop: EventLoop;
   #incarnation = 1;
   /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
@@ -240,6 +247,14 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     return "deferred";
   }
 
+  awaitTurn(delivery: Delivery): Promise<void> | undefined {
+    if (this.#eventLoop.mayStart(this.#events)) return undefined;
+    (this.awaitingTurn ??= new Set()).add(delivery);
+    return this.#turn ??= this.#eventLoop.awaitTurn(this.#events).then(() => {
+      this.#turn = this.awaitingTurn = undefined;
+    });
+  }
+
   /** See `Delivery.verify()`. */
   verify(delivery: Delivery, provenUntilMs: number): boolean {
     const isInDoubt = this.proofs.check(delivery.offset, provenUntilMs) === "unknown";
@@ -278,9 +293,11 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   /** See `Delivery.giveUp()`. */
   giveUp(delivery: Delivery): void {
     const { offset, deliveryCount } = delivery;
-    if (this.#abandoned?.get(offset) === deliveryCount) return;
+    if (this.#abandoned?.get(offset) === deliveryCount || this.#givenUp?.has(delivery)) return;
+    (this.#givenUp ??= new WeakSet()).add(delivery);
     this.settleOffset(SettleOperation.return, offset, deliveryCount, UNPROVEN);
     this.releaseOnDetach(delivery);
+    this.#eventLoop.lostDelivery(this.#events);
     this.window?.warnIfLate(this.#options.renewer.leaseMs);
   }
 
@@ -292,7 +309,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     this.window?.arrived(provenUntilMs);
     // These leases aged in the socket during a block, and the next handler may block again.
     const isAged = this.#eventLoop.mustYield() && this.#options.renewer.extendForMs > 0 &&
-      this.proofs.arrival(contactMs, provenUntilMs) === "inTime";
+      this.proofs.arrival(contactMs, provenUntilMs) !== "early";
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
       if (this.#abandoned?.get(offset) === deliveryCount) return;
       if (!this.held.receive(offset, deliveryCount)) return;
@@ -631,6 +648,11 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     for (const [i, offset] of offsets.entries()) {
       if (statuses[i] === SettleStatus.ok) this.proofs.extended(offset, sentMs);
       else this.held.remove(offset, deliveryCounts[i]!);
+    }
+    if (statuses.every((status) => status === SettleStatus.ok)) return;
+    // Only a message's last lost lease can be refunded, so the release cannot wait for a claim.
+    for (const unstarted of [this.#deferred, this.awaitingTurn, this.#events.buffered?.()]) {
+      for (const delivery of unstarted ?? []) if (!delivery.isHeld) delivery.giveUp();
     }
   }
 

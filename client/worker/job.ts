@@ -68,7 +68,7 @@ export class Job implements SettleObserver {
   readonly partition: number;
   readonly aborter: AbortController;
   readonly #host: JobHost;
-  readonly #startedMs: number;
+  #startedMs: number;
   #end: JobEnd | undefined;
   #endedMs = Infinity;
   #isSettling = false;
@@ -133,6 +133,8 @@ export class Job implements SettleObserver {
     if (nowMs >= this.#endedMs + unwindMs) return this.abandon();
     if (this.#end !== undefined) return;
     const { delivery } = this;
+    // The timeout must not fail a job whose handler has not been called.
+    if (delivery.isAwaitingTurn) return void (this.#startedMs = nowMs);
     if (delivery.settleOperation === undefined && !this.#keepsLease()) {
       const { queue, partition, offset } = delivery;
       this.end("leaseLost", new LeaseExpiredError(queue, partition, offset), nowMs);

@@ -84,8 +84,7 @@ function validating<Value>(
     const rejection = await validationFailureOf(core, job, schema);
     if (rejection === undefined) {
       // Validation can take long, so the lease is checked again.
-      await job.confirmLease(signal);
-      return await handler(job, signal);
+      return await job.confirmLease(signal, () => handler(job, signal));
     }
     const { operation, reason } = rejection;
     // No `await` is needed: the `Job` observes this call and waits for its result.
