@@ -84,7 +84,7 @@ async function send(client: Client, step: Step): Promise<unknown> {
 
 async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
   // In this order, because a message in transit may arrive meanwhile.
-  const { count: inTransit } = await client.queue(name).incoming({ limit: 0 });
+  const inTransit = await inTransitTo(client, name);
   const report = await client.queue(name).info();
   // The cluster checks the condition atomically only for a single partition.
   const ifEmpty = report.partitions.length === 1;
@@ -92,6 +92,28 @@ async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
     return await client.deleteQueue(name, { ifEmpty });
   }
   throw new CommandError(`queue ${JSON.stringify(name)} is no longer empty`, ExitCode.refused);
+}
+
+async function inTransitTo(client: Client, name: string, wait?: WaitOptions): Promise<number> {
+  const report = await client.queue(name).incoming({ limit: 0, ...wait });
+  if (!report.isIncomplete) return report.count;
+  const message = `cannot count the messages in transit to "${name}": ${report.obstacle}`;
+  throw new CommandError(message, ExitCode.unreachable);
+}
+
+/**
+ * Returns the plan with the messages that each edit can delete now. It fails if a count cannot be
+ * read, because that is no evidence of an empty queue.
+ */
+export async function withLosses(client: Client, plan: Plan, wait: WaitOptions): Promise<Plan> {
+  const counted = new Map<Step, Step>();
+  await pipelined(plan.phases.flat().filter(({ countLoss }) => countLoss), async (step) => {
+    const { change, countLoss } = step;
+    const inTransit = await inTransitTo(client, change.name, wait);
+    const messagesAtRisk = countLoss!(await client.queue(change.name).info(wait), inTransit);
+    if (messagesAtRisk > 0) counted.set(step, { ...step, change: { ...change, messagesAtRisk } });
+  });
+  return { ...plan, phases: plan.phases.map((all) => all.map((one) => counted.get(one) ?? one)) };
 }
 
 /** Whether an error means that the goal was reached: by a lost attempt, or by another client. */

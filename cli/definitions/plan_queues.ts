@@ -4,13 +4,13 @@
  * @module
  */
 
-import { isDeadLetterQueue } from "../../format/queue_name.ts";
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../format/queue_name.ts";
 import { isReplyQueue } from "../../format/reply_queue.ts";
 import { type QueueSettings, queueSettingsProblem } from "../../format/settings.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
 import { changesDestination, routeTargetOf } from "../../format/rules/dead_letter_route.ts";
-import { queueWarnings } from "./edit_warnings.ts";
+import { editEffects } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { changedSettings, declaredSettings, NO_POLICIES, shortestSettings } from "./settings.ts";
@@ -57,12 +57,8 @@ export class QueueSteps {
   ): void {
     const { name, path = [] } = queue;
     const exact = declaredSettings(queue, NO_POLICIES, current, this.#targets.has(name));
-    const warnings = queueWarnings(
-      name,
-      exact,
-      { ...wanted, partitions: exact.partitions },
-      () => true,
-    );
+    const limited = { ...wanted, partitions: exact.partitions };
+    const { warnings } = editEffects(exact, limited, !wanted.discardDeadLetters);
     if (warnings.length === 0) return;
     const message = `A policy of the cluster changes queue "${name}", so that ` +
       `${warnings.join(", and ")}. See flowmq policy ls`;
@@ -125,13 +121,10 @@ export class QueueSteps {
       Object.keys(changed).some((setting) => !(setting in given));
     const reset =
       "settings from AMQP arguments are reset, although declarations with them still succeed";
-    const warnings = this.#warnings(
-      [
-        ...queueWarnings(name, current, wanted, (target) => this.#keepsAll(target)),
-        ...resetsArguments ? [reset] : [],
-      ],
-      changed,
-    );
+    const effects = editEffects(current, wanted, this.#keepsDeadLetters(name, wanted));
+    const all = [...effects.warnings, ...resetsArguments ? [reset] : []];
+    if (wanted.maxPriority < current.maxPriority) all.push("new messages have fewer priorities");
+    const warnings = this.#warnings(all, changed);
     // With a new destination, the cluster would otherwise choose `forDeadLetters` itself.
     const { forDeadLetters } = wanted;
     const settings = changesDestination(current, wanted) ? { ...changed, forDeadLetters } : changed;
@@ -139,7 +132,17 @@ export class QueueSteps {
       change: { action: "update", kind: "queue", name, fields, ...warnings },
       request: { kind: "editQueue", name, settings },
       path,
+      ...effects.warnings.length > 0 && { countLoss: effects.countLoss },
     };
+  }
+
+  #keepsDeadLetters(name: string, settings: QueueSettings): boolean {
+    if (settings.discardDeadLetters || isDeadLetterQueue(name, settings)) return false;
+    const route = routeTargetOf(settings);
+    const target = route ?? deadLetterQueueOf(name, settings);
+    const final = this.#queues.get(target)?.wanted ?? this.#planner.catalog.find(target)?.settings;
+    // The cluster creates a missing dead-letter queue, but not the target of a route.
+    return final?.overflow !== "dropOldest" && (route === undefined || this.#keepsAll(route));
   }
 
   /** Whether a name is a queue, or a topic with a queue that gets whatever is unmatched. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { formatCount } from "../terminal/format.ts";
+import { formatCount, formatMany } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 import type { Change, FieldChange } from "./step.ts";
 
@@ -13,12 +13,13 @@ const VALUE_LENGTH_MAX = 200;
 
 /** One line for the change, and one for each of its warnings. */
 export function changeLines(change: Change, paint: Paint, suffix = ""): string[] {
-  const { action, fields = [], warnings = [] } = change;
+  const { action, fields = [], warnings = [], messagesAtRisk: count } = change;
+  const loss = count ? [`can delete ${formatMany(count, "message")} (needs --accept-loss)`] : [];
   const sign = { create: paint.green("+"), update: paint.yellow("~"), delete: paint.red("-") };
   const details = fields.map((field) => describeField(field, action)).join(", ");
   return [
     `${sign[action]} ${subjectOf(change)}${details && `: ${details}`}${suffix}`,
-    ...warnings.map((warning) => `  ${paint.red("warning:")} ${warning}`),
+    ...[...loss, ...warnings].map((warning) => `  ${paint.red("warning:")} ${warning}`),
   ];
 }
 

@@ -6,6 +6,7 @@
 
 import { isSameSetting } from "../../format/settings.ts";
 import type { RequestOf } from "../../lib/wire/mod.ts";
+import type { LossCounter } from "./edit_warnings.ts";
 import { type Mapping, withUnit } from "./file_values.ts";
 import type { Path } from "./model.ts";
 
@@ -28,6 +29,8 @@ export interface Change {
   readonly fields?: readonly FieldChange[];
   /** How the change can lose data, or why it cannot be undone. */
   readonly warnings?: readonly string[];
+  /** For an update of a queue: how many of its messages it can delete. Absent if none. */
+  readonly messagesAtRisk?: number;
 }
 
 /** Values have their form in a file. Both are absent if they may be secret. */
@@ -64,6 +67,8 @@ export interface Step {
   readonly path: Path | undefined;
   /** For the deletion of a queue: it must still be empty. */
   readonly ifEmpty?: boolean;
+  /** For an edit of a queue that can delete its messages. */
+  readonly countLoss?: LossCounter;
   /** For the first user of a cluster: the token with which the client continues. */
   readonly token?: string;
 }

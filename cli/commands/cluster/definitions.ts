@@ -86,7 +86,7 @@ const definitionsApply = clusterCommand({
   synonyms: ["apply", "definitions import", "import-definitions"],
   description: [
     "Checks the whole file first: a file with errors changes nothing. Applying it again changes " +
-    "nothing either. Nothing is deleted without --prune.",
+    "nothing either. Nothing is deleted without --prune or --accept-loss.",
     "An omitted setting is reset to the value that a new queue would get. Concurrent applies run " +
     "one at a time.",
   ],
@@ -95,7 +95,7 @@ const definitionsApply = clusterCommand({
     dryRun: switchFlag({ help: "Check the file and list the changes, but make none." }),
     ...pruneFlags,
     lockTimeout: durationFlag({ help: "How long to wait for another apply.", default: "5m" }),
-    acceptLoss: switchFlag({ help: "Import from RabbitMQ even if a mapping can lose messages." }),
+    acceptLoss: switchFlag({ help: "Apply even if new settings or an import can lose messages." }),
     ...importFlags,
   },
   examples: {

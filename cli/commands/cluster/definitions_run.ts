@@ -11,7 +11,7 @@ import { topicTarget } from "../../../format/topic.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { readState } from "../../definitions/cluster_state.ts";
 import { type LineFinding, writeText } from "../../definitions/document.ts";
-import { execute, type Execution, readUsage } from "../../definitions/execute.ts";
+import { execute, type Execution, readUsage, withLosses } from "../../definitions/execute.ts";
 import { exportDefinitions } from "../../definitions/export.ts";
 import { takeLock } from "../../definitions/lock.ts";
 import { CONSEQUENCES, type Definitions, type Unmapped } from "../../definitions/model.ts";
@@ -148,7 +148,7 @@ function plannerFor(
     if (last === undefined || !isDeepStrictEqual(last.basis, basis)) {
       last = { basis, plan: makePlan(state, definitions, pruning) };
     }
-    return { plan: last.plan, isLocked };
+    return { plan: await withLosses(client, last.plan, { signal }), isLocked };
   };
 }
 
@@ -177,15 +177,22 @@ function unmappedOf(input: Input, plan: Plan): Unmapped[] {
   return [...input.unmapped, ...plan.unmapped].sort((a, b) => rank(a) - rank(b));
 }
 
-/** Why an import needs the operator's decision; `undefined` if it does not. */
+/** Why a plan needs the operator's decision; `undefined` if it does not. */
 function objectionTo(input: Input, plan: Plan, options: PlanOptions): string | undefined {
   const unmapped = unmappedOf(input, plan);
   if (options.strict && unmapped.length > 0) {
     return `${formatMany(unmapped.length, "item")} cannot be imported exactly, and --strict is set`;
   }
+  if (options.acceptLoss || options.mode === "diff") return undefined;
+  const deletions = plan.phases.flat().flatMap(({ change: { name, messagesAtRisk: count } }) =>
+    count ? [`${formatMany(count, "message")} of queue "${name}"`] : []
+  );
+  if (deletions.length > 0) {
+    return `the new settings can delete ${deletions.join(", ")}: see flowmq definitions diff, ` +
+      "and consume the messages first, change the file, or add --accept-loss";
+  }
   const losses = unmapped.filter(({ consequence }) => consequence === "loss").length;
-  if (losses === 0 || options.acceptLoss || options.mode === "diff") return undefined;
-  return plan.phases.length === 0
+  return losses === 0 || plan.phases.length === 0
     ? undefined
     : `${formatMany(losses, "item")} of the import can lose messages, listed first: fix ` +
       "that, or add --accept-loss";

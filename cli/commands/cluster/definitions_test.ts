@@ -6,7 +6,7 @@ import { hasCode } from "../../../client/internal.ts";
 import { ErrorCode, hashToken } from "../../../lib/wire/mod.ts";
 import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
 import { readState } from "../../definitions/cluster_state.ts";
-import { execute } from "../../definitions/execute.ts";
+import { execute, withLosses } from "../../definitions/execute.ts";
 import { LOCK_QUEUE } from "../../definitions/lock.ts";
 import type { Definitions } from "../../definitions/model.ts";
 import { makePlan } from "../../definitions/plan.ts";
@@ -522,6 +522,80 @@ Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped li
     assertEquals((await call(`definitions apply ${path} --prune${flags}`)).code, ExitCode.usage);
     const exported = (await call(`definitions export${flags}`)).stdout;
     assertEquals((await apply(call, exported, `${flags} --prune`)).stdout, "no changes\n");
+  }));
+
+const CAPPED = "maxReady: 10, overflow: dropOldest";
+
+/** Files that drop 40 of the 50 messages of the queue `mail`. */
+const CAPPING = {
+  "a queue's settings": `queues: [{ name: mail, ${CAPPED} }, { name: other }]`,
+  "a policy": `policies: [{ name: p, pattern: mail, defaults: { ${CAPPED} } }]\n` +
+    "queues: [{ name: mail }, { name: other }]",
+  "a RabbitMQ export": JSON.stringify({
+    rabbit_version: "4.0.5",
+    queues: ["mail", "other"].map((name) => ({ vhost: "/", name })),
+    policies: [{ vhost: "/", name: "p", pattern: "^mail$", definition: { "max-length": 10 } }],
+  }),
+};
+
+for (const [source, file] of Object.entries(CAPPING)) {
+  Deno.test(`a limit from ${source} deletes messages only with --accept-loss`, () =>
+    withNode(async (call, server) => {
+      await using client = await connect(server);
+      const mail = client.queue("mail");
+      await client.createQueue("mail");
+      await Promise.all(Array.from({ length: 50 }, () => mail.publish("x")));
+      const diff = await definitions(call, "diff", file);
+      assertMatch(diff.stdout, /warning: can delete 40 messages \(needs --accept-loss\)/);
+      for (const command of ["apply", "apply --dry-run"]) {
+        const { code, stderr } = await definitions(call, command, file);
+        assertEquals(code, ExitCode.refused);
+        assertMatch(
+          stderr.join(),
+          /40 messages of queue "mail".*--accept-loss; nothing was changed/,
+        );
+      }
+      assertEquals([await queueNames(client), (await mail.info()).ready], [["mail"], 50]);
+      await apply(call, file, " --accept-loss");
+      await until("the limit applies", async () => (await mail.info()).ready === 10);
+      assertEquals((await apply(call, file)).stdout, "no changes\n");
+    }));
+}
+
+Deno.test("an edit that deletes no stored message needs no flag, and no more permissions", () =>
+  withNode(async (call, server) => {
+    await using open = await connect(server);
+    const { token } = await open.users.add("operator", ["admin"]);
+    await using client = await connect(server, { token });
+    const flags = ` --token ${(await client.users.add("deployer", ["manage"])).token}`;
+    await client.createQueue("mail");
+    await Promise.all(Array.from({ length: 10 }, () => client.queue("mail").publish("x")));
+    const file = (more: string) => `queues: [{ name: mail, ${CAPPED}, ttlMs: 1h, ${more} }]`;
+    await apply(call, file("maxDeliveries: 3"), flags);
+    const { stdout } = await apply(call, file("partitions: 4, maxPriority: 0"), flags);
+    assertMatch(stdout, /warning: new messages have fewer priorities/);
+    assertEquals((await client.queue("mail").info()).ready, 10);
+  }));
+
+Deno.test("--delete-messages does not allow an edit to delete messages", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("mail");
+    await client.queue("mail").publish("x");
+    const file = "queues: [{ name: mail, maxReady: 0, overflow: dropOldest }]\n...\n";
+    const { code } = await definitions(call, "apply --prune --delete-messages", file);
+    assertEquals(code, ExitCode.refused);
+  }));
+
+Deno.test("a count that cannot be read is not taken for an empty queue", () =>
+  withNode(async (_, server) => {
+    await using client = await connect(server);
+    await client.createQueue("mail");
+    const settings = { maxReady: 1, overflow: "dropOldest" } as const;
+    const plan = await makePlanFor(client, { queues: [{ name: "mail", settings }] });
+    const slow = { count: 0, isIncomplete: true, obstacle: "Shard 1 did not respond" };
+    const stalled = { queue: () => ({ incoming: () => Promise.resolve(slow) }) };
+    await assertRejects(() => withLosses(stalled as unknown as Client, plan, {}), Error, "Shard 1");
   }));
 
 Deno.test("an import takes each queue's policy from the management API, and prints no password", () =>

@@ -72,6 +72,8 @@ definitions:
   content: null
   # Delete objects that the definitions omit.
   prune: false
+  # Apply settings that can delete stored messages, and imports from RabbitMQ that can lose some. Set it for one upgrade.
+  acceptLoss: false
   # An existing Secret whose keys the definitions can read, as in `secret: { file: /secrets/KEY }`.
   secretName: ""
   # An existing Secret with an admin token. Default: the first admin token, from tls.secretName.

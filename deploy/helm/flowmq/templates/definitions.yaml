@@ -52,7 +52,7 @@ spec:
       containers:
         - name: definitions
           {{- include "flowmq.container" . | nindent 10 }}
-          args: [definitions, apply, /definitions/definitions.yaml, --timeout=2m{{ if $definitions.prune }}, --prune{{ end }}]
+          args: [definitions, apply, /definitions/definitions.yaml, --timeout=2m{{ if $definitions.prune }}, --prune{{ end }}{{ if $definitions.acceptLoss }}, --accept-loss{{ end }}]
           env:
             {{- include "flowmq.clientEnv" (list . $token) | nindent 12 }}
           resources:
