@@ -13,6 +13,7 @@ import {
   isScalar,
   isSeq,
   LineCounter,
+  type Pair,
   parseDocument,
   visit,
 } from "npm:yaml@2.9.1";
@@ -40,10 +41,13 @@ const ALIASES_MAX = 100_000;
 
 const NO_COMMENTS = "JSON has no // comments: remove it, or start it with #";
 
+const NO_BREAK_SPACE = "The line has a no-break space (U+00A0): replace it with a normal space";
+
 /** Explains a syntax error in a text that was written for another format. */
 const FOREIGN_SYNTAX = [
   [/^\s*\[\[[\w.]+\]\]\s*$|^\s*\w+ = /m, "The file looks like TOML: write YAML or JSON"],
   [/(^|\s)\/\/ /m, NO_COMMENTS],
+  [/^[ -]*\u00a0|^[^#\n]*(:\u00a0|\u00a0:)/m, NO_BREAK_SPACE],
 ] as const;
 
 export function parseText(text: string): ParsedDocument {
@@ -71,19 +75,23 @@ export function parseText(text: string): ParsedDocument {
   if (foreign !== undefined) {
     problems[0] = { line: lineAt(text.search(foreign[0])), message: foreign[1] };
   }
-  if (text.includes("\ufffd")) {
-    const message = "The file is not valid UTF-8: convert it, as with iconv -f latin1 -t utf-8";
-    problems.push({ line: lineAt(text.indexOf("\ufffd")), message });
-  }
   const anchors = new Set<string>();
-  visit(document, (_, node) => {
+  visit(document, (role, node, ancestors) => {
     if (isAlias(node) && !anchors.has(node.source)) {
       const message = "Unknown YAML alias: put a value that starts with * in quotes";
       problems.push({ line: lineOf(node), message });
     }
     if (isNode(node) && !isAlias(node) && node.anchor) anchors.add(node.anchor);
-    const mistake = isScalar(node) && node.type === "PLAIN" && plainValueProblem(node.source!);
-    if (mistake) problems.push({ line: lineOf(node), message: mistake });
+    // A comment is not a node, so its encoding does not matter.
+    if (isScalar(node) && text.slice(node.range![0], node.range![1]).includes("\ufffd")) {
+      const message = "The file is not valid UTF-8: convert it, as with iconv -f latin1 -t utf-8";
+      problems.push({ line: lineOf(node), message });
+    }
+    const key = role === "value" ? String((ancestors.at(-1) as Pair).key) : undefined;
+    const mistake = isScalar(node) && node.type === "PLAIN" && plainValueProblem(node.source!, key);
+    if (mistake && mistake !== foreign?.[1]) {
+      problems.push({ line: lineOf(node), message: mistake });
+    }
     if (!isMap(node)) return;
     const seen = new Map<unknown, unknown>();
     for (const { key } of node.items) {
@@ -122,11 +130,17 @@ export function parseText(text: string): ParsedDocument {
   };
 }
 
-/** Valid YAML that is almost never meant. In quotes, it is accepted. */
-function plainValueProblem(text: string): string | undefined {
+/**
+ * Valid YAML that is almost never meant. In quotes, it is accepted.
+ *
+ * @param key The key whose value the text is, if any.
+ */
+function plainValueProblem(text: string, key?: string): string | undefined {
+  if (key === undefined && /^(-?|\w+:)\u00a0|^\w+\u00a0$/.test(text)) return NO_BREAK_SPACE;
   if (/^[“”‘’„]/.test(text)) return 'The value starts with a typographic quote: use "';
   if (text.startsWith("//")) return NO_COMMENTS;
-  if (/^[1-9]\d{0,2}\.000$/.test(text)) {
+  // A duration or a limit that is a thousand times too small would delete messages.
+  if (/Ms$|ttl|max/.test(key ?? "") && /^[1-9]\d{0,2}\.000$/.test(text)) {
     return `${text} is read as ${Number(text)}: write the number without a separator`;
   }
   if (!text.includes("${")) return undefined;

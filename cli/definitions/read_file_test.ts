@@ -48,6 +48,14 @@ const INVALID: Readonly<Record<string, RegExp>> = {
   '{ "queues": [\n{ "name": "a" }': /^2: Invalid YAML or JSON/,
   "queues:\n- name: a\n  ttlMs: 60.000": /^3: 60.000 is read as 60/,
   "queues:\n- name: caf\ufffd": /^2: The file is not valid UTF-8/,
+  "queues:\n- name: a\n  maxReady: 5.000": /^3: 5.000 is read as 5/,
+  'queues:\n- name: "caf\ufffd"': /^2: The file is not valid UTF-8/,
+  "queues:\n- name:\u00a0a\n  order: key": /^2: The line has a no-break space/,
+  "queues:\n- name: a\n  order:\u00a0key\n  ttlMs: 5": /^3: The line has a no-break space/,
+  "queues:\u00a0\n- name: a": /^1: The line has a no-break space/,
+  "queues:\n- name:\u00a0a": /^2: The line has a no-break space/,
+  "queues:\n- name\u00a0: a": /^2: The line has a no-break space/,
+  "queues:\n- name: a\n\u00a0\u00a0order: key": /^3: The line has a no-break space/,
   '{\n// the queues\n"queues": []\n}': /^2: JSON has no \/\/ comments/,
   '[[queues]]\nname = "a"': /^1: The file looks like TOML/,
   "x-common: &c { leaseMs: 5 parsecs }\nqueues: [{ name: a, <<: *c }]": /^2: .*time unit/,
@@ -71,6 +79,15 @@ Deno.test("every error in a file names its line, and quotes no secret", () => {
     assertMatch(errorsOf(text), expected);
     assertNotMatch(errorsOf(text), /hunter2|fmq_|\n/);
   }
+});
+
+Deno.test("a number with three decimals, and a comment in Latin-1, are accepted", () => {
+  const texts = [
+    "queues:\n- name: a\n  backoffFactor: 2.000\n  ratePerSecond: 5.000\n  keyRatePerSecond: 1.000",
+    '{ "queues": [{ "name": "a", "backoffFactor": 2.000, "ratePerSecond": 5.000 }] }',
+    "# caf\ufffd\nqueues:\n- name: a # caf\ufffd\n  tags: { note: a:\u00a0b }",
+  ];
+  for (const text of texts) assertEquals(errorsOf(text), "");
 });
 
 Deno.test("the published schema accepts the manual's example, and rejects malformed files", () => {
