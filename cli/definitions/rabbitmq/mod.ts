@@ -63,9 +63,8 @@ export function convertRabbitMq(
     topology.noteLostRoutes();
     policies.push(...translated);
     vhosts.set(name, { namespace, topology });
-    const { queue: queueNames, exchange: exchangeNames } = namespace.imported;
-    const usesSlashes = [...queueNames, ...exchangeNames].some((one) => one.includes("/"));
-    if (namespace.isLocal && usesSlashes && own(file.permissions).length > 0) {
+    // The file cannot show whether applications will declare such names later.
+    if (namespace.isLocal && own(file.permissions).length > 0) {
       findings.note(
         "difference",
         path,

@@ -103,6 +103,7 @@ Deno.test("users keep their passwords, except guest, and no administrator become
 Deno.test("whatever is not mapped is listed, without secrets", () => {
   const { unmapped } = exported("management");
   assertFindings(unmapped, [
+    /^vhosts.1: In virtual host "\/", wildcards do not match/,
     /^vhosts.2: The default queue type/,
     /^parameters.1.value: The limits of virtual host "shop"/,
     /^parameters.2: .* no federation/,
@@ -153,6 +154,7 @@ Deno.test("a quorum queue follows the policy's overflow, and RabbitMQ 4's delive
     }).definitions.queues!.map((
       { settings },
     ) => [settings.overflow, settings.maxDeliveries, settings.maxPriority]);
+  assertEquals(settingsIn("4.3.5"), [["dropOldest", 21, 12], ["reject", 0, 0]]);
   assertEquals(settingsIn("4.0.1"), [["dropOldest", 21, 5], ["reject", 0, 0]]);
   assertEquals(settingsIn("3.13.7"), [["dropOldest", 0, 0], ["reject", 0, 0]]);
 });
@@ -305,6 +307,23 @@ Deno.test("full access to / covers many names with a slash within the limit of p
   });
   assert(definitions.users![0]!.allow.includes("consume:local=prod/*"));
   assertFindings(unmapped, [/wildcards do not match/]);
+});
+
+Deno.test("the limits of wildcards are listed even if no name in the file has a slash", () => {
+  const { unmapped } = convertRabbitMq({
+    users: [{ name: "app", password: "x" }],
+    permissions: [{ user: "app", vhost: "/", configure: ".*", write: ".*", read: ".*" }],
+  });
+  assertFindings(unmapped, [/wildcards do not match/]);
+});
+
+Deno.test("a quorum queue of RabbitMQ 4.3 has strict priorities, and their default is listed", () => {
+  const { definitions, unmapped } = convertRabbitMq({
+    rabbit_version: "4.3.5",
+    queues: [{ vhost: "/", name: "jobs", arguments: { "x-queue-type": "quorum" } }],
+  });
+  assertEquals(definitions.queues![0]!.settings.starvationLimit ?? 0, 0);
+  assertFindings(unmapped, [/without a priority 0 instead of 4/]);
 });
 
 Deno.test("a user who may publish only to an exchange is told that it loses CC and BCC", () => {

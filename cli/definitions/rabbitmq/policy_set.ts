@@ -43,6 +43,10 @@ const RULES = [
 /** The default of quorum queues since RabbitMQ 4.0. */
 const DELIVERY_LIMIT = 20;
 
+/** The quorum queues of RabbitMQ 4.3 have 32 strict priorities. */
+const STRICT_PRIORITIES = "gives messages without a priority 0 instead of 4, and merges the " +
+  "priorities 11-15 and 16-31. If you use priorities, set one on every message";
+
 /**
  * The policies that a running RabbitMQ has chosen for a queue or exchange, by name. `null` means
  * none, and an absent field that it did not report it.
@@ -155,6 +159,11 @@ export class PolicySet {
       if ((this.#version ?? 0) >= 400) result["x-delivery-limit"] ??= DELIVERY_LIMIT;
       // RabbitMQ 3 delivers them in order, whatever their priority.
       else if (this.#version !== undefined) result["x-max-priority"] = 0;
+      if ((this.#version ?? 0) >= 403) {
+        result["x-max-priority"] = 31;
+        const message = `${this.#namespace.subject("Queue", queue.name)} ${STRICT_PRIORITIES}`;
+        this.#findings.note("difference", queue.path, message);
+      }
     } else delete result["x-delivery-limit"];
     if (result["x-dead-letter-exchange"] === undefined) delete result["x-dead-letter-routing-key"];
     return result;

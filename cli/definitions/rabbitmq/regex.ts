@@ -33,7 +33,7 @@ const ANCHORS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "\\Z
 
 /** A quoted text, an escape, a class, the start of a named group, a quantifier, or a brace. */
 const TOKEN =
-  /\\Q.*?(?:\\E|$)|\\x[\da-fA-F]{2}|\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\(\?P<|\{[\d,\s]+\}|[{}\]]/gs;
+  /\\Q.*?(?:\\E|$)|\\x[\da-fA-F]{2}|\\.|\[\^?\]?(?:\[:[\w^<>]+:\]|\\.|[^\]])*\]|\(\?P<|\{[\d,\s]+\}|[{}\]]/gs;
 
 /** Erlang versions disagree on the bytes above 127 that these match. */
 const DEPENDS_ON_LOCALE = /\\[swb]|\[:|^\(\?i\)/i;
@@ -57,7 +57,7 @@ function translateEscape(escape: string): string {
 
 function translateClass(token: string): string {
   const [, opener, members] = /^(\[\^?)(.*)\]$/s.exec(token)!;
-  const translated = members!.replace(/^\]|\[:(\w+):\]|\\x..|\\./gs, (item, name?: string) => {
+  const translated = members!.replace(/^\]|\[:([\w^<>]+):\]|\\x..|\\./gs, (item, name?: string) => {
     if (item === "]") return literal(item);
     return name === undefined ? translateEscape(item) : POSIX_CLASSES[name] ?? INVALID;
   });

@@ -73,6 +73,10 @@ Deno.test("syntax that would be read differently is unknown instead of guessed",
     "\\h",
     "[\\v]",
     "\\pL",
+    "[[:^digit:]]$",
+    "[^a[:^alpha:]]",
+    "[[:<:]]a",
+    "a[[:>:]]",
   ];
   for (const source of sources) assertEquals(new Regex(source).test("a"), undefined, source);
   assertEquals(new Regex("^\\w+$").test("ü"), undefined);
