@@ -88,7 +88,12 @@ async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
   const report = await client.queue(name).info();
   // The cluster checks the condition atomically only for a single partition.
   const ifEmpty = report.partitions.length === 1;
-  if (inTransit === 0 && (ifEmpty || messagesIn(report) === 0)) {
+  let count = inTransit + (ifEmpty ? 0 : messagesIn(report));
+  // Copies that wait for a full fan-out target end with their source, and only the target lists them.
+  for (const { queue } of ifEmpty ? [] : report.settings.feeds) {
+    count += await inTransitTo(client, queue);
+  }
+  if (count === 0) {
     return await client.deleteQueue(name, { ifEmpty });
   }
   throw new CommandError(`queue ${JSON.stringify(name)} is no longer empty`, ExitCode.refused);

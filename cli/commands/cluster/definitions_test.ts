@@ -587,6 +587,22 @@ Deno.test("--delete-messages does not allow an edit to delete messages", () =>
     assertEquals(code, ExitCode.refused);
   }));
 
+Deno.test("pruning does not delete a queue whose copies wait for a full fan-out target", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("full", { maxMessages: 1 });
+    await client.createQueue("source", {
+      partitions: 2,
+      feeds: [{ queue: "full" }],
+      feedsOnly: true,
+    });
+    await Promise.all(Array.from({ length: 20 }, () => client.queue("source").publish("x")));
+    const file = "queues: [{ name: full, maxMessages: 1 }]\n...\n";
+    assertEquals((await definitions(call, "apply --prune", file)).code, ExitCode.refused);
+    assertEquals(await queueNames(client), ["full", "source"]);
+    await apply(call, file, " --prune --delete-messages");
+  }));
+
 Deno.test("a count that cannot be read is not taken for an empty queue", () =>
   withNode(async (_, server) => {
     await using client = await connect(server);
