@@ -39,6 +39,8 @@ export type Consequence = typeof CONSEQUENCES[number];
 /** A part of another product's file that has no equivalent, or only an approximate one. */
 export interface Unmapped extends Finding {
   readonly consequence: Consequence;
+  /** Set if the file's own objects are imported exactly, so that `--strict` accepts it. */
+  readonly isAdvisory?: boolean;
 }
 
 /** The checks that a queue or topic opts out of, so that every existing one can be exported. */

@@ -179,7 +179,7 @@ function unmappedOf(input: Input, plan: Plan): Unmapped[] {
 
 /** Why a plan needs the operator's decision; `undefined` if it does not. */
 function objectionTo(input: Input, plan: Plan, options: PlanOptions): string | undefined {
-  const unmapped = unmappedOf(input, plan);
+  const unmapped = unmappedOf(input, plan).filter(({ isAdvisory }) => !isAdvisory);
   if (options.strict && unmapped.length > 0) {
     return `${formatMany(unmapped.length, "item")} cannot be imported exactly, and --strict is set`;
   }

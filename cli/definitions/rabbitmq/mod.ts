@@ -65,15 +65,12 @@ export function convertRabbitMq(
     vhosts.set(name, { namespace, topology });
     // The file cannot show whether applications will declare such names later.
     if (namespace.isLocal && own(file.permissions).length > 0) {
-      findings.note(
-        "difference",
-        path,
-        `In virtual host ${
-          quoted(name)
-        }, wildcards do not match "/", so that they reach no other ` +
-          'virtual host. Grant permissions by name for later names with "/", and do not ' +
-          'dead-letter to them through the exchange "" without a dead-letter routing key',
-      );
+      const { queue: queueNames, exchange: exchangeNames } = namespace.imported;
+      const isAdvisory = ![...queueNames, ...exchangeNames].some((one) => one.includes("/"));
+      const message = `In virtual host ${quoted(name)}, wildcards do not match "/", so that ` +
+        'they reach no other virtual host. Grant permissions by name for later names with "/", ' +
+        'and do not dead-letter to them through the exchange "" without a dead-letter routing key';
+      unmapped.push({ consequence: "difference", path, message, isAdvisory });
     }
   }
   // This can add built-in exchanges.

@@ -315,6 +315,7 @@ Deno.test("the limits of wildcards are listed even if no name in the file has a 
     permissions: [{ user: "app", vhost: "/", configure: ".*", write: ".*", read: ".*" }],
   });
   assertFindings(unmapped, [/wildcards do not match/]);
+  assertEquals(unmapped[0]!.isAdvisory, true, "0.6.0 imported this file with --strict");
 });
 
 Deno.test("a quorum queue of RabbitMQ 4.3 has strict priorities, and their default is listed", () => {
