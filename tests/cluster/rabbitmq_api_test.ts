@@ -46,7 +46,6 @@ Deno.test("the queue route counts ready and leased messages of all partitions", 
   assertEquals((await get(node, "queues/sho")).body, []);
   const statuses = {
     "queues/shop/missing": 404,
-    "queues/sho?page=1": 404,
     "queues/%2F/topic:events": 404,
     "queues/shop/%ff": 400,
     "queues/shop/a/bindings": 404,
@@ -94,6 +93,7 @@ Deno.test("the queue list filters by name or regular expression, in pages", asyn
   assertEquals(await page(`%2F${regex("^(a+)+$")}`), [[], 0]);
   assertEquals(await page("%2F?page=2&page_size=3&name=AIL."), [["shop/mail.4"], 2]);
   assertEquals(await page("%2F?page=1&name=m.il"), [[], 0]);
+  assertEquals(await page(`vacant${regex("^mail")}`), [[], 0], "a virtual host without queues");
   for (const query of ["?page=0", "?page=2", "?page=1&page_size=501", "?page=x", regex("(?!a)")]) {
     assertEquals((await get(node, `queues/%2F${query}`)).status, 400, query);
   }

@@ -136,13 +136,6 @@ async function listPage(call: Call, query: URLSearchParams): Promise<object> {
       if (Math.ceil(++filtered / pageSize) === page) selected.push(queue);
     }
   }
-  if (total === 0 && prefix !== "") {
-    // Every virtual host exists, so only this reveals a misspelled one.
-    const detail = `Virtual host ${
-      prefix.slice(0, -1)
-    } has no queue that you may see: check its name`;
-    throw new RequestError(detail, "queueNotFound", 404);
-  }
   const pageCount = Math.ceil(filtered / pageSize);
   if (page > Math.max(1, pageCount)) {
     throw new RequestError(`Page ${page} is out of range: the last page is ${pageCount || 1}`);
