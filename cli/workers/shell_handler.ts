@@ -25,29 +25,15 @@ export function shellHandler(
   timeoutMs: number | undefined,
   terminal: Terminal,
   waitMs: number = resultWaitMs,
-  nowMs: () => number = () => performance.now(),
 ): JobHandler {
-  // A daemon and a slow filter look alike until stdout closes, so earlier jobs decide: a full wait
-  // in vain shortens later ones, unless any job has printed late and closed stdout in time. Silent
-  // jobs are tracked separately, because a filter may still hold their whole result.
-  const waitedInVain = new Set<"printed" | "silent">();
-  let isWaitUseful = false;
   const clock = terminal.clock ?? denoClock;
   return {
     unit: "command",
     outputName: "the command's stdout",
     async run({ job, signal, output, print }): Promise<unknown> {
-      let kind: "printed" | "silent" = "silent";
-      let exitedAtMs: number | undefined;
-      let hasLateOutput = false;
-      const lateMs = (): number => exitedAtMs === undefined ? 0 : nowMs() - exitedAtMs;
-      const limitMs = (): number =>
-        output === undefined || (waitedInVain.has(kind) && !isWaitUseful)
-          ? outputTimeoutMs
-          : waitMs;
+      // A daemon and a slow filter look alike until stdout closes, so every result gets the full wait.
+      const limitMs = output === undefined ? outputTimeoutMs : waitMs;
       const write = (bytes: Uint8Array): Promise<void> => {
-        if (lateMs() < outputTimeoutMs) kind = "printed";
-        else hasLateOutput = true;
         output?.add(bytes);
         return output?.isReply ? Promise.resolve() : print(bytes);
       };
@@ -59,7 +45,6 @@ export function shellHandler(
         timer = clock.setTimeout(() => abandoned.reject(), abandonAfterMs);
       }, timeoutMs);
       const onExit = (): void => {
-        exitedAtMs = nowMs();
         if (timer !== undefined && !timeout.signal.aborted) clock.clearTimeout(timer);
       };
       const finish = (cause?: unknown): void => {
@@ -68,16 +53,13 @@ export function shellHandler(
           throw new Error(`The job timed out after ${timeoutMs} ms`, { cause });
         }
       };
-      const onEnd = (): void => {
-        isWaitUseful ||= hasLateOutput && lateMs() <= waitMs;
-      };
       using stop = anySignal(signal, timeout.signal);
       const running = runShellJob(command, job, stop.signal, {
         stdout: { write },
         stderr: terminal.stderr,
         clock: terminal.clock,
         variableNames: () => terminal.variableNames(),
-      }, { limitMs, onExit, onEnd });
+      }, { limitMs, onExit });
       const isComplete = await Promise.race([running, abandoned.promise]).catch(
         (error: unknown) => {
           finish(error);
@@ -88,10 +70,9 @@ export function shellHandler(
       if (output !== undefined && !isComplete && !signal.aborted) {
         terminal.stderr.line(
           `flowmq: the ${output.isReply ? "reply" : "result"} of ${job.id} may be incomplete: ` +
-            `stdout was still open ${writeDuration(limitMs())} after the command exited. ` +
+            `stdout was still open ${writeDuration(limitMs)} after the command exited. ` +
             "Wait for background processes, or redirect their output",
         );
-        waitedInVain.add(kind);
       }
       return output?.value();
     },

@@ -53,11 +53,9 @@ export type ShellMessage = Pick<
 
 /** Controls and observes the wait between the shell's exit and the end of its stdout. */
 interface StdoutWait {
-  /** The longest wait after a success. Polled while waiting. */
-  limitMs(): number;
+  /** The longest wait after a success. */
+  readonly limitMs: number;
   onExit?(): void;
-  /** Also called if stdout ends after the wait. */
-  onEnd?(): void;
 }
 
 /** The command succeeded, but its stdout could not be written. */
@@ -93,7 +91,7 @@ export async function runShellJob(
   terminal: Pick<Terminal, "stderr" | "variableNames" | "clock"> & {
     readonly stdout: Pick<Output, "write">;
   },
-  wait: StdoutWait = { limitMs: () => outputTimeoutMs },
+  wait: StdoutWait = { limitMs: outputTimeoutMs },
 ): Promise<boolean> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
@@ -125,7 +123,7 @@ export async function runShellJob(
       tail.add(bytes);
       return terminal.stderr.write(bytes);
     });
-    const output = Promise.all([stdout.ended.then(wait.onEnd), stderr.ended]);
+    const output = Promise.all([stdout.ended, stderr.ended]);
     // A command need not read its stdin.
     const input = ReadableStream.from([job.body]).pipeTo(child.stdin).catch(() => {});
     const status = await child.status;
@@ -137,7 +135,7 @@ export async function runShellJob(
     }
     ended.abort();
     await Promise.all([
-      stdout.flush(() => status.success && !signal.aborted ? wait.limitMs() : outputTimeoutMs),
+      stdout.flush(() => status.success && !signal.aborted ? wait.limitMs : outputTimeoutMs),
       withTimeout(
         Promise.all([input, stderr.ended]),
         terminal.clock ?? denoClock,

@@ -133,39 +133,23 @@ Deno.test("a result that may be incomplete causes a warning", async () => {
   assertMatch(terminal.stderr.all, /the result of jobs\/0\/0 may be incomplete/);
 });
 
-Deno.test("a daemon's log does not restore the full wait, but a late end of stdout does", async () => {
+Deno.test("one job's daemon does not shorten the wait for a later job's output", async () => {
   const terminal = new MemoryTerminal();
   const dir = await Deno.makeTempDir();
-  let nowMs = 0;
-  const handler = shellHandler(
-    'exec 2>&-; eval "$MESSAGE_KEY"',
-    undefined,
-    terminal,
-    600,
-    () => nowMs,
-  );
-  let daemons = 0;
-  const gate = (name: string) =>
-    `while [ ! -e ${dir}/all -a ! -e ${dir}/${name} ]; do sleep 0.05; done`;
-  const waitAfter = async (daemon: string): Promise<string | undefined> => {
-    await run(handler, terminal, `(${daemon}; exec >&-; : > ${dir}/${daemons++}) &`);
-    return terminal.stderr.all.match(/(?<=still open )\w+/g)?.at(-1);
-  };
+  const handler = shellHandler('exec 2>&-; eval "$MESSAGE_KEY"', undefined, terminal, 600);
+  const gate = `while [ ! -e ${dir}/end ]; do sleep 0.05; done`;
   try {
-    assertEquals(await waitAfter(`${gate("log")}; echo listening; ${gate("end")}`), "600ms");
-    nowMs = 550;
-    await Deno.mkdir(`${dir}/log`);
-    await until("the log", () => terminal.stdout.all.includes("listening"));
-    assertEquals(await waitAfter(gate("all")), "500ms");
-    await Deno.mkdir(`${dir}/end`);
-    await until("the full wait", async () => await waitAfter(gate("all")) === "600ms");
+    for (const name of ["a", "b"]) {
+      await run(handler, terminal, `printf head; (${gate}; exec >&-; : > ${dir}/${name}) &`);
+    }
   } finally {
-    await Deno.mkdir(`${dir}/all`);
-    for (let i = 0; i < daemons; i++) {
-      await until("the daemon has closed stdout", () => exists(`${dir}/${i}`));
+    await Deno.mkdir(`${dir}/end`);
+    for (const name of ["a", "b"]) {
+      await until("the daemon has closed stdout", () => exists(`${dir}/${name}`));
     }
     await Deno.remove(dir, { recursive: true });
   }
+  assertEquals(terminal.stderr.all.match(/(?<=still open )\w+/g), ["600ms", "600ms"]);
 });
 
 Deno.test("the job timeout limits the command, and not the wait for its stdout", async () => {
