@@ -12,7 +12,7 @@ import {
   Timestamp,
 } from "../codec/mod.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
-import { MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
+import { keyOfView, MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
 import { nativePriority } from "./priority.ts";
 
 const table = (values: Record<string, FieldValue>) => new Map(Object.entries(values));
@@ -187,4 +187,19 @@ Deno.test("a history replaces the publisher's x-death, in the form of RabbitMQ 4
 Deno.test("priorities up to 10 are exact, and higher ones keep their order", () => {
   const mapped = [0, 1, 10, 11, 15, 16, 63, 100, 128, 255].map(nativePriority);
   assertEquals(mapped, [0, 1, 10, 11, 11, 12, 13, 14, 15, 15]);
+});
+
+Deno.test("properties with different bytes are different keys, and valid UTF-8 is its own key", () => {
+  const keyOf = (id: Iterable<number>): string => {
+    const properties = Uint8Array.of(0, 0x80, [...id].length, ...id);
+    return keyOfView(
+      new MessageEncoder().encode(undefined, "", properties).headers,
+      "amqp.message-id",
+    );
+  };
+  const valid = ["a", "é", "\ufffd", "ff", "ff".padEnd(255, ".")];
+  assertEquals(valid.map((id) => keyOf(new TextEncoder().encode(id))), valid);
+  const binary = [[0xff], [0xfe], [0xff, 0], [0xe9], Array(255).fill(0xff)].map(keyOf);
+  assertEquals(new Set([...valid, ...binary]).size, valid.length + binary.length);
+  for (const key of binary) assert(key.length > 255 && key.length <= 1_024);
 });

@@ -11,5 +11,5 @@ export { deadLetterSettings } from "./dead_letter_settings.ts";
 export { X_DELAY } from "./delay_header.ts";
 export { type EncodedMessage, MessageEncoder, withoutBcc } from "./message_encoder.ts";
 export { MessageRenderer, type RenderedMessage, type StoredMessage } from "./message_renderer.ts";
-export { CACHED_BYTES_MAX, headerName, headerText, PROPERTIES_HEADER } from "./views.ts";
+export { CACHED_BYTES_MAX, headerName, headerText, keyOfView, PROPERTIES_HEADER } from "./views.ts";
 export { nativePriority } from "./priority.ts";

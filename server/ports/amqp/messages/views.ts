@@ -4,18 +4,22 @@
  * @module
  */
 
+import { PROPERTIES_HEADER } from "../../../../format/feeds.ts";
 import {
   BinaryString,
   Decimal,
+  encodedPropertyOf,
   EncodedValue,
   type FieldTable,
   type FieldValue,
   isTable,
   propertyOf,
+  SHORT_STRING_BYTES_MAX,
   Timestamp,
+  utf8Of,
 } from "../codec/mod.ts";
 
-export { PROPERTIES_HEADER } from "../../../../format/feeds.ts";
+export { PROPERTIES_HEADER };
 
 /** Larger headers are not cached: an idle channel would keep them, outside the port's memory limit. */
 export const CACHED_BYTES_MAX = 4_096;
@@ -94,4 +98,17 @@ export function viewsOf(
     for (const [name, value] of table) views[headerName(name)] = headerText(value);
   }
   return views;
+}
+
+/**
+ * The value of a view as an ordering or deduplication key. The view of a property shows all invalid
+ * UTF-8 as U+FFFD, so the key of such a property is its bytes in hex. The padding makes that key
+ * longer than any property, so it cannot equal the key of a valid one.
+ */
+export function keyOfView(headers: Readonly<Record<string, string>>, name: string): string {
+  const property = VIEWED_PROPERTIES.get(name);
+  if (property === undefined || !headers[name]!.includes("\ufffd")) return headers[name]!;
+  const properties = Uint8Array.fromBase64(headers[PROPERTIES_HEADER]!);
+  const bytes = encodedPropertyOf(properties, property)!.subarray(1);
+  return utf8Of(bytes) ?? bytes.toHex().padEnd(SHORT_STRING_BYTES_MAX + 1, ".");
 }

@@ -23,7 +23,13 @@ import {
   utf8Length,
 } from "../../../../lib/wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
-import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority, X_DELAY } from "../messages/mod.ts";
+import {
+  CACHED_BYTES_MAX,
+  type EncodedMessage,
+  keyOfView,
+  nativePriority,
+  X_DELAY,
+} from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** Called once for each copy. Without an error, a majority has synced it. */
@@ -131,7 +137,7 @@ function keyIn(
   name: string | undefined,
   bytesMax: number,
 ): string | undefined {
-  const value = name && Object.hasOwn(headers, name) ? headers[name]! : "";
+  const value = name && Object.hasOwn(headers, name) ? keyOfView(headers, name) : "";
   if (utf8Length(value) <= bytesMax) return value || undefined;
   throw new AmqpError(
     "PRECONDITION_FAILED",
