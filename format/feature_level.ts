@@ -284,6 +284,8 @@ export const FEATURES = {
   lateReleases: 6,
   /** A topic can unsubscribe its stalled queues, and counts that (`copy_limit_reconciler.ts`). */
   subscriberEviction: 6,
+  /** `route` matches all routing keys of a message together (`topic_graph.ts`). */
+  extraRoutingKeys: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -16,6 +16,12 @@ export interface MessageToRoute {
   readonly routingKey?: string | undefined;
   /** The headers. Together they must fit into one request, which holds 256 KiB. */
   readonly headers?: MessageHeaders | undefined;
+  /**
+   * AMQP's `CC` and `BCC`. Nodes below feature level 6 ignore them.
+   *
+   * @ignore
+   */
+  readonly extraRoutingKeys?: readonly string[] | undefined;
 }
 
 /** The queues that would get one message. */
@@ -86,17 +92,19 @@ export async function routeMessages(
 function nextMessages(
   all: readonly MessageToRoute[],
   start: number,
-): { routingKey?: string; headers?: MessageHeaders }[] {
+): { routingKey?: string; headers?: MessageHeaders; extraRoutingKeys?: readonly string[] }[] {
   const messages = [];
   // Leave room for the name of the topic.
   let bytes = 1_024;
-  for (const { routingKey, headers } of all.slice(start, start + MESSAGES_MAX)) {
+  for (const { routingKey, headers, extraRoutingKeys } of all.slice(start, start + MESSAGES_MAX)) {
     bytes += 5 * ITEM_BYTES + 3 * (routingKey?.length ?? 0);
     for (const name in headers) bytes += 2 * ITEM_BYTES + 3 * `${name}${headers[name]}`.length;
+    for (const key of extraRoutingKeys ?? []) bytes += 3 * (ITEM_BYTES + key.length);
     if (bytes > requestLimits.bytesMax && messages.length > 0) break;
     messages.push({
       ...(routingKey !== undefined && { routingKey }),
       ...(headers !== undefined && { headers }),
+      ...(extraRoutingKeys !== undefined && { extraRoutingKeys }),
     });
   }
   return messages;

@@ -71,6 +71,35 @@ Deno.test("AMQP publishing", async (t) => {
     assertEquals(await takeBoth(), ["5 6", "6"]);
   });
 
+  await t.step("every exchange on a route matches the routing key, CC and BCC", async () => {
+    await channel.assertExchange("outer", "direct", { alternateExchange: "fan" });
+    await channel.assertExchange("nested", "direct");
+    await channel.bindExchange("nested", "outer", "first");
+    await channel.bindQueue("a", "nested", "second");
+    await Promise.all([
+      publish(channel, "outer", "first", "0", { CC: "second" }),
+      publish(channel, "outer", "second", "1", { BCC: "first" }),
+      publish(channel, "outer", "first", "2"),
+      publish(channel, "outer", "third", "3", { BCC: "first" }),
+      publish(channel, "outer", "third", "4", { CC: "second" }),
+    ]);
+    assertEquals(await takeBoth(), ["0 1", "4"], "only a message without any match falls back");
+  });
+
+  await t.step("rejects a message with too many keys for the exchanges on its route", async () => {
+    await channel.assertExchange("hub", "fanout");
+    await Promise.all(Array.from({ length: 12 }, async (_, at) => {
+      await channel.assertExchange(`spoke${at}`, "direct");
+      await channel.bindExchange(`spoke${at}`, "hub", "");
+    }));
+    await channel.bindQueue("a", "spoke0", "k9");
+    const CC = Array.from({ length: 1_000 }, (_, at) => `k${at}`);
+    assertEquals(await publish(channel, "hub", "", "0", { CC: CC.slice(0, 500) }), "ack");
+    const other = await connection.createConfirmChannel();
+    assertMatch(await errorOf(other, (c) => publish(c, "hub", "", "1", { CC })), /1000 CC and BCC/);
+    assertEquals(await takeBoth(), ["0", ""]);
+  });
+
   await t.step("matches headers, and falls back to the alternate exchange", async () => {
     await channel.assertExchange("h", "headers", { alternateExchange: "fan" });
     await channel.bindQueue("a", "h", "", { n: 1, any: null, "x-ignored": 1 });

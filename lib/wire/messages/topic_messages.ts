@@ -110,7 +110,10 @@ export const topicRequests = {
   /** Finds the queues that would get each message. It publishes nothing. */
   route: [
     58,
-    { topic: text, messages: [{ "routingKey?": text, "headers?": texts }] },
+    {
+      topic: text,
+      messages: [{ "routingKey?": text, "headers?": texts, "extraRoutingKeys?": [text] }],
+    },
     "routeReply",
     "reads",
     needs,

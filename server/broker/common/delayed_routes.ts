@@ -19,7 +19,8 @@ import type { MessageHeaders } from "../../../lib/wire/mod.ts";
 
 type Topology = Pick<Catalog, "find" | "topics">;
 
-const DEAD_END: TopicNode = { router: { matchingSets: () => [], readsHeaders: false } };
+/** A topic that passes no message on. */
+export const DEAD_END: TopicNode = { router: { matchingSets: () => [], readsHeaders: false } };
 
 /** The most entries and queue names that {@linkcode DelayedCopies} caches. */
 const CACHED_MAX = 50_000;

@@ -9,7 +9,7 @@ import type { QueueInfo } from "../../queue/mod.ts";
 import { withTagView } from "../../../format/rules/reserved_tags.ts";
 import { routeThrough, type TopicGraph } from "../../queue/routing/topic_graph.ts";
 import type { ReplyOf, RequestOf } from "../../../lib/wire/mod.ts";
-import { isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";
+import { DEAD_END, isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** The most queues that one route lists. */
@@ -18,6 +18,12 @@ const LISTED_MAX = 10_000;
 /** A reply ends after the message with which it has reached this many topics and queues, or taken this long. */
 const STEPS_MAX = 10_000;
 const DURATION_MS_MAX = 5;
+
+/**
+ * One message cannot be interrupted, so this bounds its extra routing keys times its visits to topics.
+ * A topic counts at least twice.
+ */
+const EXTRA_STEPS_MAX = 20_000;
 
 type RouteReply = ReplyOf<"routeReply">;
 
@@ -41,13 +47,15 @@ export function routeMessages(
   let usesHeaders = false;
   let meetsDelay = false;
   let steps = 0;
+  let extraKeys = 0;
+  let extraSteps = 0;
   const graph: TopicGraph = {
     topicNode(target) {
       const node = catalog.topics.topicNode(target);
       if (node?.router.readsHeaders) usesHeaders = true;
       if (node !== undefined) meetsDelay ||= isDelayedExchange(catalog, target);
       steps++;
-      return node;
+      return node && (extraSteps += extraKeys) > EXTRA_STEPS_MAX ? DEAD_END : node;
     },
     isQueue: (target) => catalog.topics.isQueue(target),
   };
@@ -66,7 +74,12 @@ export function routeMessages(
   for (const message of messages) {
     const problem = routingKeyProblem(message.routingKey);
     if (problem !== undefined) return call.reject("invalidArgument", problem);
+    [extraKeys, extraSteps] = [message.extraRoutingKeys?.length ?? 0, 0];
     const matched = routeThrough(graph, name, message);
+    if (extraSteps > EXTRA_STEPS_MAX) {
+      const text = `${extraKeys} CC and BCC keys pass too many exchanges: use fewer per message`;
+      return call.reject("invalidArgument", text);
+    }
     const listed: number[] = [];
     let canPublish = true;
     for (const queue of matched) {

@@ -95,6 +95,8 @@ class Server implements AmqpServer, ConnectionHost {
   /** How long the node has been without any leader, counted in checks. */
   #isolatedMs = 0;
   #isClosed = false;
+  /** The last known level. Publishes need it, and reading the node's status is slow. */
+  #featureLevel = 0;
 
   constructor(node: RunningNode, runtime: AmqpRuntime, options: AmqpOptions) {
     const { listen, listenPlaintext, tls } = options;
@@ -123,10 +125,13 @@ class Server implements AmqpServer, ConnectionHost {
   }
 
   hasFeature(feature: Feature): boolean {
+    if (hasFeature(this.#featureLevel, feature)) return true;
     // No shard raises its level before all nodes support it.
-    return this.node.status().shards.some(({ featureLevel = 0 }) =>
-      hasFeature(featureLevel, feature)
+    this.#featureLevel = Math.max(
+      0,
+      ...this.node.status().shards.map((one) => one.featureLevel ?? 0),
     );
+    return hasFeature(this.#featureLevel, feature);
   }
 
   uniqueName(prefix: string): string {

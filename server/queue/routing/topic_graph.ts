@@ -28,6 +28,8 @@ export interface TopicGraph {
 
 /** A message to route. */
 export interface RoutedMessage extends RoutingLabels {
+  /** Keys that every topic matches besides `routingKey`: AMQP's `CC` and `BCC`. */
+  readonly extraRoutingKeys?: readonly string[] | undefined;
   /** Queues that must not get the message, even if they match. */
   readonly excluded?: readonly string[] | undefined;
 }
@@ -78,6 +80,9 @@ export function routeBatch(
     const matched = new Map<TargetSet, Positions>();
     for (const [labels, group] of groupsOf(messages, positions, router.readsHeaders)) {
       const sets = router.matchingSets(labels);
+      for (const routingKey of labels.extraRoutingKeys ?? []) {
+        for (const set of router.matchingSets({ ...labels, routingKey })) sets.push(set);
+      }
       for (const set of sets) include(matched, set, group);
       if (sets.length === 0 && fallback !== undefined) reach(fallback, group);
     }
@@ -105,11 +110,11 @@ function groupsOf(
   messages: readonly (RoutedMessage | undefined)[],
   positions: Positions,
   readsHeaders: boolean,
-): Iterable<[RoutingLabels, Positions]> {
-  const groups = new Map<string | number, [RoutingLabels, Positions]>();
+): Iterable<[RoutedMessage, Positions]> {
+  const groups = new Map<string | number, [RoutedMessage, Positions]>();
   for (const position of listPositions(positions)) {
     const message = messages[position]!;
-    const key = readsHeaders ? position : message.routingKey ?? "";
+    const key = readsHeaders || message.extraRoutingKeys ? position : message.routingKey ?? "";
     const group = groups.get(key);
     if (group === undefined) groups.set(key, [message, bitOf(position)]);
     else group[1] |= bitOf(position);

@@ -10,6 +10,7 @@
  */
 
 import { coreOf, ifQueueExists, type QueueTable } from "../../../../client/internal.ts";
+import type { MessageToRoute } from "../../../../client/mod.ts";
 import { type QueueInfo, type Route, TopicNotFoundError } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";
 import { forEachConcurrently } from "../../../../lib/runtime/waiting.ts";
@@ -173,7 +174,7 @@ export class Routing {
     const topic = virtualHost.toNative(exchange);
     const hints = connection.part(HeaderHints).topics;
     const sendsHeaders = hints.get(topic) ?? false;
-    const { questions, answersOf } = questionsOf(group, sendsHeaders);
+    const { questions, answersOf } = questionsOf(group, sendsHeaders, connection.port);
     let reply;
     try {
       reply = await client.topic(topic).route(questions, WAIT);
@@ -226,34 +227,33 @@ export class Routing {
   }
 }
 
-interface Question {
-  readonly routingKey: string;
-  readonly headers?: Publication["message"]["headers"];
-}
-
 /** The distinct questions for the router, and for each message the indexes of its own. */
 function questionsOf(
   group: readonly Publication[],
   withHeaders: boolean,
-): { questions: Question[]; answersOf: (number | number[])[] } {
-  const questions: Question[] = [];
-  const latest = new Map<string, number>();
-  const asked: Question["headers"][] = [];
-  const ask = (routingKey: string, { message: { headers } }: Publication): number => {
-    const at = latest.get(routingKey);
+  port: PortContext,
+): { questions: MessageToRoute[]; answersOf: (number | number[])[] } {
+  const questions: MessageToRoute[] = [];
+  const latest = new Map<string | Publication["message"], number>();
+  const asked: MessageToRoute["headers"][] = [];
+  const ask = (keys: MessageToRoute, { message }: Publication): number => {
+    const id = keys.extraRoutingKeys === undefined ? keys.routingKey! : message;
+    const at = latest.get(id);
     // Consecutive messages with equal properties share one headers object.
-    if (at !== undefined && (!withHeaders || asked[at] === headers)) return at;
-    latest.set(routingKey, questions.length);
-    if (!withHeaders) return questions.push({ routingKey }) - 1;
-    asked.push(headers);
+    if (at !== undefined && (!withHeaders || asked[at] === message.headers)) return at;
+    latest.set(id, questions.length);
+    if (!withHeaders) return questions.push(keys) - 1;
+    asked.push(message.headers);
     // The encoded properties would more than double the request, and could exceed its limit.
-    const { [PROPERTIES_HEADER]: _, ...views } = headers;
-    return questions.push({ routingKey, headers: views }) - 1;
+    const { [PROPERTIES_HEADER]: _, ...views } = message.headers;
+    return questions.push({ ...keys, headers: views }) - 1;
   };
-  const answersOf = group.map((one) =>
-    one.message.extraRoutingKeys.length === 0
-      ? ask(one.method.routingKey, one)
-      : keysOf(one).map((key) => ask(key, one))
-  );
+  const answersOf = group.map((one) => {
+    const { method: { routingKey }, message: { extraRoutingKeys } } = one;
+    if (extraRoutingKeys.length === 0) return ask({ routingKey }, one);
+    // One key may lead to an exchange in which only another matches.
+    if (port.hasFeature("extraRoutingKeys")) return [ask({ routingKey, extraRoutingKeys }, one)];
+    return keysOf(one).map((routingKey) => ask({ routingKey }, one));
+  });
   return { questions, answersOf };
 }
