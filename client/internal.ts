@@ -68,7 +68,7 @@ export { cancelRedrive, listRedrives, redriveDeadLetters, startRedrive } from ".
 export { redriveFailure } from "./manage/redrive_tally.ts";
 export { Restoration } from "./manage/restoration.ts";
 export { makeToken, tokenHashOf } from "./manage/users.ts";
-export { type CheckedMessage, checkMessage } from "./publish/checked_message.ts";
+export { type CheckedMessage, checkMessage, fitted } from "./publish/checked_message.ts";
 export type { Completion } from "./publish/completions.ts";
 export { hasDedupWindow } from "./publish/find_dedup_window.ts";
 export { parseLeaseId } from "./receive/lease_id.ts";

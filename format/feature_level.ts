@@ -286,6 +286,8 @@ export const FEATURES = {
   subscriberEviction: 6,
   /** `route` matches all routing keys of a message together (`topic_graph.ts`). */
   extraRoutingKeys: 6,
+  /** A moved message's `x-death` becomes its dead-letter history (`death_headers.ts`). */
+  movedHistories: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -310,6 +310,73 @@ Deno.test("AMQP publishing", async (t) => {
     },
   );
 
+  const death = (queue: string, reason: string, count: number) => ({
+    count,
+    reason,
+    queue,
+    time: { "!": "timestamp", value: 1_700_000_000 },
+    exchange: "",
+    "routing-keys": [queue],
+  });
+  const next = async (queue: string) => {
+    const got: Exclude<Awaited<ReturnType<Channel["get"]>>, false>[] = [];
+    await until(`${queue} has a message`, async () => {
+      const message = await channel.get(queue);
+      return message !== false && got.push(message) > 0;
+    });
+    return got[0]!;
+  };
+
+  await t.step(
+    "a moved message continues its x-death, also from inside its delay queue",
+    async () => {
+      const via = (key: string) => ({ deadLetterExchange: "", deadLetterRoutingKey: key });
+      await channel.assertQueue("work", via("retry"));
+      await channel.assertQueue("retry", { ...via("work"), messageTtl: 1 });
+      const headers = {
+        "x-death": [death("retry", "expired", 2), death("intake", "delivery_limit", 1)],
+        "x-first-death-queue": "intake",
+        "x-first-death-reason": "delivery_limit",
+      };
+      await publish(await shovelTo("work"), "", "work", "1", { headers });
+      const moved = await next("work");
+      assertEquals(moved.properties.headers, headers);
+      channel.reject(moved, false);
+      const summary = async (): Promise<unknown[]> => {
+        const message = await next("work");
+        channel.ack(message);
+        const { "x-death": deaths, "x-first-death-queue": first } = message.properties.headers!;
+        return [first, ...deaths!.map(({ queue, count }) => `${queue} ${count}`)];
+      };
+      assertEquals(await summary(), ["intake", "retry 3", "work 1", "intake 1"]);
+      await publish(await shovelTo("retry"), "", "retry", "2", { headers });
+      assertEquals(await summary(), ["intake", "retry 3", "intake 1"], "its expiry is no cycle");
+      await publish(channel, "", "retry", "3", { headers });
+      assertEquals(await summary(), ["retry", "retry 1"], "any other publisher starts anew");
+    },
+  );
+
+  await t.step("a malformed or huge x-death does not fail a move", async () => {
+    await client.createQueue("snug", { messageBytesMax: 2_000 });
+    const valid = death("a", "rejected", 1);
+    const changes = [{ count: -1 }, { reason: "?" }, { time: 1 }, { queue: null }, {
+      queue: "q".repeat(20_000),
+    }, { time: { "!": "timestamp", value: 2 ** 50 } }];
+    const values = ["text", [], [1], ...changes.map((change) => [{ ...valid, ...change }])];
+    const shovel = await shovelTo("moved");
+    for (const value of [...values, Array(400).fill(valid)]) {
+      const headers = { "x-death": value };
+      assertEquals(await publish(shovel, "", "k", "1", { headers }), "ack");
+      const message = await next("moved");
+      channel.ack(message);
+      assertEquals(message.properties.headers as unknown, headers);
+    }
+    const headers = { "x-death": [valid] };
+    const body = "x".repeat(1_500);
+    assertEquals(await publish(await shovelTo("snug"), "", "k", body, { headers }), "ack");
+    assertEquals(await take(client, "snug"), body);
+  });
+
   await t.step("a shovel's rejected message stays unconfirmed, and the others move", async () => {
     const nested = (depth: number): unknown => depth === 0 ? 1 : { in: nested(depth - 1) };
     const shovel = await shovelTo("moved");
@@ -378,6 +445,31 @@ Deno.test("AMQP publishing", async (t) => {
     assertEquals([await take(client, "other"), await take(client, "moved")], ["", ""]);
     await assertRejects(() => shovelTo("moved", { password: "guess" }));
   });
+
+  await t.step(
+    "a redrive returns a moved dead letter only to a queue that its user may write",
+    async () => {
+      for (const name of ["own", "foreign"]) await client.createQueue(name);
+      await client.createQueue("parked", { forDeadLetters: true });
+      const { token } = await client.users.add("operator", [
+        "publish=own",
+        "publish=parked",
+        "consume=parked",
+      ]);
+      const shovel = await shovelTo("parked", { password: token });
+      for (const name of ["own", "foreign"]) {
+        await publish(shovel, "", "k", name, {
+          headers: { "x-death": [death(name, "maxlen", 1)] },
+        });
+      }
+      const letters = await client.queue("parked").deadLetters();
+      assertEquals(letters.map(({ death }) => death?.reason), ["overflow", "overflow"]);
+      await using operator = await amqp.cluster.connect(1, "operator", { token });
+      await assertRejects(() => operator.queue("parked").redrive(), Error, "publish=foreign");
+      await until("the redrive", async () => await take(client, "own") === "own");
+      assertEquals([await take(client, "foreign"), await take(client, "parked")], ["", "foreign"]);
+    },
+  );
 
   await t.step("keeps the order of an exchange that needs its topic for some keys", async () => {
     await client.createQueue("ours");

@@ -34,6 +34,8 @@ export interface EncodedMessage {
   readonly userId: string | undefined;
   /** From the headers `CC` and `BCC`. */
   readonly extraRoutingKeys: readonly string[];
+  /** The dead-letter headers of a moved message. They are stored if the message fits with them. */
+  readonly deathHeaders?: MessageHeaders | undefined;
 }
 
 /** RabbitMQ's limit: ten years of 365 days. */

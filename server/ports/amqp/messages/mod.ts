@@ -8,6 +8,7 @@
  */
 
 export { deadLetterSettings } from "./dead_letter_settings.ts";
+export { importDeaths } from "./death_headers.ts";
 export { X_DELAY } from "./delay_header.ts";
 export { type EncodedMessage, MessageEncoder, withoutBcc } from "./message_encoder.ts";
 export { MessageRenderer, type RenderedMessage, type StoredMessage } from "./message_renderer.ts";

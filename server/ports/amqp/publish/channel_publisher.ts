@@ -22,7 +22,7 @@ import { type MethodOf, propertyOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, ReplyAddress, replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError, amqpErrorOf } from "../common/errors.ts";
-import { type EncodedMessage, MessageEncoder, withoutBcc } from "../messages/mod.ts";
+import { type EncodedMessage, importDeaths, MessageEncoder, withoutBcc } from "../messages/mod.ts";
 import { queueNameOf } from "../topology/queue_lookup.ts";
 import { Confirms } from "./confirms.ts";
 import { CopySender } from "./copy_sender.ts";
@@ -152,10 +152,12 @@ export class ChannelPublisher {
 
   #encode(method: MethodOf<"basic.publish">, properties: Uint8Array): EncodedMessage {
     const { exchange, routingKey } = method;
-    const { virtualHost, connection: { user, rules } } = this.#channel;
+    const { virtualHost, port, connection: { user, rules } } = this.#channel;
     const topic = exchange === "" ? undefined : virtualHost.toNative(exchange);
     if (this.#shovelTarget !== undefined) {
-      return this.#encoder.encode(topic, routingKey, properties);
+      const moved = this.#encoder.encode(topic, routingKey, properties);
+      if (!("x-death" in moved.headers && port.hasFeature("movedHistories"))) return moved;
+      return { ...moved, deathHeaders: importDeaths(properties, virtualHost) };
     }
     const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;
     const replyTo = isRequest ? this.#channel.part(ReplyAddress).address : undefined;

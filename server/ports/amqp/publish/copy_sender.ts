@@ -9,12 +9,14 @@ import {
   checkMessage,
   type Completion,
   coreOf,
+  fitted,
   hostOf,
 } from "../../../../client/internal.ts";
 import { type Client, MessageTooLargeError } from "../../../../client/mod.ts";
 import { requestedDelayMs, withAppliedDelay } from "../../../../format/rules/exchange_delay.ts";
 import {
   COMMAND_BOUNDS,
+  encodeHeaders,
   encodeMessageOptions,
   keyBytesMax,
   measureMessage,
@@ -85,7 +87,11 @@ export class CopySender {
     const publisher = target.isTopic
       ? host.topicPublisher(target.name)
       : host.publisher(target.name);
-    publisher.sendChecked({ ...checked, body }, copy);
+    const plain = { ...checked, body };
+    if (message.deathHeaders === undefined) return publisher.sendChecked(plain, copy);
+    // `checkMessage()` would remove the history. Like trace headers, it yields to a size limit.
+    const headers = encodeHeaders({ ...message.headers, ...message.deathHeaders });
+    publisher.sendChecked(fitted({ ...plain, headers, untraced: plain }, bytesMax), copy);
   }
 
   #check(message: EncodedMessage, priority: number): CheckedMessage {

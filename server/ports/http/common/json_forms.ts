@@ -161,10 +161,11 @@ export function deadLetterInfoJson(
 ): Serializable<shapes.DeadLetterInfoJson> {
   if (death === undefined) return {};
   return {
-    message: formatMessageId(death),
+    // A dead letter that was moved from another broker has no original id and no delivery count.
+    message: Number.isNaN(death.offset) ? undefined : formatMessageId(death),
     ...customJobIdOf(death.queue, headers),
     reason: death.reason,
-    deliveries: death.deliveryCount,
+    deliveries: Number.isNaN(death.deliveryCount) ? undefined : death.deliveryCount,
     // The time may be invalid, because any client that can publish to a dead-letter queue can set
     // its header.
     ...(Number.isNaN(death.atMs) ? {} : { died: isoOf(death.atMs) }),
