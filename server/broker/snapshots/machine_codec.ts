@@ -81,8 +81,8 @@ export class MachineDecoder {
   #bytes: Uint8Array = new Uint8Array(0);
   #at = 0;
 
-  constructor(shard: number, limits: Partial<MachineLimits> = {}, checksPartitions = true) {
-    this.#restorer = ShardMachine.restorer({ shard, limits, checksPartitions });
+  constructor(shard: number, limits: Partial<MachineLimits> = {}, checksInvariants = true) {
+    this.#restorer = ShardMachine.restorer({ shard, limits, checksInvariants });
   }
 
   /** Adds the next bytes, which must not change until all parts in them are restored. */
@@ -142,9 +142,9 @@ export function decodeMachine(
   shard: number,
   pieces: Iterable<Uint8Array>,
   limits: Partial<MachineLimits> = {},
-  checksPartitions = true,
+  checksInvariants = true,
 ): ShardMachine {
-  const decoder = new MachineDecoder(shard, limits, checksPartitions);
+  const decoder = new MachineDecoder(shard, limits, checksInvariants);
   for (const piece of pieces) {
     decoder.push(piece);
     while (decoder.step());

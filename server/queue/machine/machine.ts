@@ -165,8 +165,8 @@ export interface MachineOptions {
   readonly shard: number;
   /** Must be the same on every replica, for as long as the log exists. @default {DEFAULT_LIMITS} */
   readonly limits?: Partial<MachineLimits>;
-  /** Whether a restore checks the partitions, in addition to the shard's tables. @default {true} */
-  readonly checksPartitions?: boolean;
+  /** Whether a restore rejects a state that breaks an invariant. @default {true} */
+  readonly checksInvariants?: boolean;
 }
 
 /** Builds a machine from the parts of a snapshot. */
@@ -756,7 +756,7 @@ export class ShardMachine {
     return {
       take: (part) => restorer.take(part),
       finish: () => {
-        machine.#tables = restorer.finish(options.checksPartitions ?? true);
+        machine.#tables = restorer.finish(options.checksInvariants ?? true);
         return machine;
       },
     };
@@ -832,9 +832,9 @@ export class ShardMachine {
     outbox.restoreNextId(outbox.nextId + count);
   }
 
-  /** Checks all invariants that hold between commands. */
-  checkInvariants(): void {
-    this.#tables.checkInvariants();
+  /** Checks all invariants that hold between commands, in partitions of up to `bytesMax` in total. */
+  checkInvariants(bytesMax?: number): void {
+    this.#tables.checkInvariants(bytesMax);
   }
 
   /** Does a slice of the due work, and returns whether it was a full one. */

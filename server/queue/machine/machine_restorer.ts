@@ -54,11 +54,11 @@ export class TablesRestorer {
   }
 
   /** Returns the tables. Throws a `RangeError` if parts are missing. */
-  finish(checksPartitions: boolean): ShardTables {
+  finish(checksInvariants: boolean): ShardTables {
     if (!this.#isComplete) throw new RangeError("Cannot restore a truncated snapshot");
     const tables = this.#startedTables;
     this.#endMove();
-    tables.finishRestore(checksPartitions);
+    tables.finishRestore(checksInvariants);
     return tables;
   }
 

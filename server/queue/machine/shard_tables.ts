@@ -512,12 +512,13 @@ export class ShardTables {
   }
 
   /** Finishes restoring a snapshot. */
-  finishRestore(checksPartitions: boolean): void {
+  finishRestore(checksInvariants: boolean): void {
+    this.quarantine.follow(this.departures);
     for (const partition of this.partitions.busy) {
       this.#watchOrQuiesce(partition);
       this.watchChanges(partition);
     }
-    this.checkInvariants(checksPartitions ? RESTORE_CHECKED_BYTES_MAX : 0);
+    if (checksInvariants) this.checkInvariants(RESTORE_CHECKED_BYTES_MAX);
   }
 
   /**

@@ -48,6 +48,7 @@ export class Departures {
   readonly #closed = new Map<number, Departure>();
   /** In departure order. */
   readonly #moved = new Map<number, Moved>();
+  onRemoved: ((id: number) => void) | undefined;
 
   /** `movedMax` limits how many moved partitions are remembered. */
   constructor(movedMax: number) {
@@ -100,6 +101,7 @@ export class Departures {
   remove(id: number): void {
     this.#closed.delete(id);
     this.#moved.delete(id);
+    this.onRemoved?.(id);
   }
 
   /**

@@ -20,6 +20,8 @@ const SUBJECT_FIELDS = ["partitionId", "sessionId", "name", "queue", "topic", "c
 
 const ADVICE = "because of a bug in FlowMQ. For instructions, run: flowmq cluster status";
 
+type FrozenPartitions = { has(id: number): boolean; onRemoved: ((id: number) => void) | undefined };
+
 export class Quarantine {
   readonly partitions: Map<number, QuarantinedPartition> = new Map();
   commands: readonly PausedCommand[] = [];
@@ -75,6 +77,15 @@ export class Quarantine {
   restore({ partitions, commands }: QuarantineSnapshot): void {
     for (const one of partitions) this.partitions.set(one.partitionId, one);
     this.commands = commands;
+  }
+
+  /**
+   * Ends a partition's quarantine when the frozen partition is gone. Version 0.6.0 deleted
+   * quarantined topics, which its snapshots still list, and its logs repeat the deletion.
+   */
+  follow(frozen: FrozenPartitions): void {
+    for (const id of this.partitions.keys()) if (!frozen.has(id)) this.partitions.delete(id);
+    frozen.onRemoved = (id) => this.partitions.delete(id);
   }
 }
 
