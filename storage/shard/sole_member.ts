@@ -41,6 +41,12 @@ import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { logDirectoryOf, logNameOf, readIntactShardFile, writeShardFile } from "./shard_file.ts";
 import { type ShardSnapshotMetadata, SnapshotFileWriter, snapshotName } from "./snapshot_file.ts";
 
+/**
+ * More elections than a survivor can have missed. Running clients ignore a leader whose term is
+ * below one that they have seen.
+ */
+const TERMS_AHEAD = 100_000;
+
 /** The state of a shard after the last entry of its log. */
 export interface LastState
   extends Omit<SnapshotMetadata, "configuration">, Pick<ShardSnapshotMetadata, "neededIndex"> {
@@ -71,12 +77,15 @@ export async function makeSoleMember(
   const metadata = { ...state, configuration: soleVoter(replica) };
   await writeSnapshot(files, logDirectory, shard, metadata, pieces);
   await writeShardFile(files, directory, { ...shardFile, replica, repairedIndex: state.index });
-  if (readIntactHardState(files, directory) !== undefined) return;
+  const intact = readIntactHardState(files, directory);
   // No vote is lost: this replica's id is new.
-  for (const name of hardStateNames) removeIfPresent(files, joinPath(directory, name));
+  for (const name of intact ? [] : hardStateNames) {
+    removeIfPresent(files, joinPath(directory, name));
+  }
   const hardState = await HardStateFiles.open(files, directory, shard, true);
   try {
-    await hardState.write({ term: state.term, vote: 0, commit: 0 });
+    const term = Math.max(state.term, intact?.term ?? 0) + TERMS_AHEAD;
+    await hardState.write({ term, vote: 0, commit: intact?.commit ?? 0 });
     await syncDirectory(files, directory);
   } finally {
     hardState.close();

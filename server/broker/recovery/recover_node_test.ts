@@ -6,6 +6,7 @@ import { formatAddress } from "../../../lib/runtime/address.ts";
 import { denoClientRuntime } from "../../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../../lib/runtime/runtime.ts";
 import { DataDirectoryLockedError, RemovedNodeError } from "../../../storage/mod.ts";
+import { until } from "../../../tests/waiting.ts";
 import { each, Machines, publish, take } from "./_testing.ts";
 
 Deno.test("one of three nodes recovers with all of its data, and old members learn that they were left out", async () => {
@@ -127,4 +128,25 @@ Deno.test("survivors rebuild their discarded shards from each other", async () =
   await machines.has(1, 12);
   await machines.has(2, 12);
   assertEquals(await take(client), each("first", "second"));
+});
+
+Deno.test("a running client resumes after the recovery of a survivor that missed elections", async () => {
+  await using machines = await Machines.start(3);
+  const { cluster } = machines;
+  await using client = await cluster.connect();
+  await publish(client, "first");
+  await machines.has(1, 6);
+  await machines.stop(1);
+  for (const text of ["lost", "lost too", "also lost"]) {
+    await machines.stop(2, 3);
+    await Promise.all([cluster.startNode(2), cluster.startNode(3)]);
+    await publish(client, text);
+  }
+  await machines.stop(2, 3);
+  const survivor = machines.inspect(1);
+  await machines.recover(machines.plan(survivor), survivor);
+  await cluster.startNode(1);
+  // The first publishes may report the loss.
+  await until("publishes succeed", () => publish(client, "new").then(() => true, () => false));
+  assertEquals([...new Set(await take(client))], each("first", "new"));
 });
