@@ -515,8 +515,13 @@ async function takeLock(
 
 function readPid(file: FileHandle): number | undefined {
   const bytes = new Uint8Array(20);
-  const text = new TextDecoder().decode(bytes.subarray(0, readFull(file, bytes, 0)));
-  return /^\d+\n$/.test(text) ? Number(text) : undefined;
+  try {
+    const text = new TextDecoder().decode(bytes.subarray(0, readFull(file, bytes, 0)));
+    return /^\d+\n$/.test(text) ? Number(text) : undefined;
+  } catch {
+    // On Windows, another process's lock also blocks reads.
+    return undefined;
+  }
 }
 
 interface FoundMeta {

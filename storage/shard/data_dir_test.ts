@@ -262,3 +262,21 @@ Deno.test("a joining node stores its id and the membership that the cluster sent
     "Cannot use data directory data: node 4 was removed from the cluster",
   );
 });
+
+Deno.test("a directory is reported as in use if its lock also blocks reads, as on Windows", async () => {
+  const { disk, clock } = newDisk();
+  const options = { nodeId: 1, random, pid: 4242 };
+  await clock.run(DataDirectory.open(disk, "data", options));
+  const open = disk.open.bind(disk);
+  disk.open = (path, mode) =>
+    Object.assign(open(path, mode), {
+      readSync(): number {
+        throw new Error("Another process has locked a portion of the file. (os error 33)");
+      },
+    });
+  await assertRejects(
+    () => clock.run(DataDirectory.open(disk, "data", options)),
+    DataDirectoryLockedError,
+    "another process is using it",
+  );
+});
