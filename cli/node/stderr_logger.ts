@@ -10,6 +10,7 @@
  */
 
 import { AUDIT_MESSAGE } from "../../server/broker/common/audit_entry.ts";
+import { LogThrottle } from "../../server/broker/common/log_throttle.ts";
 import type { LogFields, Logger } from "../../server/broker/common/logger.ts";
 import { soon } from "../../lib/runtime/soon.ts";
 
@@ -70,6 +71,7 @@ function textValue(value: unknown): string {
 export class StderrLogger implements Logger {
   readonly #options: StderrLoggerOptions;
   readonly #threshold: number;
+  readonly #stacks = new LogThrottle({ monotonic: () => this.#options.now() });
   /** The lines that wait for `writeAll`. Set from an audit line until the next microtask. */
   #buffered: string[] | undefined;
   /** The time of the last line, and its text. */
@@ -93,7 +95,11 @@ export class StderrLogger implements Logger {
     this.#log("warn", message, fields);
   }
 
+  /** Writes each stack trace once per minute, because clients can repeat a request that throws. */
   error(message: string, fields?: LogFields): void {
+    // The exception's own message may differ for each request.
+    const frames = typeof fields?.stack === "string" && fields.stack.match(/^ +at .*/gm);
+    if (frames && !this.#stacks.allows(`${message} ${fields.shard} ${frames}`)) return;
     this.#log("error", message, fields);
   }
 

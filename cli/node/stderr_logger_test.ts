@@ -74,3 +74,21 @@ Deno.test("StderrLogger writes the further audit lines of a turn together, and k
   log.info("audit", { id: 7 });
   assertEquals(writes.slice(3), [[5, 6], [7]]);
 });
+
+Deno.test("StderrLogger writes each stack trace once per minute", () => {
+  let [nowMs, lines] = [0, 0];
+  const write = () => lines++;
+  const log = new StderrLogger({ format: "text", level: "info", write, now: () => nowMs });
+  const repeat = () => {
+    for (let i = 0; i < 5; i++) log.error("bug", { stack: `Error: request ${i}\n    at serve` });
+  };
+  repeat();
+  assertEquals(lines, 1);
+  log.error("bug", { stack: "Error: request 0\n    at another" });
+  log.error("no stack");
+  log.error("no stack");
+  assertEquals(lines, 4);
+  nowMs = 60_000;
+  repeat();
+  assertEquals(lines, 5);
+});

@@ -19,6 +19,7 @@ import {
   type WireLimits,
 } from "../../../lib/wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import { asError } from "../../../lib/runtime/thrown.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Outcome } from "../common/running_shard.ts";
 import { type Refusal, refusalMessage } from "../common/demand.ts";
@@ -72,12 +73,13 @@ export function rejectRequest(
 }
 
 /** Closes a client's link after a malformed request or an internal error. */
-export function closeOnError(link: ClientLink, error: unknown, log: Logger): void {
+export function closeOnError(link: ClientLink, error: unknown, log: Pick<Logger, "error">): void {
   if (error instanceof MalformedFrameError) {
     const { code, message } = error;
     link.send(encodeError({ code, message, maybeApplied: false }, 0, 0));
   } else {
-    log.error("Internal error while serving a client", { client: link.name, error: String(error) });
+    const fields = { client: link.name, error: String(error), stack: asError(error).stack };
+    log.error("Internal error while serving a client", fields);
   }
   link.close();
 }

@@ -13,10 +13,10 @@ const REPEAT_MS = 60_000;
 const KNOWN_MAX = 10_000;
 
 export class LogThrottle {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, "monotonic">;
   readonly #loggedAtMs = new Map<string, number>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Pick<Clock, "monotonic">) {
     this.#clock = clock;
   }
 

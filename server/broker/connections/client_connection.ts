@@ -19,6 +19,7 @@ import {
   type Welcome,
 } from "../../../lib/wire/mod.ts";
 import type { AcceptedStream, Clock, TimerId } from "../../../lib/runtime/runtime.ts";
+import { closeOnError } from "../clients/responses.ts";
 import { TimeShare } from "../common/slices.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { ANONYMOUS_LIMITS } from "../common/config.ts";
@@ -90,7 +91,7 @@ export class ClientConnection implements ClientLink {
   readonly #events: ConnectionEvents;
   readonly #frameBudget: FrameBudget;
   readonly #clock: Clock;
-  readonly #log: Pick<Logger, "warn" | "debug">;
+  readonly #log: Omit<Logger, "info">;
   readonly #via: PortConnection | undefined;
   /** When the client last showed activity. */
   #activeAtMs: number;
@@ -125,7 +126,7 @@ export class ClientConnection implements ClientLink {
     frameBudget: FrameBudget,
     account: BufferAccount,
     clock: Clock,
-    log: Pick<Logger, "warn" | "debug">,
+    log: Omit<Logger, "info">,
     via?: PortConnection,
   ) {
     this.name = stream.remoteAddress;
@@ -260,7 +261,7 @@ export class ClientConnection implements ClientLink {
 
   #receive(frame: Frame): void {
     if (this.#closed) return;
-    if (this.#isHandshakeDone) return this.#events.request(this, frame);
+    if (this.#isHandshakeDone) return this.#request(frame);
     if (this.#loggingIn !== undefined) return void this.#early.push(frame);
     const hello = decodeRequest(frame.type, frame.payload);
     // A ping before the hello is a liveness probe.
@@ -285,6 +286,16 @@ export class ClientConnection implements ClientLink {
     this.#clientName = hello.clientName;
     if (this.#events.logins.accepts(this.tokenHash)) this.#sendWelcome(frame.correlationId);
     else this.#loggingIn = this.#logIn(frame.correlationId);
+  }
+
+  /** Only here can a handler's exception be told from a failed read. */
+  #request(frame: Frame): void {
+    try {
+      this.#events.request(this, frame);
+    } catch (error) {
+      if (!(error instanceof MalformedFrameError)) closeOnError(this, error, this.#log);
+      throw error;
+    }
   }
 
   #sendWelcome(correlationId: number): void {

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { AcceptedStream, Clock } from "../../../lib/runtime/runtime.ts";
 import {
   concatBytes,
@@ -9,12 +9,13 @@ import {
   ErrorCode,
   type Frame,
   FrameParser,
+  MalformedFrameError,
   ReplyType,
 } from "../../../lib/wire/mod.ts";
 import { ClientConnection, type ConnectionEvents } from "./client_connection.ts";
 import { FrameBudget } from "./frame_budget.ts";
 import { BufferPool } from "../listeners/buffer_pool.ts";
-import { silentLogger } from "../common/logger.ts";
+import { type LogFields, silentLogger } from "../common/logger.ts";
 
 const welcome = {
   protocol: 1,
@@ -40,6 +41,7 @@ function connect(
     denial: () => Promise.resolve(undefined),
   },
 ) {
+  const errors: LogFields[] = [];
   let nowMs = 0;
   let isTaking = true;
   let isClosed = false;
@@ -90,12 +92,14 @@ function connect(
     frameRoom,
     account,
     clock,
-    silentLogger,
+    { ...silentLogger, error: (_, fields = {}) => errors.push(fields) },
   );
   const running = connection.run();
   return {
     stream,
     heard,
+    events,
+    errors,
     running,
     close: () => connection.close(),
     isClosed: () => isClosed,
@@ -200,4 +204,25 @@ Deno.test("a connection whose token becomes invalid closes after it could read i
   await client.pass(1);
   assertEquals(client.isClosed(), true);
   await client.running;
+});
+
+Deno.test("a handler's exception is logged with its stack, unlike a client's failures", async () => {
+  const errorsAfter = async (breakIt: (client: ReturnType<typeof connect>) => void) => {
+    const client = connect();
+    await client.send(hello);
+    breakIt(client);
+    await client.send(ping);
+    await client.running;
+    assertEquals(client.isClosed(), true);
+    return client.errors;
+  };
+  const throwing = (error: Error) => () => {
+    throw error;
+  };
+  const bug = await errorsAfter(({ events }) => events.request = throwing(new TypeError("bug")));
+  assertEquals(bug.length, 1);
+  assertMatch(`${bug[0]!.stack}`, /^TypeError: bug\n +at /);
+  const malformed = throwing(new MalformedFrameError("malformed"));
+  assertEquals(await errorsAfter(({ events }) => events.request = malformed), []);
+  assertEquals(await errorsAfter(({ stream }) => stream.read = throwing(new Error("reset"))), []);
 });

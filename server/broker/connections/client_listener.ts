@@ -92,7 +92,7 @@ export class ClientListener {
       this.#frameBudget,
       buffers.open(),
       clock,
-      { warn, debug: (message, fields) => log.debug(message, fields) },
+      { warn, debug: log.debug.bind(log), error: log.error.bind(log) },
       via,
     );
     this.#connections.add(connection);

@@ -408,7 +408,8 @@ export class Connection implements ChannelOwner {
     if (reported !== error && reported.code === ReplyCode.INTERNAL_ERROR) {
       this.port.log.error("Internal error in an AMQP connection", {
         client: this.remoteAddress,
-        error: error instanceof Error ? error.stack : String(error),
+        error: String(error),
+        stack: error instanceof Error ? error.stack : "",
       });
     }
     return reported;
