@@ -59,6 +59,8 @@ export interface PartitionInfo {
    * has arrived anyway.
    */
   readonly isCancelled?: boolean;
+  /** In a lookup: the partition is quarantined, or has a paused command. Publishers avoid it. */
+  readonly isQuarantined?: boolean;
 }
 
 /** A partition, without its messages. */

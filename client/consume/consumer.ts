@@ -5,9 +5,9 @@
  */
 
 import { showValue } from "../../lib/runtime/realms.ts";
-import { argumentRangeError, type QueueInfo } from "../../lib/wire/mod.ts";
+import { argumentRangeError, ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
-import { withTimeout } from "../../lib/runtime/waiting.ts";
+import { sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import {
   checkConsumeOptions,
   type CheckedConsumeOptions,
@@ -31,6 +31,7 @@ import { LeaseRenewer } from "./lease_renewer.ts";
 import { PartitionConsumer, type PartitionConsumerEvents } from "./partition_consumer.ts";
 import type { LeaseEnd } from "./partition_leases.ts";
 import { partitionOf } from "../cluster/partitions.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { QueueWatch } from "../cluster/queue_watch.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { jobSettingsOf } from "../../format/job_status.ts";
@@ -39,6 +40,9 @@ const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
 /** The delay before a lookup of a deleted queue that timed out is retried. */
 const RETRY_MS = 250;
+
+/** The delay before a consumer attaches to a quarantined or halted partition again. */
+const HALTED_RETRY_MS = 2_000;
 
 const CLOSED: LeaseEnd = { detail: "its consumer was closed" };
 const LOOP_EXITED: LeaseEnd = { detail: "exiting a consume loop closed its consumer" };
@@ -129,6 +133,8 @@ export class Consumer<Value = unknown>
   #notDrained = new Set<PartitionConsumer>();
   /** The partition consumers whose partition was deleted. */
   readonly #lost = new Set<PartitionConsumer>();
+  /** The partition consumers that a quarantine or a halted shard has ended. */
+  readonly #halted = new Set<PartitionConsumer>();
   /** The loop state for direct calls to `next()`. */
   readonly #directLoop: LoopState = {};
   /** Set while an exclusive consumer waits for its first partition. */
@@ -191,8 +197,8 @@ export class Consumer<Value = unknown>
    *   messages.
    * @throws {QueueNotFoundError} when the queue does not exist, or was deleted and not re-created
    *   in time.
-   * @throws {FlowMQError} when a requested partition does not exist, or a drain ends at a corrupt
-   *   message.
+   * @throws {FlowMQError} when a requested partition does not exist, all partitions are
+   *   quarantined, or a drain ends at a corrupt message or a quarantined partition.
    * @throws The signal's reason when the signal is aborted.
    */
   next(): Promise<IteratorResult<Delivery<Value>, undefined>> {
@@ -470,6 +476,7 @@ export class Consumer<Value = unknown>
 
   #failed(partition: PartitionConsumer, error: FlowMQError): void {
     this.#core.queues.evict(this.queue);
+    if (error.code === ErrorCode.shardHalted) return this.#suspend(partition, error);
     if (!(error instanceof QueueNotFoundError)) return this.#fail(error);
     this.#lost.add(partition);
     // A deleted queue's partitions fail in quick succession, so wait until all of them have.
@@ -478,6 +485,18 @@ export class Consumer<Value = unknown>
     this.#lost.clear();
     this.#notDrained.clear();
     this.#watch.deleted(error);
+  }
+
+  /** Continues with the other partitions, if any is left. A drain ends with the error. */
+  #suspend(partition: PartitionConsumer, error: FlowMQError): void {
+    if (this.#halted.add(partition).size === this.#partitions.length) return this.#fail(error);
+    warnOnce("halted partition", `skips a partition of ${this.queue}: ${error.message}`);
+    if (this.#options.drain) return this.#events.corrupt!(partition, error);
+    this.#notDrained.delete(partition);
+    if (this.#halted.size > 1) return;
+    sleep(this.#core.runtime.clock, HALTED_RETRY_MS, this.#core.cluster.closed).then(() => {
+      if (!this.#isEnded && this.#halted.size > 0) this.#consumePartitions(this.#watch.info!);
+    }, () => {});
   }
 
   get #isDrained(): boolean {
@@ -489,7 +508,7 @@ export class Consumer<Value = unknown>
       !this.#partitions.some(({ leases }) => leases.hasDeferred);
   }
 
-  /** Attaches to any new partitions, and divides the prefetch among all of them. */
+  /** Attaches to any new or suspended partitions, and divides the prefetch among all of them. */
   #consumePartitions(info: QueueInfo): void {
     const { extendForMs, drain, partitions: wanted } = this.#options;
     const { leaseMs = info.settings.leaseMs } = this.#options;
@@ -506,7 +525,10 @@ export class Consumer<Value = unknown>
     // could win in another shard, and all would fail.
     const isContended = this.#options.exclusive === true && known === 0 && partitions.length > 1;
     this.#contended = isContended ? info : undefined;
-    for (const { id, number, shard } of partitions.slice(known, isContended ? 1 : undefined)) {
+    for (const [at, { id, number, shard }] of partitions.entries()) {
+      if (at < known ? !this.#halted.delete(this.#partitions[at]!) : isContended && at > 0) {
+        continue;
+      }
       const partition = { queue: this.queue, partitionId: id, number, shard };
       const renewer = new LeaseRenewer(leaseMs, extendForMs);
       const options = {
@@ -519,7 +541,7 @@ export class Consumer<Value = unknown>
         resultSchema: this.#resultSchema,
       };
       const consumer = new PartitionConsumer(this.#core, partition, options, this.#events);
-      this.#partitions.push(consumer);
+      this.#partitions[at] = consumer;
       this.#notDrained.add(consumer);
     }
   }

@@ -103,6 +103,8 @@ export interface ProducerEvents {
    * producer can continue, or the owner can call `retireForMove` or `follow`.
    */
   moved(producer: PartitionProducer, shard: number): void;
+  /** Called when a batch was rejected because of a halted shard or a quarantine. */
+  checkQuarantine?(): void;
 }
 
 function isExtended({ messages }: Batch): boolean {
@@ -397,6 +399,7 @@ export class PartitionProducer implements SessionMember {
     } else if (error.code === ErrorCode.permissionDenied && !batch.isInDoubt) {
       this.#failFrom(batch, error);
     } else {
+      if (error.code === ErrorCode.shardHalted) this.#events.checkQuarantine?.();
       // A permanent rejection leaves a gap in the sequence, so a successor must continue in a new
       // session.
       this.#window.remove(batch);

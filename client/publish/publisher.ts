@@ -78,6 +78,9 @@ export interface PublishOptions {
 /** Options for `publish()`: message properties, timeout and abort signal. */
 export interface PublishMessageOptions extends PublishOptions, MessageProperties {}
 
+/** The minimum time between two lookups of the quarantined partitions. */
+const QUARANTINE_CHECK_MS = 1_000;
+
 const publishOptionNames: OptionNames<PublishOptions> = [
   "signal",
   "timeoutMs",
@@ -131,6 +134,9 @@ export class Publisher implements ProducerEvents, ClientPart {
   readonly #retired = new Set<PartitionProducer>();
   /** The round-robin counter for messages without a key. Advances with each sealed batch. */
   #turn: number;
+  /** While some partitions are quarantined: the numbers of the others. */
+  #healthy: readonly number[] | undefined;
+  #quarantineCheckAtMs = 0;
   /** The position of the next message in the call order. */
   #nextOrder = 0;
   #unconfirmedBytes = 0;
@@ -386,6 +392,25 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   sealed(producer: PartitionProducer): void {
     if (this.#producers[this.#nextPartition] === producer) this.#turn++;
+    if (this.#healthy !== undefined) this.checkQuarantine();
+  }
+
+  /**
+   * Looks up which partitions are quarantined, for later messages. A rejected message is not sent
+   * to another partition, where it would follow messages that were published after it.
+   */
+  checkQuarantine(): void {
+    if (this.#core.nowMs < this.#quarantineCheckAtMs) return;
+    this.#quarantineCheckAtMs = this.#core.nowMs + QUARANTINE_CHECK_MS;
+    this.#core.queues.refresh(this.#queue, {}, "publish")
+      .then(({ partitions }) => this.#avoidQuarantined(partitions), () => {});
+  }
+
+  #avoidQuarantined(partitions: QueueInfo["partitions"]): void {
+    const count = this.#growthBuffer?.from ?? this.#producers.length;
+    const healthy = partitions.filter((one) => !one.isQuarantined && one.number < count);
+    const isMixed = healthy.length > 0 && healthy.length < count;
+    this.#healthy = isMixed ? healthy.map(({ number }) => number) : undefined;
   }
 
   retired(producer: PartitionProducer, unsent: Batch[]): void {
@@ -435,6 +460,7 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** The partition for messages that have neither a key nor `unique`. */
   get #nextPartition(): number {
+    if (this.#healthy !== undefined) return this.#healthy[this.#turn % this.#healthy.length]!;
     const { length: count } = this.#producers;
     return this.#turn % (this.#growthBuffer?.isStrictOrder ? this.#growthBuffer.from : count);
   }
@@ -665,6 +691,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       const partition = { queue: this.#queue, partitionId: id, number, shard };
       this.#producers.push(this.#makeProducer(partition, partitions.length));
     }
+    this.#avoidQuarantined(partitions);
   }
 
   #makeProducer(

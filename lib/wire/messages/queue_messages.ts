@@ -137,6 +137,7 @@ const queue: Reader<QueueInfo> = record({
       "movingTo?": uint,
       "movingSince?": uint,
       "isCancelled?": boolean,
+      "isQuarantined?": boolean,
     }),
   ],
   state: word("creating", "ready", "deleting"),

@@ -197,9 +197,12 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
   }
   const isOwnerDisconnected = queue.owner !== undefined &&
     call.shard.clients.bindings.link(queue.owner) === undefined;
+  const partitions = queue.partitions.map((one) =>
+    call.host.outages?.isQuarantined(one.shard, one.id) ? { ...one, isQuarantined: true } : one
+  );
   call.respond({
     kind: "queueReply",
-    queue: reportedQueue(queue),
+    queue: { ...reportedQueue(queue), partitions },
     created,
     ...(isOwnerDisconnected && { isOwnerDisconnected }),
   });
