@@ -117,7 +117,7 @@ export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
 export { copyOf } from "./files/mirrored_file.ts";
 export { makeDirectoryDurable } from "./files/failures.ts";
 export { findLogEnd, makeSoleMember } from "./shard/sole_member.ts";
-export { isDamage, isUnreadable, readIntactParts } from "./files/failures.ts";
+export { isDamage, isUnreadable, readIntactParts, storageError } from "./files/failures.ts";
 export type { ArchivedSegment } from "./segments/sparse_segment.ts";
 export { StagedShard } from "./shard/staged_shard.ts";
 export { type ReadState, shardsIn, verifyDataDirectory } from "./check/verify.ts";

@@ -157,10 +157,8 @@ export const clusterRecover = defineCommand({
       }
       if (dryRun) return dryRunResult(recovery);
       for (const one of here.filter((one) => isPending(one, plan))) {
-        const recover = () => {
-          recordLosses(one.directory, lossLines(survivors, plan, true));
-          return parts.recoverNode(runtime, one.directory, one, plan);
-        };
+        const record = () => recordLosses(one.directory, lossLines(survivors, plan, true));
+        const recover = () => parts.recoverNode(runtime, one.directory, one, plan, record);
         await audited("clusterRecover", one, {
           lost: lost ?? [],
           ...(discardCorrupt && { discardCorrupt }),

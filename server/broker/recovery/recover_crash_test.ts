@@ -2,10 +2,10 @@
  * Power cuts at every step of a recovery, on the simulated disk.
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { bootstrapConfiguration, EntryKind, isVoter } from "../../../raft/mod.ts";
 import { type Command, queueSettings } from "../../queue/mod.ts";
-import { DataDirectory, ShardStore } from "../../../storage/mod.ts";
+import { DataDirectory, DiskFullError, ShardStore } from "../../../storage/mod.ts";
 import { newDisk, randomFrom, type TestClock } from "../../../storage/_testing.ts";
 import type { SimulatedDisk } from "../../../lib/runtime/memory/disk.ts";
 import { encodeCommand, encodePublishCommand, stampCommand } from "../../../lib/wire/mod.ts";
@@ -133,4 +133,34 @@ Deno.test("a power cut leaves each shard unchanged or recovered, and a rerun com
     assertEquals(members?.revision, 2);
   }
   assert(step > 30 && halves > 5, `${step} steps, ${halves} between the shards`);
+});
+
+Deno.test("attempts on a full disk leave no partial or repeated copies, and record no losses", async () => {
+  const { disk, clock } = await survivingDisk();
+  const damagedFiles = [0, 1].map((shard) => {
+    const { name } = disk.list(`data/shard-${shard}`).find(({ name }) => name.endsWith(".seg"))!;
+    return `data/shard-${shard}/${name}`;
+  });
+  const found = inspectSurvivor(disk, "data");
+  const survivor = { ...found, losses: { ...found.losses!, damagedFiles } };
+  const runtime = { files: disk, clock: { now: () => 1.8e12 }, random, processId: 1 };
+  let records = 0;
+  const attempt = () =>
+    clock.run(recoverNode(runtime, "data", survivor, planRecovery([survivor]), () => records++));
+  const open = disk.open.bind(disk);
+  let copiesLeft = 1;
+  disk.open = (path, mode) => {
+    const file = open(path, mode);
+    if (!path.includes("damaged") || !mode.write || copiesLeft-- > 0) return file;
+    const full = Object.assign(new Error("No space left on device"), { code: "ENOSPC" });
+    return Object.assign(file, { syncData: () => Promise.reject(full) });
+  };
+  for (let i = 0; i < 3; i++) {
+    const { length } = disk.readFile(damagedFiles[1]!);
+    await assertRejects(attempt, DiskFullError, `copy ${length} bytes to data/damaged/shard-1-`);
+    assertEquals([disk.list("data/damaged").length, records], [1, 0]);
+  }
+  copiesLeft = 1;
+  await attempt();
+  assertEquals([disk.list("data/damaged").length, records], [2, 1]);
 });

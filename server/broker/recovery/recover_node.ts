@@ -14,6 +14,7 @@
  * @module
  */
 
+import { Buffer } from "node:buffer";
 import {
   DataDirectory,
   findLogEnd,
@@ -24,6 +25,7 @@ import {
   replicaDirectory,
   shardsIn,
   ShardStore,
+  storageError,
 } from "../../../storage/mod.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../../raft/mod.ts";
@@ -43,9 +45,9 @@ export interface RecoveryRuntime extends Pick<NodeRuntime, "files" | "random" | 
 }
 
 /** Numbers a path if it is taken, so that the files of an earlier recovery stay. */
-function freePath(files: FileSystem, path: string): string {
+function freePath(files: FileSystem, path: string, isReusable?: (path: string) => boolean): string {
   let free = path;
-  for (let n = 2; files.exists(free); n++) free = `${path}.${n}`;
+  for (let n = 2; files.exists(free) && !isReusable?.(free); n++) free = `${path}.${n}`;
   return free;
 }
 
@@ -56,11 +58,21 @@ async function keepDamagedFiles(
   damagedFiles: readonly string[],
 ): Promise<void> {
   const kept = joinPath(path, "damaged");
+  const unfinished = joinPath(kept, "unfinished");
   for (const file of damagedFiles) {
     if (!/(\.seg|\.snap|\.copy|journal-\d+)$/.test(file) || !files.exists(file)) continue;
     await makeDirectoryDurable(files, kept);
     const name = file.slice(path.length + 1).replaceAll("/", "-");
-    await writeFile(files, freePath(files, joinPath(kept, name)), [readIntactParts(files, file)]);
+    const bytes = readIntactParts(files, file);
+    // A repeated attempt needs no space for the copies that are complete.
+    const isCopy = (taken: string) => Buffer.compare(readIntactParts(files, taken), bytes) === 0;
+    const copy = freePath(files, joinPath(kept, name), isCopy);
+    if (files.exists(copy)) continue;
+    await writeFile(files, unfinished, [bytes]).catch((error) => {
+      if (files.exists(unfinished)) files.remove(unfinished);
+      throw storageError(`copy ${bytes.length} bytes to`, copy, error);
+    });
+    files.rename(unfinished, copy);
     await files.syncDirectory(kept);
   }
 }
@@ -69,6 +81,7 @@ async function keepDamagedFiles(
  * Applies the plan to one node's data directory.
  *
  * @param path The data directory of the node.
+ * @param beforeChange Called once the corrupt files are copied, before any data changes.
  * @throws {DataDirectoryLockedError} If the node is running.
  * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  * @throws {StorageFailedError} If the file system fails.
@@ -78,10 +91,12 @@ export async function recoverNode(
   path: string,
   { node: nodeId, shards, losses }: Survivor,
   { sources, members, firstShards, pending }: RecoveryPlan,
+  beforeChange?: () => void,
 ): Promise<void> {
   if (!pending.includes(nodeId)) return;
   const { files, clock, random, processId: pid } = runtime;
   await keepDamagedFiles(files, path, losses?.damagedFiles ?? []);
+  beforeChange?.();
   const salvagesJournals = true;
   const directory = await DataDirectory.open(files, path, {
     nodeId,
