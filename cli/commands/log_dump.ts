@@ -114,6 +114,7 @@ async function dump(
       if (messages.failure !== undefined) {
         terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
       }
+      if (messages.warning !== undefined) terminal.stderr.line(`Warning: ${messages.warning}`);
       damage.push(...messages.damage);
       previous = messages;
       isKnown ||= messages.queues.has(queue!);

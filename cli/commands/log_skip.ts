@@ -156,6 +156,7 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     );
   }
   lines.push(`Later entries on this node, which are kept: ${formatCount(laterEntries)}.`);
+  if (result.warning !== undefined) lines.push(`Warning: ${result.warning}`);
   const laterMessages = formatMany(result.laterMessages ?? 0, "message");
   if (result.wasApplied) {
     lines.push(

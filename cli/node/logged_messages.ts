@@ -90,6 +90,8 @@ const gone: Placement = { firstOffset: undefined, fate: "gone" };
 export class LoggedMessages {
   /** The exception that stopped the replay. Set by `read()`. */
   failure: ApplyError | undefined;
+  /** Set by `read()` if the snapshot breaks an invariant. */
+  warning: string | undefined;
   /** The corruption that was skipped. Set by `read()`. */
   damage: readonly Error[] = [];
   /** The catalog, if the replay of shard 0 stopped early. For shard 0, set by `read()`. */
@@ -127,6 +129,7 @@ export class LoggedMessages {
     }
     const end = first.machine;
     this.failure = first.failure;
+    this.warning = first.warning;
     const fatal = first.damage.length === 0 && findFatalDamage(this.#files, this.#directory);
     this.damage = fatal ? [fatal] : first.damage;
     if (this.#shard === 0) this.catalog = rolledBackCatalog(first);

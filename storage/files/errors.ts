@@ -197,8 +197,8 @@ export class ForeignStateError extends Error {
 
   constructor(shard: number, cause: Error) {
     super(
-      `Cannot read the snapshot of shard ${shard}: another version of flowmq wrote it. ` +
-        `${cause.message}`,
+      `Cannot read the snapshot of shard ${shard}: another version of flowmq wrote it, or a ` +
+        `bug has damaged it. ${cause.message}`,
       { cause },
     );
   }

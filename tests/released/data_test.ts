@@ -378,3 +378,65 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
     },
   );
 }
+
+// Version 0.6.0 deleted a quarantined topic, but kept it in the quarantine.
+for (const hasSnapshot of [false, true]) {
+  const release = releases.find(({ version }) => version === "0.6.0")!;
+  const versions = new Versions(release);
+  processTest(
+    `a directory starts in which 0.6.0 deleted a quarantined topic, ${
+      hasSnapshot ? "before" : "after"
+    } its last snapshot`,
+    {
+      nodes: 1,
+      adapt: versions.adapt,
+      serveArguments: ["--segment-bytes=128KiB", "--snapshot-bytes=256KiB"],
+    },
+    async (test) => {
+      const { shell, cluster } = test;
+      const node = cluster.node(1);
+      const { dataDirectory } = node.settings;
+      const { connect } = await release.client();
+      const released = shellCommandOf(release);
+      const first = await test.connect("released", {}, connect);
+      await first.queue("mails").publish("kept");
+      await first.createTopic("events");
+      await first.topic("events").publish("skipped");
+      await test.closeClients(100);
+      await node.kill();
+      const { index, term, partitionId } = JSON.parse(
+        await shell.output(`${released} log dump ${dataDirectory} --queue topic:events --json`),
+      );
+      await shell.output(
+        `${released} log skip ${dataDirectory} --shard 0 --index ${index} --term ${term} ` +
+          `--quarantine ${partitionId} --force`,
+      );
+      await node.start();
+      const second = await test.connect("released", {}, connect);
+      await second.topics.delete("events");
+      if (hasSnapshot) {
+        await until("0.6.0 cannot read its snapshot", async () => {
+          await work(second, "bulk");
+          const dump = `${released} log dump ${dataDirectory} --queue mails 2>&1 || true`;
+          return (await shell.output(dump)).includes("A quarantined partition is frozen");
+        }, longSeconds);
+      }
+      await test.closeClients(100);
+      await node.kill();
+
+      assertMatch(await shell.output(`flowmq log dump ${dataDirectory} --queue mails`), /kept/);
+      await shell.output(`flowmq log verify ${dataDirectory}`);
+      await shell.output(`flowmq cluster recover ${dataDirectory}`);
+      versions.set(1, "today");
+      await node.start();
+      const client = await test.connect("current");
+      assertEquals(await Array.fromAsync(client.queue("mails").peek(), (m) => m.text()), ["kept"]);
+      const status = await shell.output("flowmq cluster status");
+      assertMatch(status, /1 of 1 node up/);
+      assert(!status.includes("quarantine"), status);
+      await shell.output("flowmq quarantine lift --shard 0");
+      await shell.output("flowmq backup all.backup && flowmq backup check all.backup");
+      await client.createTopic("events");
+    },
+  );
+}

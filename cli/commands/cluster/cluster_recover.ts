@@ -104,6 +104,9 @@ export const clusterRecover = defineCommand({
         holders.set(view.directory, view.holder);
         return parts.inspectSurvivor(view.files, view.directory);
       });
+      for (const { warning } of here.flatMap(({ shards }) => shards)) {
+        if (warning !== undefined) terminal.stderr.line(`Warning: ${warning}`);
+      }
       const given = (survivor?.split(",") ?? []).map(parts.parseSurvivor);
       const elsewhere = given.filter((one) => !here.some(({ node }) => node === one.node));
       const survivors = [...here, ...elsewhere];

@@ -60,7 +60,7 @@ export function machineAfterLoss(
   const offsetFloor = hasFeature(machine.level, "uniqueIds")
     ? offsetOutOfReach(machine.highestOffset, lostMs)
     : undefined;
-  const restorer = ShardMachine.restorer({ shard: machine.shard });
+  const restorer = ShardMachine.restorer({ shard: machine.shard, checksInvariants: false });
   let count = 0;
   const take = (part: SnapshotPart) => {
     restorer.take(part);

@@ -36,6 +36,8 @@ export interface SkipRequest extends PartitionRepairs {
 
 /** What a repair removes. */
 export interface SkipReport {
+  /** Present if the snapshot breaks an invariant. */
+  readonly warning?: string;
   /** A checksum of the resulting state. Only replicas with the same ID communicate. */
   readonly repairId: string;
   /** The replica's new Raft ID. */
@@ -154,7 +156,8 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   );
   const rename = (replica: ReplicaId): ReplicaId => repairedReplica(replica, checksum);
   const neededIndex = Math.min(machine.lowestLiveEntryIndex() ?? Infinity, index + 1);
-  const base = { index, open: () => decodeChecked(shard, state, true) };
+  // No skip can undo damage that is already in the snapshot.
+  const base = { index, open: () => decodeChecked(shard, state, before.warning === undefined) };
   const replay = (stopIndex: number | undefined, from?: typeof base) =>
     new LogReplay(files, path, shard, stopIndex, { ...from && { base: from }, skipsCovered: true });
   const after = replay(undefined, base);
@@ -201,6 +204,7 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
       ...(quarantined.length > 0 && {
         quarantined: quarantined.map((id) => ({ partitionId: id, queue: nameOf(id)! })),
       }),
+      ...(before.warning && { warning: before.warning }),
       ...(isApplied && { isApplied }),
       ...(isPaused && { isPaused }),
       ...(isForced && { isForced }),
@@ -245,14 +249,14 @@ function keepsOffsets(
   return repaired.stats(partitionId)?.nextOffset !== before.stats(partitionId)?.nextOffset;
 }
 
-/** Decoding checks the invariants, so that no node starts from a state that fails them. */
+/** Decoding checks the invariants, so that a skip does not store damage that an earlier skip could avoid. */
 function decodeChecked(
   shard: number,
   state: readonly Uint8Array[],
-  checksPartitions: boolean,
+  checksInvariants: boolean,
 ): ShardMachine {
   try {
-    return decodeMachine(shard, state, {}, checksPartitions);
+    return decodeMachine(shard, state, {}, checksInvariants);
   } catch (cause) {
     throw new RecoveryError(
       `Shard ${shard} is damaged outside its partitions (${messageOf(cause)}). Install a fixed ` +

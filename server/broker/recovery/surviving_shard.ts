@@ -30,6 +30,8 @@ export interface SurvivingShard {
   readonly failedEntry?: FailedEntry;
   /** Present if the log is corrupt. `index` is then the last usable entry. */
   readonly corruption?: Corruption;
+  /** Present if the snapshot breaks an invariant. */
+  readonly warning?: string;
 }
 
 export interface Corruption {
@@ -104,7 +106,7 @@ export function replayShard(
       if (command.kind === "arriveMessages") add(counts, command.partitionId, command.count);
     }
   }
-  const { machine, failure, damage } = replay;
+  const { machine, failure, damage, warning } = replay;
   for (const { name, partitions } of (catalog ?? machine.catalog)?.list() ?? []) {
     for (const { id } of partitions) names.set(id, name);
   }
@@ -128,6 +130,7 @@ export function replayShard(
     index,
     atMs: machine.timestampMs + machine.calendarAheadMs,
     messages: stats.reduce((sum, { ready, leased, delayed }) => sum + ready + leased + delayed, 0),
+    ...(warning && { warning }),
     ...(failure && { failedEntry: failure.entry }),
     ...(file && { corruption: { file, isFatal: fatal !== undefined, ...discarded } }),
   };

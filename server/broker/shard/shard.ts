@@ -71,7 +71,7 @@ import { FlowMeter } from "./flow_meter.ts";
 import { LeaderSearch } from "./leader_search.ts";
 import { loadLiveSet } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
-import { openMachine } from "../snapshots/machine_codec.ts";
+import { invariantWarning, openMachine } from "../snapshots/machine_codec.ts";
 import { DivergedLogError } from "../replication/divergence.ts";
 import { Incidents } from "../replication/incidents.ts";
 import { openRaft } from "../replication/open_raft.ts";
@@ -195,6 +195,8 @@ export class Shard implements RunningShard {
     this.deadlines = new Deadlines(this);
     this.pollGuard = PollGuard.of(clock);
     this.#machine = openMachine(id, store.readState(), limits.machine);
+    const warning = invariantWarning(this.#machine);
+    if (warning !== undefined) host.log.error(warning, { shard: id });
     loadLiveSet(this, clock)?.then(() => this.#reclaim(), fail);
     this.#proposals = new Proposals(limits.proposalBytesMax);
     this.#raft = openRaft(store, timings, limits, host.random);
@@ -225,6 +227,8 @@ export class Shard implements RunningShard {
             blockedSnapshotFix(host.disk.freeBytes),
           { shard: id, snapshotBytes: space.bytes, freeBytes: host.disk.freeBytes },
         ),
+      unloadable: (error) =>
+        host.log.error("Discarded an unloadable snapshot", { shard: id, error }),
       failed: fail,
     };
     this.#snapshots = new SnapshotManager(

@@ -22,7 +22,7 @@ import {
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import { commandTimestampMs, isTrimmed } from "../../../lib/wire/mod.ts";
 import { applyCommand, ApplyError, decodeEntry } from "./apply_failure.ts";
-import { openMachine } from "./machine_codec.ts";
+import { invariantWarning, openMachine } from "./machine_codec.ts";
 
 /** A log entry, and the state machine's reply to it. */
 export interface ReplayedEntry extends LocatedEntry {
@@ -58,6 +58,8 @@ const MARK_BYTES = 40;
 export class LogReplay {
   /** The snapshot that the replay starts from. */
   readonly snapshot: StoredSnapshot | undefined;
+  /** Set if the state that the replay starts from breaks an invariant. */
+  readonly warning: string | undefined;
   /** With `skipsCorruption`: the corruption that the replay has passed. */
   readonly damage: (CorruptRecordError | CorruptFileError)[] = [];
   readonly #files: FileSystem;
@@ -97,6 +99,7 @@ export class LogReplay {
     }
     this.snapshot = found?.stored;
     this.#machine = base?.open() ?? openMachine(shard, found?.state);
+    this.warning = invariantWarning(this.#machine);
   }
 
   /** The state after the last applied entry. Replaced if an entry fails. */

@@ -21,12 +21,12 @@ import {
   ShardMachine,
   type SnapshotPart,
 } from "../../queue/mod.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { ForeignStateError } from "../../../storage/mod.ts";
 import {
   concatBytes,
   decodePart,
   encodePart,
-  MalformedFrameError,
   partBytesAt,
   partHeadBytes,
   readU32,
@@ -165,11 +165,36 @@ export function openMachine(
 ): ShardMachine {
   if (state === undefined) return new ShardMachine({ shard, limits });
   try {
-    // A partition that a bug has damaged must not keep the node from starting, or from a repair.
+    // A state that a bug has damaged must not keep the node from starting, or from a repair.
     return decodeMachine(shard, state, limits, false);
   } catch (error) {
     if (!(error instanceof MalformedStateError)) throw error;
     throw new ForeignStateError(shard, error);
+  }
+}
+
+/** Encodes a state, and loads each piece again. Throws a `MalformedStateError` if that fails. */
+export function* encodeLoadable(
+  { shard, limits }: ShardMachine,
+  parts: Iterable<SnapshotPart>,
+): Generator<Uint8Array> {
+  const decoder = new MachineDecoder(shard, limits, false);
+  for (const piece of encodeMachine(parts)) {
+    // The loaded state may share memory with its piece, which is not written yet.
+    decoder.push(piece.slice());
+    while (decoder.step());
+    yield piece;
+  }
+  decoder.finish();
+}
+
+/** A warning if the shard's tables break an invariant. It does not check the partitions. */
+export function invariantWarning(machine: ShardMachine): string | undefined {
+  try {
+    return void machine.checkInvariants(0);
+  } catch (error) {
+    return `A bug in FlowMQ has damaged the state of shard ${machine.shard} (${messageOf(error)})` +
+      ". Its messages may be incomplete. Save them, and report the bug";
   }
 }
 
@@ -181,7 +206,6 @@ function asMalformed<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {
-    if (!(error instanceof MalformedFrameError || error instanceof RangeError)) throw error;
-    throw new MalformedStateError(error.message, { cause: error });
+    throw new MalformedStateError(messageOf(error), { cause: error });
   }
 }

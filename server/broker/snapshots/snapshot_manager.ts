@@ -26,7 +26,7 @@
  */
 
 import type { Raft } from "../../../raft/mod.ts";
-import { hasFeature, type MachineCapture, type ShardMachine } from "../../queue/mod.ts";
+import { hasFeature, type ShardMachine } from "../../queue/mod.ts";
 import {
   DiskFullError,
   type RewriteSummary,
@@ -37,7 +37,7 @@ import {
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { concatBytes } from "../../../lib/wire/mod.ts";
 import { EndedBacklog, LiveSetBuilder } from "./live_set.ts";
-import { encodeMachine } from "./machine_codec.ts";
+import { encodeLoadable, encodeMachine, MalformedStateError } from "./machine_codec.ts";
 import type { SegmentRepair } from "./segment_repair.ts";
 import type { SnapshotSpace } from "./snapshot_space.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
@@ -52,8 +52,16 @@ export interface SnapshotEvents {
   rewritten(done: RewriteSummary): void;
   /** A snapshot does not fit on the disk. Not repeated until one has been stored. */
   blocked(): void;
+  /** A snapshot was discarded because loading it throws. The previous one and its log stay. */
+  unloadable?(error: Error): void;
   failed(error: unknown): void;
 }
+
+/**
+ * A state with up to this much memory is loaded again before its snapshot replaces the last one.
+ * A larger one is not, because that would double its memory.
+ */
+const TRIAL_LOAD_BYTES_MAX = 8 << 20;
 
 /** How much is written at a time. */
 const PIECE_BYTES = 256 << 10;
@@ -252,10 +260,9 @@ export class SnapshotManager {
     } catch (error) {
       return failed(error);
     }
-    const capture = machine.capture();
     this.#space.captured(true);
     this.#events.taken(index);
-    this.#write(writer, capture).catch(failed);
+    this.#write(writer, machine).catch(failed);
   }
 
   /** Replaces the estimate with the exact size. The snapshot stays due. */
@@ -267,7 +274,7 @@ export class SnapshotManager {
     this.#measuredIndex = index;
     this.#busy = true;
     this.#space.captured(false);
-    this.#encode(machine.capture()).then(() => {
+    this.#encode(machine).then(() => {
       this.#busy = false;
       if (this.#space.needs.blockedBytes > 0) this.#reportBlocked();
     }).catch((error) => this.#events.failed(error));
@@ -279,11 +286,12 @@ export class SnapshotManager {
   }
 
   /**
-   * Handles a failed snapshot. A full disk is not fatal, because the log is complete without the
-   * snapshot.
+   * Handles a failed snapshot. A full disk or an unloadable state is not fatal, because the log is
+   * complete without the snapshot.
    */
   #failed(error: unknown, writer: SnapshotInProgress | undefined): void {
-    if (!(error instanceof DiskFullError)) return this.#events.failed(error);
+    const isUnloadable = error instanceof MalformedStateError;
+    if (!isUnloadable && !(error instanceof DiskFullError)) return this.#events.failed(error);
     try {
       writer?.discard();
     } catch (failure) {
@@ -291,7 +299,8 @@ export class SnapshotManager {
     }
     this.#busy = false;
     this.#space.released(this.#stateBytes);
-    this.#reportBlocked();
+    if (isUnloadable) this.#events.unloadable?.(error);
+    else this.#reportBlocked();
     this.#measuredIndex = 0;
     this.#pauseEndMs = this.#clock.monotonic() + this.#failurePauseMs;
     if (writer !== undefined) {
@@ -336,8 +345,10 @@ export class SnapshotManager {
     return this.#store.storedSnapshot?.bytes ?? 0;
   }
 
-  /** Without a writer, only measures the size. */
-  async #encode(capture: MachineCapture, writer?: SnapshotInProgress): Promise<LiveSetBuilder> {
+  /** Captures the state before it returns. Without a writer, only measures the size. */
+  async #encode(machine: ShardMachine, writer?: SnapshotInProgress): Promise<LiveSetBuilder> {
+    const capture = machine.capture();
+    const isTried = writer !== undefined && machine.memory.bytes <= TRIAL_LOAD_BYTES_MAX;
     const startMs = this.#clock.monotonic();
     const slices = new Slices(this.#clock);
     await slices.pause();
@@ -356,7 +367,8 @@ export class SnapshotManager {
       pieces = [];
       bytes = 0;
     };
-    for (const piece of encodeMachine(live.watch(capture.parts()))) {
+    const state = live.watch(capture.parts());
+    for (const piece of isTried ? encodeLoadable(machine, state) : encodeMachine(state)) {
       pieces.push(piece);
       parts++;
       bytes += piece.length;
@@ -376,8 +388,8 @@ export class SnapshotManager {
     return live;
   }
 
-  async #write(writer: SnapshotInProgress, capture: MachineCapture): Promise<void> {
-    const live = await this.#encode(capture, writer);
+  async #write(writer: SnapshotInProgress, machine: ShardMachine): Promise<void> {
+    const live = await this.#encode(machine, writer);
     const slices = new Slices(this.#clock);
     const kept = await writer.finish(live.set, () => slices.pause());
     this.#busy = false;

@@ -11,6 +11,9 @@ const lastIndex = 200;
 
 const eagerClock = { ...denoClock, setTimeout: (run: () => void) => (queueMicrotask(run), 0) };
 
+/** The memory of a state that is too large for a trial load, which these fakes would fail. */
+const memory = { bytes: 1e9 };
+
 const DISK = { check() {}, deadTailBytesMax: Infinity };
 
 function ampleSpace(): SnapshotSpace {
@@ -135,7 +138,7 @@ Deno.test("a snapshot pauses after each slow part, however few bytes it has", as
       yield { kind: "outbox" };
     }
   }
-  const machine = { lowestLiveEntryIndex: () => undefined, capture: () => ({ parts }) };
+  const machine = { memory, lowestLiveEntryIndex: () => undefined, capture: () => ({ parts }) };
   manager.applied(0, 1_000);
   manager.check(machine as unknown as ShardMachine, false);
   await isWritten;
@@ -157,6 +160,7 @@ async function isDueAfter(parts: number, entries: number, bytes: number): Promis
   const events = { taken() {}, blocked() {}, compacted() {}, rewritten() {}, failed() {} };
   const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events, ampleSpace());
   const machine = {
+    memory,
     lowestLiveEntryIndex: () => undefined,
     capture: () => ({ parts: () => new Array(begun === 1 ? parts : 0).fill({ kind: "outbox" }) }),
   } as unknown as ShardMachine;
