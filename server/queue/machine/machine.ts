@@ -546,7 +546,7 @@ export class ShardMachine {
 
   /** Describes a topic of the catalog, with its counts. */
   topicInfo(entry: QueueInfo): TopicInfo {
-    return topicInfo(this.#tables, entry);
+    return topicInfo(this.#tables, entry, this);
   }
 
   /** When the last full and partial backups were completed, in shard 0. */
@@ -618,7 +618,7 @@ export class ShardMachine {
 
   /** Counts the fan-out copies that are pending in this shard's partitions, by source and target. */
   pendingCopies(): { source: PartitionIdentity; target: TransferTarget; count: number }[] {
-    return this.#tables.waitingForOutbox.flatMap(({ identity: source, copies }) =>
+    return this.#copySources.flatMap(({ identity: source, copies }) =>
       Array.from(copies?.waiting ?? [], ({ target, offsets }) => {
         return { source, target, count: offsets.size };
       })
@@ -632,14 +632,23 @@ export class ShardMachine {
 
   /** Counts the fan-out copies that are pending in a partition. */
   copiesIn(partitionId: number): number {
-    return this.#tables.partitions.findBusy(partitionId)?.copies?.size ?? 0;
+    const partition = this.#tables.partitions.findBusy(partitionId) ??
+      this.#quarantined(partitionId);
+    return partition?.copies?.size ?? 0;
   }
 
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */
   copiesTo(queue: string): number {
-    let count = 0;
-    for (const { copies } of this.#tables.waitingForOutbox) count += copies?.sizeFor(queue) ?? 0;
-    return count;
+    return this.#copySources.reduce((sum, { copies }) => sum + (copies?.sizeFor(queue) ?? 0), 0);
+  }
+
+  /** The partitions that may have pending copies, including the quarantined ones. */
+  get #copySources(): Partition[] {
+    const { waitingForOutbox, quarantine } = this.#tables;
+    return [
+      ...waitingForOutbox,
+      ...quarantine.partitions.keys().map((id) => this.#quarantined(id)!),
+    ];
   }
 
   /**

@@ -15,6 +15,7 @@ import type { QueueInfo } from "../../../format/queue_info.ts";
 import { OK, refused, type Reply } from "../../../format/replies.ts";
 import { type TopicInfo, topicNameOf } from "../../../format/topic.ts";
 import { restoreRejection, topicNotFound } from "../topics/topics.ts";
+import type { ShardMachine } from "./machine.ts";
 import { createPartition, deletePartition } from "./partition_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
@@ -108,11 +109,11 @@ function waitingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
 }
 
 /** Describes a topic, given its catalog entry. */
-export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
+export function topicInfo(tables: ShardTables, info: QueueInfo, machine: ShardMachine): TopicInfo {
   const { id, revision, settings: { tags, amqpDeclaration } } = info;
   const { fallback, autoDelete = false, maxPendingBytes, evictStalled, evictions } = info.topic!;
   const name = topicNameOf(info.name)!;
-  const stats = tables.partitions.stats(info.partitions[0]!.id);
+  const stats = machine.stats(info.partitions[0]!.id);
   return {
     name,
     id,
@@ -127,6 +128,6 @@ export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
     subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,
     published: stats?.published ?? 0,
     unmatched: stats?.dropped ?? 0,
-    pendingCopies: waitingCopies(tables, info) + tables.outbox.copiesFrom(name),
+    pendingCopies: machine.copiesIn(info.partitions[0]!.id) + tables.outbox.copiesFrom(name),
   };
 }
