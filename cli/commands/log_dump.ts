@@ -101,23 +101,28 @@ async function dump(
     damage.unshift(error as Error);
   }
   let unnamed = 0;
-  let previous: InstanceType<typeof LoggedMessages> | undefined;
+  const readers: InstanceType<typeof LoggedMessages>[] = [];
+  const print = (message: LoggedMessage, shard: number): Promise<void> => {
+    if (message.queue === null && message.fate !== "gone") unnamed++;
+    isKnown ||= message.queue === queue;
+    const width = isTerminal ? columns : Infinity;
+    return out.line(json ? jsonLine(message, shard) : textLine(message, width));
+  };
   try {
     for (const shard of shards) {
       const path = replicaDirectory(files, directory, shard);
-      const messages = new LoggedMessages(files, path, shard, previous);
-      for (const message of messages.read(queue)) {
-        if (message.queue === null && message.fate !== "gone") unnamed++;
-        const width = isTerminal ? columns : Infinity;
-        await out.line(json ? jsonLine(message, shard) : textLine(message, width));
-      }
+      const messages = new LoggedMessages(files, path, shard, readers.at(-1));
+      for (const message of messages.read(queue)) await print(message, shard);
       if (messages.failure !== undefined) {
         terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
       }
       if (messages.warning !== undefined) terminal.stderr.line(`Warning: ${messages.warning}`);
       damage.push(...messages.damage);
-      previous = messages;
+      readers.push(messages);
       isKnown ||= messages.queues.has(queue!);
+    }
+    for (const [at, reader] of readers.entries()) {
+      for (const message of reader.readInTransit(queue)) await print(message, shards[at]!);
     }
     if (unnamed > 0 && damage.length > 0) {
       terminal.stderr.line(
@@ -147,8 +152,9 @@ export const logDump = defineCommand({
   synonyms: ["dump", "log cat", "log print", "log export", "export"],
   description: [
     "Reads the files without writing or locking, so the node may be running or stopped. " +
-    "Messages are printed in log order, shard by shard.",
-    "The state of a message is ready, leased, delayed, acked, duplicate (a retried publish), " +
+    "Messages are printed in log order, shard by shard, and then those in transit.",
+    "The state of a message is ready, leased, delayed, inTransit (listed under its target queue), " +
+    "acked, duplicate (a retried publish), " +
     "unapplied (in or after an entry that halted the shard, after a corrupt one, or in a " +
     "queue that was created after such an entry of shard 0), " +
     "refused (rejected by the queue) or gone (acked, or its queue deleted, so long ago that " +

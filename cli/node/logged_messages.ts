@@ -4,8 +4,11 @@
  * @module
  */
 
+import { transfersIn, type WaitingTransfer } from "../../server/broker/backup/pending_copies.ts";
+import { addTransferred } from "../../server/broker/reconcilers/transferred_message.ts";
 import {
   isOrphan,
+  isStranded,
   type RolledBackCatalog,
   rolledBackCatalog,
 } from "../../server/broker/recovery/orphans.ts";
@@ -27,6 +30,8 @@ import {
   type Message,
   type MessageBounds,
   messageBoundsIn,
+  PublishArena,
+  PublishBatch,
   publishCount,
   trimmedPositions,
 } from "../../lib/wire/mod.ts";
@@ -35,6 +40,7 @@ import {
  * The final state of a message in the log:
  *
  * - `ready`, `delayed`, `leased`: still in its queue;
+ * - `inTransit`: on its way to its queue. Its source lists it too, in most cases as `acked`;
  * - `acked`: in any terminal state (acked, dead-lettered, expired, dropped or removed);
  * - `gone`: its queue was deleted, or it reached a terminal state before the snapshot, which no
  *   longer lists it;
@@ -43,14 +49,19 @@ import {
  * - `unapplied`: in or after an entry that made the state machine throw, or after a corrupt one.
  *   Also a live message whose partition shard 0 created after such an entry: a recovery loses both.
  */
-export type MessageOutcome = LiveState | "acked" | "gone" | "duplicate" | "refused" | "unapplied";
+export type MessageOutcome =
+  | LiveState
+  | "inTransit"
+  | "acked"
+  | Exclude<Placement["fate"], "stored">;
 
 export interface LoggedMessage extends Message {
   /** The queue name, or `null` if the part of the log that names it was compacted. */
   readonly queue: string | null;
   /** The zero-based partition number. */
   readonly partition: number | null;
-  readonly partitionId: number;
+  /** For a message in transit: the partition in which it waits, or `null` in the outbox. */
+  readonly partitionId: number | null;
   /** `null` if the message has no offset, or it is no longer known. */
   readonly offset: number | null;
   readonly fate: MessageOutcome;
@@ -86,6 +97,8 @@ interface Placement {
 
 const gone: Placement = { firstOffset: undefined, fate: "gone" };
 
+const bounds: MessageBounds = { start: 0, end: 0 };
+
 /** Reads the messages of one shard. */
 export class LoggedMessages {
   /** The exception that stopped the replay. Set by `read()`. */
@@ -100,11 +113,15 @@ export class LoggedMessages {
   readonly #directory: string;
   readonly #shard: number;
   readonly #names: Map<number, PartitionName>;
+  /** By queue, partition and source shard: the last transfer that has arrived, in any shard. */
+  readonly #marks: Map<string, number>;
+  #transfers: WaitingTransfer[] = [];
 
   /** @param previous The shard that was read before, which knows the catalog. */
   constructor(files: FileSystem, directory: string, shard: number, previous?: LoggedMessages) {
     this.catalog = previous?.catalog;
     this.#names = previous ? previous.#names : new Map();
+    this.#marks = previous ? previous.#marks : new Map();
     this.#files = files;
     this.#directory = directory;
     this.#shard = shard;
@@ -137,6 +154,7 @@ export class LoggedMessages {
     for (const { name: queue, partitions } of first.machine.catalog?.list() ?? []) {
       for (const { id, number } of partitions) this.#names.set(id, { queue, partition: number });
     }
+    this.#recordTransit(end);
     const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);
@@ -146,6 +164,48 @@ export class LoggedMessages {
       const name = this.#names.get(added.partitionId);
       if (queue === undefined || name?.queue === queue) {
         yield* messagesOf(replayed, added, name, end, this.#shard === 0 ? undefined : this.catalog);
+      }
+    }
+  }
+
+  /**
+   * Yields the messages in transit from this shard, as their targets would store them. Call `read()`
+   * on all shards first: a transfer stays in the outbox for a moment after it has arrived.
+   */
+  *readInTransit(queue?: string): Generator<LoggedMessage, void> {
+    const waiting = this.#transfers.filter(({ id, target, waitsIn }) =>
+      (queue ?? target.queue) === target.queue && (waitsIn !== undefined ||
+        id > (this.#marks.get(`${target.queue}/${target.partition}/${this.#shard}`) ?? 0))
+    );
+    if (waiting.length === 0) return;
+    const byEntry = Map.groupBy(waiting, ({ entryIndex }) => entryIndex);
+    const arena = new PublishArena();
+    for (const located of this.#replay(0).entries()) {
+      const { index, data } = located.entry;
+      for (const transfer of byEntry.get(index) ?? []) {
+        const batch = new PublishBatch(arena);
+        messageBoundsIn(data, transfer.position, bounds);
+        addTransferred(batch, { dateOf: (logMs) => logMs }, transfer, data, bounds);
+        const record = batch.recordAt(0);
+        yield {
+          ...decodeMessage(record, 0, record.length),
+          ...transfer.target,
+          partitionId: transfer.waitsIn ?? null,
+          offset: null,
+          fate: this.catalog && isStranded(this.catalog, transfer) ? "unapplied" : "inTransit",
+          ...sourceOf(located),
+        };
+      }
+    }
+  }
+
+  #recordTransit(machine: ShardMachine): void {
+    this.#transfers = [...transfersIn(machine)];
+    for (const saved of machine.capture().parts()) {
+      const part = saved.kind === "carried" ? saved.part : saved;
+      for (const mark of part.kind === "transferMarks" ? part.marks : []) {
+        const to = machine.identity(mark.partitionId);
+        if (to) this.#marks.set(`${to.queueName}/${to.number}/${mark.sourceShard}`, mark.id);
       }
     }
   }
@@ -170,7 +230,7 @@ function additionOf(
   machine: ShardMachine,
   before: SnapshotBatches,
 ): Addition | undefined {
-  const { command, entry } = replayed;
+  const { command, entry, reply } = replayed;
   if (isTrimmed(entry.data)) {
     const [partitionId, count] = [commandPartitionId(entry.data), publishCount(entry.data)];
     return { partitionId, count, ...placementOf(replayed, partitionId, before) };
@@ -182,6 +242,11 @@ function additionOf(
     case "fireSchedule": {
       const { partitionId } = command;
       const count = publishCount(entry.data);
+      if (reply?.kind === "jobBatch") {
+        const firstOffset = reply.batch.offset;
+        const isNew = machine.partition(partitionId)?.find(firstOffset)?.entryIndex === entry.index;
+        return { partitionId, count, firstOffset, fate: isNew ? "stored" : "duplicate" };
+      }
       return { partitionId, count, ...placementOf(replayed, partitionId, before) };
     }
     case "arriveMessages": {
@@ -203,7 +268,7 @@ function additionOf(
 
 /**
  * Finds the replies that an ack stored directly in their queue. Other messages of an ack go through
- * the outbox, and are listed with their transfers.
+ * the outbox, and are listed as in transit, or with their transfers.
  */
 function directRepliesOf(
   { entry, reply }: ReplayedEntry,
@@ -244,13 +309,13 @@ function placementOf(
 }
 
 function* messagesOf(
-  { entry, path, offset: byte }: ReplayedEntry,
+  replayed: ReplayedEntry,
   { partitionId, count, firstOffset, fate }: Addition,
   name: PartitionName | undefined,
   end: ShardMachine,
   catalog: RolledBackCatalog | undefined,
 ): Generator<LoggedMessage, void> {
-  const { index, term, data } = entry;
+  const { command, entry: { data } } = replayed;
   const queue = end.partition(partitionId);
   const isLost = queue && catalog && isOrphan(catalog, end.shard, queue.identity);
   const stored = (offset: number): MessageOutcome => {
@@ -258,24 +323,30 @@ function* messagesOf(
     const state = queue.stateOf(offset);
     return state === undefined ? "acked" : isLost ? "unapplied" : state;
   };
-  const bounds: MessageBounds = { start: 0, end: 0 };
   for (const position of isTrimmed(data) ? trimmedPositions(data) : Array(count).keys()) {
     messageBoundsIn(data, position, bounds);
     const offset = firstOffset === undefined ? null : firstOffset + position;
+    const message = decodeMessage(data, bounds.start, bounds.end);
+    const outcome = fate === "stored" ? stored(offset!) : fate;
+    // As in an export, the completion job of a running batch is delayed until the batch expires.
+    const isGated = command?.kind === "createBatch" && ["delayed", "unapplied"].includes(outcome);
     yield {
-      ...decodeMessage(data, bounds.start, bounds.end),
+      ...message,
+      ...isGated && { options: { ...message.options, delayMs: command.expiresInMs } },
       queue: name?.queue ?? null,
       partition: name?.partition ?? null,
       partitionId,
       offset,
-      fate: fate === "stored" ? stored(offset!) : fate,
-      publishedAtMs: commandTimestampMs(data),
-      index,
-      term,
-      path,
-      byte,
+      fate: outcome,
+      ...sourceOf(replayed),
     };
   }
+}
+
+function sourceOf(
+  { entry: { index, term, data }, path, offset: byte }: ReplayedEntry,
+): Pick<LoggedMessage, "publishedAtMs" | "index" | "term" | "path" | "byte"> {
+  return { publishedAtMs: commandTimestampMs(data), index, term, path, byte };
 }
 
 /** The messages that one entry added to a partition. */

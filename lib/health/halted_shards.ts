@@ -4,6 +4,7 @@
  * @module
  */
 
+import { topicNameOf } from "../../format/topic.ts";
 import { formatNodeIds } from "../text/counts.ts";
 import type { FailedEntry, NodeStatus } from "../wire/mod.ts";
 import type { ClusterHealth } from "./cluster_health.ts";
@@ -84,7 +85,10 @@ export function quarantineProblems(statuses: readonly NodeStatus[]): string[] {
       const problem = `Partition ${partitionId}${
         queue === undefined ? "" : ` of queue "${queue}"`
       }`;
-      const drop = "save its messages with flowmq export, then run: flowmq quarantine drop " +
+      const save = topicNameOf(queue ?? "") === undefined
+        ? "its messages with flowmq export (and any copies for its feeds with flowmq log dump)"
+        : `its copies with flowmq log dump DIR --json (state inTransit, partitionId ${partitionId})`;
+      const drop = `save ${save}, then run: flowmq quarantine drop ` +
         `--shard ${id} --partition-id ${partitionId}`;
       return isDamaged
         ? `${problem} is quarantined, and a bug has damaged it. To use it again, ${drop}`

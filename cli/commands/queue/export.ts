@@ -13,7 +13,7 @@ import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
-import type { Client } from "../../../mod.ts";
+import type { Client, Queue } from "../../../mod.ts";
 import { JobBatchHeader } from "../../../format/job_batch.ts";
 import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
@@ -32,8 +32,8 @@ export const exportQueue = clusterCommand({
     "Each line is a message with everything needed to republish it: body, key, headers and " +
     "options. A binary body is in bodyBase64. Delay and TTL are the remaining times. flowmq " +
     "import and flowmq pub --from-json read this format.",
-    "The queue is not changed, and leased messages are included. Messages that are published " +
-    "or acked during the export may be missing. For a consistent snapshot, pause the queue " +
+    "The queue is not changed. Leased messages are included, and those in transit to the queue " +
+    "are only counted in a warning. Messages that are published or acked during the export may be missing. For a consistent snapshot, pause the queue " +
     "or use flowmq backup. Corrupt messages are listed on stderr, and the exit code is then 1.",
   ],
   positionals: [
@@ -65,6 +65,7 @@ export const exportQueue = clusterCommand({
           ExitCode.notFound,
         );
       }
+      await warnOfTransit(queue, terminal);
       const clockOffsetMs = partition.nowMs - Date.now();
       if (path === undefined) {
         return await write(client, name!, clockOffsetMs, terminal, terminal.stdout).catch(
@@ -93,6 +94,18 @@ export const exportQueue = clusterCommand({
     };
   },
 });
+
+async function warnOfTransit(queue: Queue, { interrupted, stderr }: Terminal): Promise<void> {
+  // A halted shard must not prevent the export of a queue in another one.
+  const { count, isIncomplete } = await queue.incoming({ limit: 0, signal: interrupted })
+    .catch(() => ({ count: 0, isIncomplete: true }));
+  if (count === 0 && !isIncomplete) return;
+  const more = isIncomplete ? ", and any in shards that do not respond" : "";
+  stderr.line(
+    `warning: the export lacks ${formatMany(count, "message")} in transit to the queue${more}. ` +
+      "Save them with flowmq backup, or on a node with flowmq log dump DIR --json (state inTransit)",
+  );
+}
 
 async function write(
   client: Client,

@@ -9,7 +9,7 @@
 
 import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import { topicNameOf } from "../../../format/topic.ts";
-import type { SnapshotPart, Transfer } from "../../queue/mod.ts";
+import type { ShardMachine, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { BatchIndex } from "../../queue/structures/batch_index.ts";
 import { offsetRanges } from "../../queue/structures/offset_set.ts";
 
@@ -23,12 +23,28 @@ type PartOf<Kind> = Extract<SnapshotPart, { kind: Kind }>;
 /** Whether to convert the copies that a partition has for a queue. */
 export type CopySelector = (sourceId: number, queue: string) => boolean;
 
+/** A message in transit. `waitsIn` is the id of its partition, unless it is in the outbox. */
+export type WaitingTransfer = Transfer & { readonly waitsIn?: number };
+
+/** Yields a shard's outbox, followed by its pending copies. */
+export function* transfersIn(machine: ShardMachine): Generator<WaitingTransfer> {
+  for (const { transfers } of machine.outbox.lanes) yield* transfers.values();
+  for (const view of machine.readablePartitions()) {
+    const copies = new PendingCopies(() => true);
+    for (const { transfers } of view.capture().flatMap((part) => copies.take(part))) {
+      yield* transfers.map((one) => ({ ...one, waitsIn: view.identity.id }));
+    }
+  }
+}
+
 export class PendingCopies {
   readonly #isWanted: CopySelector;
   #source: PartitionPart | undefined;
   #runs: PartOf<"batches">[] = [];
   /** Built on demand, because most partitions have no pending copies. */
   #batches: BatchIndex | undefined;
+  /** Set at the arriving partitions, which are last in a snapshot. Their sources have the copies. */
+  #isAtArrivals = false;
 
   constructor(isWanted: CopySelector) {
     this.#isWanted = isWanted;
@@ -36,7 +52,10 @@ export class PendingCopies {
 
   /** Takes the next part of a snapshot, and yields the transfers for the copies in it. */
   *take(part: SnapshotPart): Generator<PartOf<"transfers">> {
-    if (part.kind === "partition") {
+    this.#isAtArrivals ||= part.kind === "arrival";
+    // The parts of a quarantined partition are wrapped, like those of one that is leaving.
+    if (part.kind === "carried" && !this.#isAtArrivals) yield* this.take(part.part);
+    else if (part.kind === "partition") {
       this.#source = part;
       this.#runs = [];
       this.#batches = undefined;

@@ -5,7 +5,8 @@
  * @module
  */
 
-import type { PartitionIdentity, ShardMachine } from "../../queue/mod.ts";
+import type { PartitionIdentity, ShardMachine, Transfer } from "../../queue/mod.ts";
+import { transfersIn } from "../backup/pending_copies.ts";
 import type { LogReplay } from "../snapshots/log_replay.ts";
 
 export type RolledBackCatalog = NonNullable<ShardMachine["catalog"]>;
@@ -26,7 +27,13 @@ export function isOrphan(
   );
 }
 
-/** Adds the live messages of a shard's orphans to `counts`, by queue. */
+/** Whether a transfer is dropped for lack of its target. A dead-letter queue is created instead. */
+export function isStranded(catalog: RolledBackCatalog, { target, death }: Transfer): boolean {
+  const needsTarget = death === undefined || death.route !== undefined && !death.route.byKey;
+  return needsTarget && catalog.find(target.queue) === undefined;
+}
+
+/** Adds the live messages of a shard's orphans, and its stranded transfers, to `counts`, by queue. */
 export function countOrphans(
   catalog: RolledBackCatalog,
   machine: ShardMachine,
@@ -37,6 +44,9 @@ export function countOrphans(
     const { queueName } = view.identity;
     const { ready, delayed, leased } = view.stats();
     counts.set(queueName, (counts.get(queueName) ?? 0) + ready + delayed + leased);
+  }
+  for (const { target } of transfersIn(machine).filter((one) => isStranded(catalog, one))) {
+    counts.set(target.queue, (counts.get(target.queue) ?? 0) + 1);
   }
 }
 

@@ -13,6 +13,7 @@ import {
   isTrimmed,
   publishCount,
 } from "../../../lib/wire/mod.ts";
+import { transfersIn } from "../backup/pending_copies.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { messageRuns } from "./later_entries.ts";
 
@@ -59,7 +60,7 @@ export interface ReplayedShard {
   readonly machine: ShardMachine;
   /** The readable messages in the discarded entries. */
   readonly unapplied: readonly LostMessages[];
-  /** The live messages of that state whose entries cannot be read. */
+  /** The live messages of that state, and those in transit, whose entries cannot be read. */
   readonly unreadable: readonly LostMessages[];
   /** All corrupt or missing files. */
   readonly damagedFiles: readonly string[];
@@ -99,7 +100,8 @@ export function replayShard(
       if (entry.index > index) ({ index, term } = entry);
     } else if (isTrimmed(entry.data)) {
       add(counts, commandPartitionId(entry.data), publishCount(entry.data));
-    } else if (command !== undefined) {
+    } else if (command !== undefined && command.kind !== "settleAndPublish") {
+      // Without its ack, a job runs again and publishes again, so the ack's messages are not lost.
       const runs = messageRuns(entry.index, command, entry.data, () => undefined);
       for (const { target, count } of runs) add(counts, target, count);
       // A move or a restore has brought these. Their source no longer has them.
@@ -165,6 +167,9 @@ function countUnreadable(machine: ShardMachine, readable: IndexSet): Map<string,
       }
       page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
     }
+  }
+  for (const { target, entryIndex } of transfersIn(machine)) {
+    if (!readable.has(entryIndex)) add(counts, target.queue, 1);
   }
   return counts;
 }

@@ -60,7 +60,7 @@ function captureState(
     .find((queue) => isChosen?.(queue) ?? true);
   if (frozen !== undefined) {
     const message = `Cannot back up queue ${JSON.stringify(frozen)}: it has a quarantined ` +
-      "partition. Save it with flowmq export, and select the other queues with --queue";
+      "partition. Save it as flowmq cluster status advises, and select the others with --queue";
     return rejectRequest(link, frame, "shardHalted", message);
   }
   const scope = { isChosen, withKeys: mayReadKeys(link, shard) };

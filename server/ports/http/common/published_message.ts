@@ -39,6 +39,7 @@ const metadata: ReadonlySet<string> = new Set([
   ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId", "jobId"],
   ...["batchId", "isLastAttempt", "failures", "checkpoint", "startedAt", "progress", "topic"],
   ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
+  ...["shard", "partitionId", "file", "byte"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [
   "delayMs",
