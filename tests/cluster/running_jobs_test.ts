@@ -227,7 +227,10 @@ Deno.test("a move that has closed its partition finishes below the floor", async
   // Before that, each shard may preallocate a segment.
   const fullAtBytes = disk.usedBytes + 2 * SETTINGS.storage.segmentBytesMax + 50 * KIB;
   let isFull = false;
-  disk.freeBytes = () => (isFull ||= disk.usedBytes >= fullAtBytes) ? 0.2 * MIB : 4 * MIB;
+  disk.freeBytes = () => {
+    isFull ||= disk.usedBytes >= fullAtBytes;
+    return isFull ? 0.2 * MIB : 4 * MIB;
+  };
   await cluster.advance(500);
   await cluster.advanceDuring(
     queue.move({ shards: [1 - partitions[0]!.shard], timeoutMs: 20_000 }),

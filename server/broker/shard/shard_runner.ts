@@ -70,7 +70,7 @@ export class ShardRunner {
     const joinRequested = (shard: number, node: NodeId) =>
       this.#joining.recordJoinRequest(shard, node);
     const shardHost: ShardHost = { ...host, joinRequested };
-    const { directory, disk } = host;
+    const { directory } = host;
     this.#opener = new ReplicaOpener(config, runtime, directory, shardHost);
     this.#reminders = new Reminders((to, parts) => host.send(to, parts));
     this.#joining = new Joining({
