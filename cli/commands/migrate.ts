@@ -23,8 +23,9 @@ export const migrate = defineCommand({
     "connection.",
     "First checks versions, permissions, limits and missing queues, and exits with 5 if that fails. " +
     "A queue waits while its target is full, or its source has other consumers. The exit code is 0 " +
-    "only if every message was stored, and none is left or dropped.",
-    "RabbitMQ 3.8 or later gets USER and the password. FlowMQ gets the token.",
+    "only if every message was stored, none was dropped, and the source has shown that each queue " +
+    "is empty. It is 5 if that is unknown.",
+    "RabbitMQ (3.8 to 4.2) gets USER and the password. FlowMQ gets the token.",
   ],
   positionals: [
     { name: "FROM", help: `The source: ${addressHelp} Without VHOST, all virtual hosts move.` },

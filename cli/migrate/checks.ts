@@ -115,7 +115,7 @@ function noteOf(from: QueueState, to: QueueState, target: string): string | unde
     const limits = to.limits.map(describeLimit).join(" and ");
     return `its messages exceed its limit of ${limits} in ${target}, so the rest waits for consumers`;
   }
-  return from.ttlMs > 0 && from.keepsExpired
-    ? "the TTL of its messages starts again. To let them expire on time, add --delay-queue"
-    : undefined;
+  if (!from.keepsExpired) return undefined;
+  const ttl = from.ttlMs > 0 ? "the TTL of its messages" : "any expiration that its messages have";
+  return `${ttl} starts again. To let them expire on time, add --delay-queue`;
 }

@@ -16,6 +16,8 @@ export interface MovedQueue {
   readonly label: string;
   /** Its arguments in RabbitMQ, including those from policies, if they are known. */
   readonly arguments?: Readonly<Record<string, unknown>> | undefined;
+  /** Set if it can have messages that AMQP does not count, such as undelivered dead letters. */
+  readonly mayHoldBack?: boolean;
   /** Set if its messages stay until they expire into other queues. */
   readonly isDelayQueue?: boolean;
 }
@@ -40,6 +42,24 @@ export interface Dialect {
   publish(link: Link, queue: MovedQueue, messages: readonly Delivery[]): Promise<void>;
   /** The fix for an error of a publish, if one is known. */
   adviceFor(error: BrokerError): string | undefined;
+}
+
+/** @throws {BrokerError} If the queue does not exist. */
+export async function inspectExisting(
+  dialect: Dialect,
+  link: Link,
+  queue: MovedQueue,
+): Promise<QueueState> {
+  const state = await dialect.inspect(link, queue);
+  if (state !== undefined) return state;
+  throw new BrokerError(`it does not exist in ${dialect.product}`, ReplyCode.NOT_FOUND);
+}
+
+/** Declares a queue that ends with the link's connection. */
+export async function declareExclusive(link: Link, queue: string): Promise<void> {
+  const flags = { passive: false, durable: false, exclusive: true, autoDelete: false };
+  const method = { queue, ...flags, noWait: false, arguments: EMPTY_TABLE };
+  await link.call({ kind: "queue.declare", ...method }, "queue.declare-ok");
 }
 
 /** A passive declaration. Returns `undefined` if the queue does not exist. */

@@ -7,6 +7,7 @@
 
 import {
   LIST_QUEUE,
+  PERMISSIONS_QUEUE,
   type QueueStatus,
   STATUS_QUEUE,
 } from "../../server/ports/amqp/common/shovel.ts";
@@ -29,6 +30,11 @@ async function statusOf(link: Link, queue: MovedQueue): Promise<QueueStatus | un
 /** The full names of the queues that outlast their consumers. */
 export function listQueues(link: Link): Promise<string[]> {
   return getJson(link, LIST_QUEUE);
+}
+
+/** The user's permissions. */
+export function listPermissions(link: Link): Promise<string[]> {
+  return getJson(link, PERMISSIONS_QUEUE);
 }
 
 /** An upper bound of a message's size in FlowMQ, with its headers. */

@@ -11,7 +11,7 @@
 
 import { propertyOf } from "../../server/ports/amqp/codec/mod.ts";
 import type { Broker } from "./broker.ts";
-import type { MovedQueue } from "./dialect.ts";
+import type { MovedQueue, QueueState } from "./dialect.ts";
 import { BrokerError, type Delivery } from "./link.ts";
 
 /** The number of a message's delivery, from 1. `Infinity` if the broker does not report it. */
@@ -19,6 +19,10 @@ export function attemptOf({ method, properties }: Delivery): number {
   if (!method.redelivered) return 1;
   const earlier = propertyOf(properties, "headers")?.get("x-delivery-count");
   return typeof earlier === "number" ? earlier + 1 : Infinity;
+}
+
+export function isLastDelivery(attempt: number, source: QueueState | undefined): boolean {
+  return source !== undefined && source.deliveriesMax > 0 && attempt >= source.deliveriesMax;
 }
 
 /** Adds messages to the end of their own queue, and returns whether it has confirmed them. */

@@ -40,7 +40,7 @@ export class BrokerError extends Error {
 }
 
 export interface Delivery {
-  readonly method: MethodOf<"basic.deliver">;
+  readonly method: MethodOf<"basic.deliver" | "basic.get-ok">;
   readonly properties: Uint8Array;
   readonly body: Uint8Array;
 }
@@ -100,7 +100,7 @@ export class Link {
   #isWriting = false;
   #changed = Promise.withResolvers<void>();
   #content: Content | undefined;
-  #reply: Pick<Content, "method" | "body"> | undefined;
+  #reply: Omit<Content, "received"> | undefined;
   #isConfirming = false;
   #isOpen = false;
   #receivedAtMs: number;
@@ -178,6 +178,13 @@ export class Link {
     return (await this.#nextReply("basic.get-ok")).body;
   }
 
+  /** Returns a queue's first message, if it has one. Without an ack, `reopen()` requeues it. */
+  async take(queue: string): Promise<Delivery | undefined> {
+    this.send({ kind: "basic.get", queue, noAck: false });
+    const { method, properties, body } = await this.#nextReply("basic.get-ok", "basic.get-empty");
+    return method.kind === "basic.get-ok" ? { method, properties, body } : undefined;
+  }
+
   /** Call it before the first publish. */
   async enableConfirms(): Promise<void> {
     if (this.#isConfirming) return;
@@ -252,12 +259,12 @@ export class Link {
     return (await this.#nextReply(kind)).method as MethodOf<Kind>;
   }
 
-  async #nextReply(kind: MethodKind): Promise<Pick<Content, "method" | "body">> {
+  async #nextReply(...kinds: MethodKind[]): Promise<Omit<Content, "received">> {
     await this.require(() => this.#reply !== undefined);
     const reply = this.#reply!;
     this.#reply = undefined;
-    if (reply.method.kind === kind) return reply;
-    this.abort(`expected ${kind}, got ${reply.method.kind}`, ReplyCode.COMMAND_INVALID);
+    if (kinds.includes(reply.method.kind)) return reply;
+    this.abort(`expected ${kinds[0]}, got ${reply.method.kind}`, ReplyCode.COMMAND_INVALID);
     throw this.failure;
   }
 
@@ -312,7 +319,9 @@ export class Link {
         this.#notify();
       }
     } catch (error) {
-      this.abort((error as Error).message, error instanceof AmqpError ? error.code : 0);
+      if (!(error instanceof AmqpError)) return this.abort((error as Error).message);
+      const fix = "If a message causes this, consume that message with another client";
+      this.abort(`this command cannot read what it sent (${error.message}). ${fix}`, error.code);
     }
   }
 
@@ -369,7 +378,7 @@ export class Link {
       case "connection.close-ok":
         return this.abort("closed");
       default:
-        this.#reply = { method, body: NO_BYTES };
+        this.#reply = { method, properties: NO_BYTES, body: NO_BYTES };
     }
   }
 

@@ -202,6 +202,17 @@ Deno.test("flowmq migrate", async (t) => {
     ]);
   });
 
+  await t.step(
+    "suggests --delay-queue if messages can have an expiration of their own",
+    async () => {
+      const delay = { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "due" };
+      await declare("own.expiration", delay, delay);
+      await from.fill("own.expiration", 1, { expiration: "86400000" });
+      const { stderr } = await migrate("--queue own.expiration --dry-run");
+      assertMatch(stderr.join(), /any expiration .* add --delay-queue/);
+    },
+  );
+
   await t.step("repeated failures do not use up the source's delivery limit", async () => {
     const limit = { "x-queue-type": "quorum", "x-delivery-limit": 1 };
     await declare("limited", limit, limit);
@@ -306,11 +317,14 @@ Deno.test("flowmq migrate", async (t) => {
         }).run();
         const [moved, left] = [new Set(await to.drain(name)), await from.drain(name)];
         if (name === cutSide) {
-          assert(cuts > 10 && move.repeated > 0, `${cuts} cuts, ${move.repeated} repeated`);
+          assert(
+            cuts > 10 && move.state.repeated > 0,
+            `${cuts} cuts, ${move.state.repeated} repeated`,
+          );
           assertEquals([[...moved], left], [upTo(300), []]);
         } else {
           const lost = 300 - moved.union(new Set(left)).size;
-          assert(lost <= (/may be lost/.test(move.problem ?? "") ? 1 : 0), `${lost} lost`);
+          assert(lost <= (/may be lost/.test(move.state.problem ?? "") ? 1 : 0), `${lost} lost`);
         }
       },
     );
@@ -337,6 +351,28 @@ Deno.test("flowmq migrate", async (t) => {
       assertMatch(stderr[0]!, /lacks the permission publish=fine/);
     },
   );
+});
+
+Deno.test("migrate does not succeed with a token that sees only some queues", async () => {
+  await using from = await side(1);
+  await using to = await side(2);
+  for (const queue of ["calls", "leads"]) {
+    for (const { channel } of [from, to]) await channel.assertQueue(queue);
+    await from.fill(queue, 1);
+  }
+  await using admin = await from.connect((await from.client.users.add("root", ["admin"])).token);
+  const { token } = await admin.users.add("app", ["consume=calls*"]);
+  const migrate = (...flags: string[]) =>
+    flowmq(["migrate", from.url, to.url, "--token", token, ...flags]);
+  for (const flags of [[], ["--dry-run"], ["--queue", "c*"]]) {
+    const { code, stderr } = await migrate(...flags);
+    assertEquals(code, ExitCode.refused);
+    assertMatch(stderr.join(), /cannot see all queues/);
+  }
+  for (const name of ["calls", "calls*"]) {
+    assertEquals((await migrate("--queue", name)).code, ExitCode.ok);
+  }
+  assertEquals(await to.drain("calls"), [0]);
 });
 
 Deno.test("queues are chosen by their FlowMQ names, or within one virtual host", () => {

@@ -7,6 +7,7 @@
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { forEachConcurrently } from "../../lib/runtime/waiting.ts";
 import { sleep } from "../terminal/waiting.ts";
+import type { Obstacle } from "./move_state.ts";
 import type { QueueMove } from "./queue_move.ts";
 
 export interface MigrationOptions {
@@ -53,11 +54,12 @@ export class Migration {
     this.#options = options;
   }
 
+  /** Afterward, every move has stopped, and can be counted. */
   async run(): Promise<void> {
     const { follow, signal } = this.#options;
     // The second sweep moves what arrived during the first, such as the dead letters of delay queues.
     for (const isLast of [false, true]) {
-      for (const move of this.#moves) move.restart();
+      for (const move of this.#moves) move.apply({ kind: "restarted" });
       this.#dueMs.clear();
       await this.#sweep((move) =>
         !follow &&
@@ -68,13 +70,12 @@ export class Migration {
       await Promise.all(Array.from(this.#holders, (move) => move.step(() => true)));
     }
     await Promise.all(this.#moves.map((move) => move.stop()));
-    await forEachConcurrently(CONCURRENCY, this.#moves, (move) => move.count());
   }
 
   async #sweep(isDone: (move: QueueMove) => boolean): Promise<void> {
     const { clock, signal } = this.#options;
     for (let open = this.#moves; !signal.aborted;) {
-      open = open.filter((move) => move.problem === undefined && !isDone(move));
+      open = open.filter((move) => move.state.problem === undefined && !isDone(move));
       if (open.length === 0) return;
       const nowMs = clock.monotonic();
       const due = open.filter((move) => (this.#dueMs.get(move) ?? 0) <= nowMs);
@@ -86,17 +87,18 @@ export class Migration {
   async #step(move: QueueMove, openCount: number): Promise<void> {
     const { clock, signal, onStop } = this.#options;
     if (signal.aborted) return;
-    const { taken } = move;
+    const { moved } = move.state;
     if (this.#holders.has(move) || this.#mayStartAnother) {
       await move.step(() => signal.aborted);
-      if (move.taken > taken || move.obstacle === undefined) this.#waits.delete(move);
-      if (move.obstacle !== undefined && move.problem === undefined) await this.#noteWait(move);
+      const { obstacle, problem } = move.state;
+      if (move.state.moved > moved || obstacle === undefined) this.#waits.delete(move);
+      if (obstacle !== undefined && problem === undefined) await this.#noteWait(move, obstacle);
     }
-    if (move.problem !== undefined) onStop(move);
+    if (move.state.problem !== undefined) onStop(move);
     if (move.bufferedBytes === undefined) this.#holders.delete(move);
     else this.#holders.add(move);
     // Many idle queues are polled less often, so that they cost the brokers little.
-    const pauseMs = move.taken > taken ? 0 : Math.max(POLL_MS, 2 * openCount);
+    const pauseMs = move.state.moved > moved ? 0 : Math.max(POLL_MS, 2 * openCount);
     this.#dueMs.set(move, clock.monotonic() + pauseMs);
   }
 
@@ -105,12 +107,12 @@ export class Migration {
     return this.#holders.size < HOLDERS_MAX && bytes < BUFFERED_BYTES_MAX;
   }
 
-  async #noteWait(move: QueueMove): Promise<void> {
+  async #noteWait(move: QueueMove, { kind, text }: Obstacle): Promise<void> {
     const { clock, follow, timeoutMs, onWait } = this.#options;
     const wait = this.#waits.get(move) ?? { sinceMs: clock.monotonic(), isReported: false };
     this.#waits.set(move, wait);
     const waitedMs = clock.monotonic() - wait.sinceMs;
-    if (waitedMs >= timeoutMs && !follow && !move.isExpiring) return await move.stop(move.obstacle);
+    if (waitedMs >= timeoutMs && !follow && kind !== "expiring") return await move.stop(text);
     if (waitedMs < REPORT_WAIT_MS || wait.isReported) return;
     wait.isReported = true;
     onWait(move);
@@ -119,7 +121,8 @@ export class Migration {
   /** A delay queue that still receives messages never becomes empty. */
   #hasOutlastedTtl(move: QueueMove): boolean {
     const { sinceMs = Infinity } = this.#waits.get(move) ?? {};
-    return move.isExpiring && move.ttlMs > 0 &&
-      this.#options.clock.monotonic() - sinceMs > move.ttlMs + EXPIRY_LAG_MS;
+    const { obstacle, initial: { ttlMs = 0 } = {} } = move.state;
+    return obstacle?.kind === "expiring" && ttlMs > 0 &&
+      this.#options.clock.monotonic() - sinceMs > ttlMs + EXPIRY_LAG_MS;
   }
 }

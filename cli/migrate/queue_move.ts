@@ -19,11 +19,12 @@ import {
   lossBetween,
   StoredSizes,
 } from "./capacity.ts";
-import type { MovedQueue, QueueState } from "./dialect.ts";
+import { inspectExisting, type MovedQueue, type QueueState } from "./dialect.ts";
 import { Intake } from "./intake.ts";
-import { attemptOf, republish } from "./last_delivery.ts";
+import { attemptOf, isLastDelivery, republish } from "./last_delivery.ts";
 import { BrokerError, type Delivery, type Link, sizeOf } from "./link.ts";
-import type { UnackedCounts } from "./unacked.ts";
+import { initialState, type MoveEvent, type MoveState, next, type Obstacle } from "./move_state.ts";
+import type { QueueListing } from "./queue_listing.ts";
 
 export interface Brokers {
   readonly source: Broker;
@@ -35,7 +36,7 @@ export interface MoveOptions extends Brokers {
   /** Whether to go on after the target has dropped messages. */
   readonly acceptLoss: boolean;
   /** Absent if the source has no management API. */
-  readonly unacked?: UnackedCounts | undefined;
+  readonly listing?: QueueListing | undefined;
 }
 
 /** The first consumer takes few messages, to learn their size. */
@@ -46,46 +47,15 @@ const PREFETCH_BYTES = 4 * 1024 * 1024;
 /** After this time, a step ends its consumer, and leaves the connections to other queues. */
 const STEP_MS = 2_000;
 
-const EXPIRING = "its messages have not expired yet";
-
-/** A batch in the target's connection, of which `acked` are confirmed and acked. */
-interface Batch {
-  readonly count: number;
-  /** The number of the link's earlier publishes. */
-  readonly start: number;
-  readonly before: QueueState;
-  acked: number;
-}
-
 export class QueueMove {
   readonly queue: MovedQueue;
-  /** The messages that were acked in the source, and that the target confirmed. */
-  taken = 0;
-  stored = 0;
-  dropped = 0;
-  /** Those that were published or delivered before, and may now be duplicates. */
-  repeated = 0;
-  /** The source's messages at the last look; `undefined` if that failed. */
-  left: number | undefined;
-  /** Why the last step made no progress, although messages are left. */
-  obstacle: string | undefined;
-  /** Why the move has stopped for good. */
-  problem: string | undefined;
+  #state: MoveState;
   readonly #options: MoveOptions;
   readonly #storedSizes = new StoredSizes();
   #intake: Intake | undefined;
   #outlet: Link | undefined;
-  #batch: Batch | undefined;
-  /** The value of `taken` at which the current backlog has moved. */
-  #goal: number | undefined;
-  #isEmpty = false;
-  /** The source's state when the move first had it to itself. */
-  #initial: QueueState | undefined;
   #averageBytes: number | undefined;
   #mayExpire = false;
-  /** How many of the oldest unacked messages were published without a confirm. */
-  #inDoubt = 0;
-  #returned = 0;
   /** The highest delivery number that the next messages are expected to have (`last_delivery.ts`). */
   #attempt = 1;
   /** Whether the consumer takes one message at a time. The first does, to find out that number. */
@@ -93,14 +63,20 @@ export class QueueMove {
   /** When a client last used the source; `undefined` once no other is known to hold messages. */
   #usedMs: number | undefined = 0;
 
-  constructor(queue: MovedQueue, options: MoveOptions) {
+  constructor(queue: MovedQueue, options: MoveOptions, left?: number) {
     this.queue = queue;
     this.#options = options;
+    this.#state = initialState(queue, left);
   }
 
-  /** Whether the backlog that it found after the last `restart()` has moved. */
+  get state(): MoveState {
+    return this.#state;
+  }
+
+  /** Whether the backlog that it found after the last restart has moved. */
   get isCaughtUp(): boolean {
-    return this.#intake === undefined && (this.#isEmpty || this.taken >= (this.#goal ?? Infinity));
+    const { phase, moved, goal = Infinity } = this.#state;
+    return phase.kind === "idle" && (phase.seemsEmpty || moved >= goal);
   }
 
   /** The size of its unacked messages; `undefined` if it has no consumer. */
@@ -108,74 +84,65 @@ export class QueueMove {
     return this.#intake?.link.bufferedBytes;
   }
 
-  /** Whether it is a delay queue, and only waits for its messages to expire. */
-  get isExpiring(): boolean {
-    return this.obstacle === EXPIRING;
-  }
-
-  /** The TTL of the source queue; 0 for none. */
-  get ttlMs(): number {
-    return this.#initial?.ttlMs ?? 0;
-  }
-
-  restart(): void {
-    this.#goal = undefined;
-    this.#isEmpty = false;
+  apply(event: MoveEvent): void {
+    this.#state = next(this.#state, event);
   }
 
   /** @param isEnding Returns whether to take no further messages. */
   async step(isEnding: () => boolean): Promise<void> {
     const { source, target } = this.#options;
-    const { taken } = this;
+    const { moved } = this.#state;
+    let obstacle: Obstacle | undefined;
     try {
-      this.obstacle = this.#intake === undefined ? await this.#begin() : undefined;
-      if (this.#intake !== undefined) this.obstacle = await this.#forward(this.#intake, isEnding);
+      if (this.#intake === undefined) obstacle = await this.#begin();
+      if (this.#intake !== undefined) obstacle = await this.#forward(this.#intake, isEnding);
       // Every step without progress has an obstacle, so that every wait is limited.
-      if (this.taken === taken && !this.#isEmpty && !isEnding()) {
-        this.obstacle ??=
+      const { phase } = this.#state;
+      if (
+        this.#state.moved === moved && !(phase.kind === "idle" && phase.seemsEmpty) && !isEnding()
+      ) {
+        const text =
           `${source.dialect.product} does not deliver its messages: check whether it is paused`;
+        obstacle ??= { kind: "notReady", text };
       }
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       const advice = target.dialect.adviceFor(error);
-      if (error.isTransient) this.obstacle = error.message;
+      if (error.isTransient) obstacle = { kind: "unreachable", text: error.message };
       else await this.stop(advice === undefined ? error.message : `${error.message}. ${advice}`);
     }
-    if (this.#batch === undefined) await this.#releaseOutlet();
+    this.apply({ kind: "stepEnded", obstacle });
+    if (this.#state.phase.kind === "confirming") return;
+    await this.#releaseOutlet();
     const failure = this.#intake?.link.failure;
-    if (this.#batch === undefined && failure !== undefined) await this.#consumerLost(failure);
+    if (failure !== undefined) await this.#consumerLost(failure);
   }
 
   /** Ends the move. The source requeues the unacked messages. */
   async stop(problem?: string): Promise<void> {
-    this.problem ??= problem;
-    this.#batch = undefined;
-    if (this.#intake !== undefined) await this.#giveBack(this.#intake);
-    await Promise.all([this.#releaseOutlet(), this.#releaseIntake()]);
-    this.#usedMs = this.#options.clock.monotonic();
-  }
-
-  async #giveBack(intake: Intake): Promise<void> {
     const { source } = this.#options;
-    const { deliveries, failure } = intake.link;
+    const { deliveries = [], failure } = this.#intake?.link ?? {};
+    let returned = deliveries.length;
     const last = deliveries.slice(
       0,
       deliveries.findLastIndex((one) => this.#isLast(attemptOf(one))) + 1,
     );
     if (last.length > 0) {
       const isKept = failure === undefined && await republish(source, this.queue, last);
-      if (isKept) intake.abandon(last.length);
-      else this.dropped += last.length;
-      this.problem = `${this.problem ?? this.obstacle ?? "interrupted"}. At the delivery limit, ` +
+      if (isKept) this.#intake!.abandon(last.length);
+      else this.apply({ kind: "dropped", count: last.length });
+      problem =
+        `${problem ?? this.#state.obstacle?.text ?? "interrupted"}. At the delivery limit, ` +
         `${source.dialect.product} ${isKept ? "put" : "dropped or dead-lettered"} ` +
         `${formatMany(last.length, "message")}${isKept ? " at the end of the queue" : ""}`;
-      this.#returned += isKept ? last.length : -last.length;
+      returned = deliveries.length + (isKept ? last.length : -last.length);
     }
-    this.#returned += deliveries.length;
+    this.apply({ kind: "stopped", problem, returned });
+    await Promise.all([this.#releaseOutlet(), this.#releaseIntake()]);
   }
 
   #isLast(attempt: number): boolean {
-    return attempt >= (this.#initial?.deliveriesMax || NaN);
+    return isLastDelivery(attempt, this.#state.initial);
   }
 
   /** The source has counted a failed delivery for every message that was sent to the lost consumer. */
@@ -186,60 +153,33 @@ export class QueueMove {
     await this.stop(`${message}. A message was at its delivery limit then, and may be lost`);
   }
 
-  /** Counts what is left. Call it last. */
-  async count(): Promise<void> {
-    const { source } = this.#options;
-    this.left = undefined;
-    try {
-      // In this order, messages that are requeued meanwhile are not missed.
-      const unacked = await this.#countUnacked();
-      const state = await source.withLink(this.queue.vhost, (link) => this.#inspect(source, link));
-      if (state.consumers > 0) return void (this.problem ??= consumersOf(source, state));
-      // A broker may still be requeueing.
-      this.left = Math.max(state.ready + state.pending + unacked, this.#returned);
-      if (unacked > 0) this.problem ??= unackedText(source, unacked);
-      const { ready = 0, keepsExpired } = this.#initial ?? {};
-      const missing = ready - this.taken - this.left - this.dropped;
-      if (missing <= 0 || this.queue.isDelayQueue || keepsExpired && this.ttlMs > 0) return;
-      this.dropped += missing;
-      this.problem ??=
-        `${formatMany(missing, "message")} left ${source.dialect.product} in another ` +
-        "way: by expiry, at the delivery limit, or through another client";
-    } catch (error) {
-      if (!(error instanceof BrokerError)) throw error;
-      this.problem ??= error.message;
-    }
-  }
-
   /** Starts a consumer if there is something to move. Returns the obstacle, if there is one. */
-  async #begin(): Promise<string | undefined> {
+  async #begin(): Promise<Obstacle | undefined> {
     const { source, target, clock } = this.#options;
     const link = await source.acquire(this.queue.vhost);
     try {
-      const state = await this.#inspect(source, link);
+      const state = await inspectExisting(source.dialect, link, this.queue);
       const { ready, pending, consumers } = state;
-      this.left = ready + pending;
-      this.#isEmpty = this.left === 0 && consumers === 0;
       // Another consumer hides its unacked messages, and would return them out of order.
-      if (consumers > 0) {
-        this.#usedMs = clock.monotonic();
-        return consumersOf(source, state);
+      if (consumers > 0) this.#usedMs = clock.monotonic();
+      const user = consumers > 0 ? consumersText(source, consumers) : await this.#unackedText();
+      this.apply({ kind: "inspected", source: state, isInUse: user !== undefined });
+      if (user !== undefined) return { kind: "inUse", text: user };
+      if (ready + pending === 0) return undefined;
+      if (this.queue.isDelayQueue) {
+        return { kind: "expiring", text: "its messages have not expired yet" };
       }
-      const unacked = await this.#countUnacked();
-      if (unacked > 0) {
-        this.#isEmpty = false;
-        return unackedText(source, unacked);
+      if (ready === 0) {
+        return {
+          kind: "notReady",
+          text: "its messages are delayed or unacked, and can move only later",
+        };
       }
-      this.#initial ??= state;
-      if (this.#isEmpty) return undefined;
-      if (this.queue.isDelayQueue) return EXPIRING;
-      if (ready === 0) return "its messages are delayed or unacked, and can move only later";
-      this.#goal ??= this.taken + ready;
       this.#outlet ??= await target.acquire(this.queue.vhost);
-      const targetState = await this.#inspect(target, this.#outlet);
+      const targetState = await this.#inspectTarget(this.#outlet);
       const average = this.#averageBytes;
       const capacity = capacityOf(targetState, average ?? Infinity);
-      if (capacity === 0) return fullText(target, targetState);
+      if (capacity === 0) return fullTarget(target, targetState);
       this.#isCareful &&= state.deliveriesMax > 0;
       const prefetch = Math.min(
         this.#isCareful ? 1 : PREFETCH_MAX,
@@ -248,6 +188,7 @@ export class QueueMove {
       const total = Math.min(ready, capacity, average === undefined ? FIRST_COUNT : Infinity);
       const { cancelsCleanly } = source.dialect;
       this.#intake = new Intake(link, this.queue, { total, prefetch, cancelsCleanly });
+      this.apply({ kind: "consumerStarted" });
       await this.#intake.start();
       return undefined;
     } finally {
@@ -256,11 +197,12 @@ export class QueueMove {
   }
 
   /** Forwards messages until the consumer has ended. Returns the obstacle, if there is one. */
-  async #forward(intake: Intake, isEnding: () => boolean): Promise<string | undefined> {
+  async #forward(intake: Intake, isEnding: () => boolean): Promise<Obstacle | undefined> {
     const { target, clock, acceptLoss } = this.#options;
     const endMs = clock.monotonic() + STEP_MS;
     for (let state: QueueState | undefined;;) {
-      if (this.#batch === undefined) {
+      const { phase } = this.#state;
+      if (phase.kind !== "confirming") {
         if (isEnding() || clock.monotonic() > endMs) intake.end();
         const messages = await intake.next();
         if (messages.length === 0) return void await this.#releaseIntake();
@@ -269,26 +211,28 @@ export class QueueMove {
         this.#isCareful = this.#isLast(this.#attempt);
         this.#outlet ??= await target.acquire(this.queue.vhost);
         // Its capacity may have changed while this waited for the source.
-        if (state?.limits.length !== 0) state = await this.#inspect(target, this.#outlet);
+        if (state?.limits.length !== 0) state = await this.#inspectTarget(this.#outlet);
         const count = fittingCount(messages, this.queue, state);
         if (count === 0) return this.#lackOfCapacity(messages[0]!, state);
         await this.#publish(this.#outlet, messages.slice(0, count), state);
+        continue;
       }
-      const batch = this.#batch!;
+      const { batch } = phase;
       const outlet = this.#outlet!;
       await outlet.until(() => outlet.confirmed >= batch.start + batch.count, STEP_MS);
-      this.#ack(intake, outlet.confirmed - batch.start - batch.acked);
-      batch.acked = outlet.confirmed - batch.start;
-      if (batch.acked < batch.count && outlet.failure === undefined) {
+      const acked = intake.settle(outlet.confirmed - batch.start - batch.acked);
+      this.#storedSizes.add(acked);
+      this.apply({ kind: "confirmed", redelivered: acked.map(({ method }) => method.redelivered) });
+      if (batch.acked + acked.length < batch.count && outlet.failure === undefined) {
         const reason = outlet.blockedReason === undefined ? "" : `: ${outlet.blockedReason}`;
-        return `${target.dialect.product} has not confirmed its messages${reason}`;
+        const text = `${target.dialect.product} has not confirmed its messages${reason}`;
+        return { kind: "unconfirmed", text };
       }
-      this.#batch = undefined;
-      this.#inDoubt = Math.max(this.#inDoubt, batch.count - batch.acked);
+      this.apply({ kind: "batchEnded" });
       if (outlet.failure !== undefined) throw outlet.failure;
-      state = await this.#inspect(target, outlet);
+      state = await this.#inspectTarget(outlet);
       const lost = lossBetween(batch.before, state, batch.count, this.#mayExpire);
-      this.dropped += lost;
+      this.apply({ kind: "dropped", count: lost });
       if (lost === 0 || acceptLoss) continue;
       throw new BrokerError(
         `${target.dialect.product} dropped ${
@@ -304,46 +248,37 @@ export class QueueMove {
     await link.enableConfirms();
     const start = link.published;
     await this.#options.target.dialect.publish(link, this.queue, messages);
-    this.#batch = { count: messages.length, start, before, acked: 0 };
+    this.apply({ kind: "published", batch: { count: messages.length, start, before, acked: 0 } });
     this.#averageBytes = 1 + messages.reduce((sum, one) => sum + sizeOf(one), 0) / messages.length;
     this.#mayExpire ||= messages.some(({ properties }) => propertyOf(properties, "expiration"));
   }
 
-  #ack(intake: Intake, count: number): void {
-    const acked = intake.settle(count);
-    this.repeated +=
-      acked.filter(({ method }, at) => method.redelivered || at < this.#inDoubt).length;
-    this.#inDoubt = Math.max(0, this.#inDoubt - count);
-    this.#storedSizes.add(acked);
-    this.stored += count;
-    this.taken += acked.length;
-    this.left = Math.max(0, (this.left ?? 0) - count);
-  }
-
-  #lackOfCapacity(next: Delivery, state: QueueState): string {
+  #lackOfCapacity(first: Delivery, state: QueueState): Obstacle {
     const { target } = this.#options;
-    const limit = limitBelow(next, this.queue, state);
-    if (limit === undefined) return fullText(target, state);
+    const limit = limitBelow(first, this.queue, state);
+    if (limit === undefined) return fullTarget(target, state);
     throw new BrokerError(
-      `its next message, of ${next.body.length} bytes, exceeds its limit of ` +
+      `its next message, of ${first.body.length} bytes, exceeds its limit of ` +
         `${describeLimit(limit)} in ${target.dialect.product}: raise the limit`,
       ReplyCode.CONTENT_TOO_LARGE,
     );
   }
 
-  async #countUnacked(): Promise<number> {
-    const { unacked, clock } = this.#options;
-    if (unacked === undefined || this.#usedMs === undefined) return 0;
-    const count = await unacked.of(this.queue, this.#usedMs);
+  /** A quorum queue needs no such check, because it counts the holder as a consumer. */
+  async #unackedText(): Promise<string | undefined> {
+    const { listing, source, clock } = this.#options;
+    if (this.#usedMs === undefined) return undefined;
+    const entry = await listing?.of(this.queue, this.#usedMs);
+    const count = entry?.type === "classic" ? Number(entry.messages_unacknowledged ?? 0) : 0;
     this.#usedMs = count > 0 ? clock.monotonic() : undefined;
-    return count;
+    if (count === 0) return undefined;
+    const messages = formatMany(count, "unacked message");
+    return `a client of ${source.dialect.product} still holds ${messages}: wait until it has closed its channel`;
   }
 
-  async #inspect(broker: Broker, link: Link): Promise<QueueState> {
-    const { dialect } = broker;
-    const state = await dialect.inspect(link, this.queue);
-    if (state) return broker === this.#options.target ? this.#storedSizes.bound(state) : state;
-    throw new BrokerError(`it does not exist in ${dialect.product}`, ReplyCode.NOT_FOUND);
+  async #inspectTarget(link: Link): Promise<QueueState> {
+    const { dialect } = this.#options.target;
+    return this.#storedSizes.bound(await inspectExisting(dialect, link, this.queue));
   }
 
   async #releaseOutlet(): Promise<void> {
@@ -356,29 +291,23 @@ export class QueueMove {
     const link = this.#intake?.link;
     this.#intake?.flush();
     this.#intake = undefined;
-    this.#inDoubt = 0;
+    if (this.#state.phase.kind === "consuming") this.apply({ kind: "consumerEnded" });
     if (link !== undefined) await this.#options.source.release(link);
   }
 }
 
-function consumersOf({ dialect }: Broker, { consumers }: QueueState): string {
+export function consumersText({ dialect }: Broker, consumers: number): string {
   return `it still has ${
     formatMany(consumers, "consumer")
   } in ${dialect.product}: stop all, or wait until it drops a broken connection`;
 }
 
-function unackedText({ dialect }: Broker, count: number): string {
-  return `a client of ${dialect.product} still holds ${
-    formatMany(count, "unacked message")
-  }: wait until it has closed its channel`;
-}
-
-function fullText({ dialect }: Broker, { limits, consumers }: QueueState): string {
+function fullTarget({ dialect }: Broker, { limits, consumers }: QueueState): Obstacle {
   const fix = consumers === 0 ? "start its consumers" : "wait for its consumers";
-  if (limits.some(({ used }) => used === Infinity)) {
-    return `it must be empty in ${dialect.product}, which does not report how much of its byte ` +
-      `limit is used: ${fix}, or remove the limit`;
-  }
-  return `it has no capacity in ${dialect.product}, at a limit of ` +
-    `${limits.map(describeLimit).join(" and ")}: ${fix}, or raise the limit`;
+  const text = limits.some(({ used }) => used === Infinity)
+    ? `it must be empty in ${dialect.product}, which does not report how much of its byte ` +
+      `limit is used: ${fix}, or remove the limit`
+    : `it has no capacity in ${dialect.product}, at a limit of ` +
+      `${limits.map(describeLimit).join(" and ")}: ${fix}, or raise the limit`;
+  return { kind: "full", text };
 }

@@ -9,17 +9,21 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatCount, formatMany, formatTable, right } from "../terminal/format.ts";
 import type { Broker } from "./broker.ts";
 import type { CheckedQueue } from "./checks.ts";
-import type { Brokers, QueueMove } from "./queue_move.ts";
+import { isComplete, type MoveState, remainderOf } from "./move_state.ts";
+import { type Brokers, consumersText } from "./queue_move.ts";
 
 /** The queues that are named for one reason. `--json` has all. */
 const NAMES_SHOWN_MAX = 5;
+
+const STILL_RECEIVES = "it still receives messages, from publishers or as dead letters that " +
+  "waited for capacity: switch any publishers, or add --follow";
 
 export function isBlocker({ problem, risk }: CheckedQueue, acceptLoss: boolean): boolean {
   return problem !== undefined || risk !== undefined && !acceptLoss;
 }
 
 /** One line for each distinct reason, with its queues. */
-function grouped<T extends Pick<CheckedQueue | QueueMove, "queue">>(
+function grouped<T extends Pick<CheckedQueue | MoveState, "queue">>(
   prefix: string,
   items: readonly T[],
   reasonOf: (item: T) => string | undefined,
@@ -90,50 +94,57 @@ export function checkReport(
   };
 }
 
-export function progressText(moves: readonly QueueMove[], follows: boolean): string {
-  const [stored, left] = [sum(moves, ({ stored }) => stored), sum(moves, ({ left = 0 }) => left)];
+export function progressText(moves: readonly MoveState[], follows: boolean): string {
+  const [stored, left] = [sum(moves, ({ moved }) => moved), sum(moves, ({ left = 0 }) => left)];
   return `${formatCount(stored)} moved, ${formatCount(left)} left` +
     (follows ? "; following until Ctrl-C" : "");
 }
 
-function agrees({ taken, stored, left, dropped, problem }: QueueMove): boolean {
-  return taken === stored && left === 0 && dropped === 0 && problem === undefined;
+function reasonOf(move: MoveState, source: Broker, isInterrupted: boolean): string {
+  const { problem, obstacle, dropped } = move;
+  const remainder = remainderOf(move);
+  if (remainder?.kind === "unknown") {
+    return problem ? `${problem}; ${remainder.reason}` : remainder.reason;
+  }
+  if (problem !== undefined) return problem;
+  if (remainder?.kind === "inUse") return consumersText(source, remainder.consumers);
+  if (dropped > 0) return "messages were dropped";
+  if (remainder?.kind === "left" && remainder.isHeldBack) {
+    return "RabbitMQ holds its messages back: wait until it has retried them, or delivered them " +
+      "to their dead-letter queue";
+  }
+  return obstacle?.text ?? (isInterrupted ? "interrupted" : STILL_RECEIVES);
 }
 
 export function moveReport(
-  moves: readonly QueueMove[],
+  moves: readonly MoveState[],
   { source, target }: Brokers,
   isInterrupted: boolean,
 ): CommandOutput {
-  const rows = moves.map(({ queue, taken, stored, left, dropped }) => [
+  const rows = moves.map(({ queue, moved, left, dropped }) => [
     queue.label,
-    ...[taken, stored, left, dropped].map((count) =>
-      count === undefined ? "?" : formatCount(count)
-    ),
+    ...[moved, moved, left, dropped].map((count) => count === undefined ? "?" : formatCount(count)),
   ]);
-  const unfinished = moves.filter((move) => !agrees(move));
+  const unfinished = moves.filter((move) => !isComplete(move));
   const repeated = sum(moves, (move) => move.repeated);
-  const total = `${formatMany(sum(moves, ({ stored }) => stored), "message")} moved from ` +
+  const total = `${formatMany(sum(moves, ({ moved }) => moved), "message")} moved from ` +
     `${nameOf(source)} to ${nameOf(target)}`;
-  const reasonOf = ({ problem, obstacle, dropped }: QueueMove): string =>
-    problem ?? (dropped > 0 ? "messages were dropped" : obstacle) ??
-      (isInterrupted
-        ? "interrupted"
-        : "it still receives messages: switch its publishers, or add --follow");
+  const reason = (move: MoveState): string => reasonOf(move, source, isInterrupted);
+  const isUnknown = moves.some((move) => remainderOf(move)?.kind === "unknown");
   return {
     json: moves.map((move) => {
-      const { queue, taken, stored, left = null, dropped, repeated } = move;
-      const problem = agrees(move) ? undefined : reasonOf(move);
-      return { queue: queue.label, taken, stored, left, dropped, repeated, problem };
+      const { queue, moved, left = null, dropped, repeated } = move;
+      const problem = isComplete(move) ? undefined : reason(move);
+      return { queue: queue.label, taken: moved, stored: moved, left, dropped, repeated, problem };
     }),
     text: [...formatTable(["queue", ...right("taken", "stored", "left", "dropped")], rows), total],
     textNotes: [
       repeated > 0
         ? `note: ${
           formatMany(repeated, "message")
-        } had been delivered or sent before, and may be duplicates`
+        } had been delivered or sent before, so at most that many are duplicates`
         : undefined,
-      ...grouped("unfinished: ", unfinished, reasonOf),
+      ...grouped("unfinished: ", unfinished, reason),
       unfinished.length === 0
         ? undefined
         : `flowmq: ${
@@ -144,6 +155,8 @@ export function moveReport(
       ? ExitCode.ok
       : isInterrupted
       ? ExitCode.interrupted
+      : isUnknown
+      ? ExitCode.refused
       : ExitCode.failed,
   };
 }

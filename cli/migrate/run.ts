@@ -4,17 +4,13 @@
  * @module
  */
 
-import { EMPTY_TABLE, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
+import { ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
 import { MIGRATION_LOGIN } from "../../server/ports/amqp/common/shovel.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { forEachConcurrently, repeat } from "../../lib/runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";
 import { rabbitMqAccessOf } from "../definitions/rabbitmq/access.ts";
-import {
-  isManagementUrl,
-  type ManagementApi,
-  openManagementApi,
-} from "../definitions/rabbitmq/management_api.ts";
+import { isManagementUrl, openManagementApi } from "../definitions/rabbitmq/management_api.ts";
 import { credentialsOf } from "../messages/cluster_client.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -24,23 +20,27 @@ import type { Terminal } from "../terminal/terminal.ts";
 import { interruptGrace } from "../terminal/waiting.ts";
 import { Broker } from "./broker.ts";
 import { type BrokerUrl, parseBrokerUrl } from "./broker_url.ts";
+import { type CensusOptions, takeCensus } from "./census.ts";
 import { type CheckedQueue, checkQueue } from "./checks.ts";
+import { checkCluster, checkVisibility } from "./completeness.ts";
+import { declareExclusive } from "./dialect.ts";
 import type { MigrateFlags } from "./flags.ts";
 import { flowMq, listQueues } from "./flowmq_dialect.ts";
 import { BrokerError } from "./link.ts";
 import { CONCURRENCY, Migration } from "./migration.ts";
+import { QueueListing } from "./queue_listing.ts";
 import { type Brokers, QueueMove } from "./queue_move.ts";
 import { checkReport, isBlocker, moveReport, noteLines, progressText } from "./report.ts";
 import { type Inventory, selectQueues } from "./selection.ts";
-import { UnackedCounts } from "./unacked.ts";
 
 /** Added to the usual time that a command has after Ctrl-C, for the last confirms and counts. */
-const EXTRA_GRACE_MS = 6_000;
+const EXTRA_GRACE_MS = 16_000;
 
 const LOCK_QUEUE = "flowmq.migrate.lock";
 
-const UNACKED_NOTE = "note: without the management API, messages that a client holds after " +
-  "basic.cancel or basic.get are not counted: disconnect the old consumers first";
+const NO_API_NOTE = "note: without the management API, this cannot check that the list of queues " +
+  "is complete, nor count the messages that a client holds after basic.cancel or basic.get, or " +
+  "that a quorum queue holds back: disconnect the old consumers first";
 
 const PROGRESS_MS = 250;
 
@@ -63,21 +63,30 @@ export async function runMigration(
   await using source = brokerAt(urls[0], flags, terminal, abandoned.signal);
   await using target = brokerAt(urls[1], flags, terminal, abandoned.signal);
   const brokers = { source, target };
+  const { definitions = "", timeout: timeoutMs, acceptLoss } = flags;
+  const { interrupted: signal, clock = denoClientRuntime().clock } = terminal;
+  using api = isManagementUrl(definitions)
+    ? openManagementApi(definitions, rabbitMqAccessOf(flags), abandoned.signal, timeoutMs)
+    : undefined;
+  const selection = { ...flags, vhost };
+  const common = { ...brokers, clock, timeoutMs, signal, acceptLoss };
   const checked: CheckedQueue[] = [];
+  let listing: QueueListing | undefined;
   try {
     await identify(brokers);
-    const queues = selectQueues(await inventoryOf(source, vhost, flags, terminal), {
-      ...flags,
-      vhost,
-    });
+    const queues = selectQueues(await inventoryOf(source, vhost, flags, terminal), selection);
     if (queues.length === 0) {
       const place = vhost === undefined ? "" : ` in virtual host ${JSON.stringify(vhost)}`;
       throw new CommandError(`there is no queue to move${place}`, ExitCode.notFound);
     }
+    if (source.dialect === flowMq) await checkVisibility(source, selection, terminal);
+    else if (api === undefined) terminal.stderr.line(NO_API_NOTE);
+    else await checkCluster(source, api, listing = new QueueListing(api, clock), queues[0]!.vhost);
     await forEachConcurrently(CONCURRENCY, [...queues.entries()], async ([at, queue]) => {
       if (!terminal.interrupted.aborted) checked[at] = await checkQueue(queue, brokers);
     });
-    terminal.interrupted.throwIfAborted();
+    if (flags.dryRun && !signal.aborted) await countForDryRun(checked, { ...common, listing });
+    signal.throwIfAborted();
   } catch (cause) {
     if (terminal.interrupted.aborted) {
       throw new CommandError("interrupted: nothing was moved", ExitCode.interrupted, { cause });
@@ -91,13 +100,24 @@ export async function runMigration(
   }
   await lockOut(target.dialect === flowMq ? target : source);
   for (const line of noteLines(checked)) terminal.stderr.line(line);
-  const { definitions = "" } = flags;
-  using api = source.dialect !== flowMq && isManagementUrl(definitions)
-    ? openManagementApi(definitions, rabbitMqAccessOf(flags), abandoned.signal, flags.timeout)
-    : undefined;
-  if (source.dialect !== flowMq && api === undefined) terminal.stderr.line(UNACKED_NOTE);
-  const moves = await move(checked.filter(({ moves }) => moves), brokers, api, flags, terminal);
-  return moveReport(moves, brokers, terminal.interrupted.aborted);
+  const options = { ...common, listing };
+  const moves = checked.filter(({ moves }) => moves)
+    .map(({ queue, messages }) => new QueueMove(queue, options, messages));
+  await move(moves, flags, terminal);
+  const remainders = await takeCensus(moves.map(({ queue }) => queue), options);
+  for (const one of moves) one.apply({ kind: "counted", remainder: remainders.get(one.queue)! });
+  return moveReport(moves.map(({ state }) => state), brokers, signal.aborted);
+}
+
+/** Replaces each count of 0, which proves nothing, by the result of a census. */
+async function countForDryRun(checked: CheckedQueue[], options: CensusOptions): Promise<void> {
+  const doubtful = checked.filter(({ moves, messages }) => moves && messages === 0);
+  const remainders = await takeCensus(doubtful.map(({ queue }) => queue), options);
+  for (const [at, one] of checked.entries()) {
+    const remainder = remainders.get(one.queue);
+    if (remainder?.kind === "left") checked[at] = { ...one, messages: remainder.messages };
+    if (remainder?.kind === "unknown") checked[at] = { ...one, problem: remainder.reason };
+  }
 }
 
 /**
@@ -106,12 +126,7 @@ export async function runMigration(
  */
 async function lockOut(broker: Broker): Promise<void> {
   try {
-    const flags = { passive: false, durable: false, exclusive: true, autoDelete: false };
-    const method = { queue: LOCK_QUEUE, ...flags, noWait: false, arguments: EMPTY_TABLE };
-    await (await broker.acquire("/")).call(
-      { kind: "queue.declare", ...method },
-      "queue.declare-ok",
-    );
+    await declareExclusive(await broker.acquire("/"), LOCK_QUEUE);
   } catch (error) {
     if (!(error instanceof BrokerError)) throw error;
     if (error.code !== ReplyCode.RESOURCE_LOCKED) return;
@@ -188,16 +203,11 @@ async function inventoryOf(
 }
 
 async function move(
-  queues: readonly CheckedQueue[],
-  brokers: Brokers,
-  api: ManagementApi | undefined,
-  { acceptLoss, follow, timeout: timeoutMs }: MigrateFlags,
+  moves: readonly QueueMove[],
+  { follow, timeout: timeoutMs }: MigrateFlags,
   { stderr, interrupted: signal, clock = denoClientRuntime().clock }: Terminal,
-): Promise<QueueMove[]> {
-  const options = { ...brokers, clock, acceptLoss, unacked: api && new UnackedCounts(api, clock) };
-  const moves = queues.map(({ queue, messages }) =>
-    Object.assign(new QueueMove(queue, options), { left: messages })
-  );
+): Promise<void> {
+  const currentText = (): string => progressText(moves.map(({ state }) => state), follow);
   using progress = new ProgressLine(stderr);
   const print = (line: string): void => {
     progress.clear();
@@ -205,22 +215,21 @@ async function move(
   };
   let last = "";
   const stopProgress = repeat(clock, stderr.isTerminal ? PROGRESS_MS : PROGRESS_LINE_MS, () => {
-    const text = progressText(moves, follow);
+    const text = currentText();
     if (stderr.isTerminal) progress.update(() => text);
     else if (text !== last) print(last = text);
   });
-  if (follow) print(last = progressText(moves, follow));
+  if (follow) print(last = currentText());
   try {
     await new Migration(moves, {
       clock,
       follow,
       timeoutMs,
       signal,
-      onWait: ({ queue, obstacle }) => print(`${queue.label} waits: ${obstacle}`),
-      onStop: ({ queue, problem }) => follow && print(`${queue.label} has stopped: ${problem}`),
+      onWait: ({ queue, state }) => print(`${queue.label} waits: ${state.obstacle?.text}`),
+      onStop: ({ queue, state }) => follow && print(`${queue.label} has stopped: ${state.problem}`),
     }).run();
   } finally {
     stopProgress();
   }
-  return moves;
 }

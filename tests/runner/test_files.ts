@@ -85,6 +85,7 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/commands/permissions_test.ts",
   "cli/commands/queue/sub_exec_test.ts",
   "cli/commands/untrusted_text_test.ts",
+  "cli/migrate/census_test.ts",
   "cli/migrate/migrate_test.ts",
   "cli/workers/shell_job_test.ts",
   "server/broker/recovery/quarantine_test.ts",

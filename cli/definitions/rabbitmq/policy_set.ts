@@ -169,6 +169,14 @@ export class PolicySet {
     return result;
   }
 
+  /** Whether a quorum queue keeps undelivered dead letters or, from RabbitMQ 4.3, delayed retries. */
+  mayHoldBack({ name, arguments: own }: RabbitQueue): boolean {
+    const policy = this.#find(name, "quorum", false)?.definition ?? {};
+    const valuesOf = (key: string): unknown[] => [own[`x-${key}`], policy[key]];
+    return valuesOf("dead-letter-strategy").includes("at-least-once") ||
+      valuesOf("delayed-retry-type").some((one) => one !== undefined && one !== "disabled");
+  }
+
   /** The `alternate-exchange` that a policy gives an exchange. */
   alternateOf(exchange: string): string | undefined {
     const alternate = this.#find(exchange, "exchange", false)?.definition["alternate-exchange"];

@@ -45,6 +45,8 @@ export interface ListedQueue {
   readonly omission?: string;
   /** Whether it is deleted with its last consumer. */
   readonly isTemporary?: boolean;
+  /** Whether it can have messages that are neither ready nor unacked. */
+  readonly mayHoldBack?: boolean;
 }
 
 function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
@@ -85,7 +87,14 @@ export class Topology {
     const resolved = type === undefined || isTemporary
       ? {}
       : this.#policies.effectiveArguments(queue, type);
-    this.listed.set(name, { vhost: queue.vhost, name, arguments: resolved, isTemporary });
+    const mayHoldBack = type === "quorum" && this.#policies.mayHoldBack(queue);
+    this.listed.set(name, {
+      vhost: queue.vhost,
+      name,
+      arguments: resolved,
+      isTemporary,
+      mayHoldBack,
+    });
     if (type === undefined) {
       const reason = `the type ${quoted(queue.type)} is not supported. Keep it on RabbitMQ`;
       return this.#skip("queue", queue, reason);

@@ -20,6 +20,9 @@ export const STATUS_QUEUE = "amq.flowmq.status";
 /** The same for the full names of all queues that outlast their consumers. */
 export const LIST_QUEUE = "amq.flowmq.queues";
 
+/** The same for the user's permissions, which show whether that list is complete. Since 0.7.0. */
+export const PERMISSIONS_QUEUE = "amq.flowmq.permissions";
+
 /** A size limit, for the partition that is closest to it. */
 export interface QueueLimit {
   /** `bytes` includes the headers that FlowMQ stores. */

@@ -11,16 +11,28 @@ import { countsOnlyBodies } from "../../../../format/settings.ts";
 import { covers, parsePermission } from "../../../../format/rules/permissions.ts";
 import { NO_PROPERTIES } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
-import { LIST_QUEUE, type QueueLimit, type QueueStatus, STATUS_QUEUE } from "../common/shovel.ts";
+import {
+  LIST_QUEUE,
+  PERMISSIONS_QUEUE,
+  type QueueLimit,
+  type QueueStatus,
+  STATUS_QUEUE,
+} from "../common/shovel.ts";
 import { queueNameOf } from "./queue_lookup.ts";
 
+const READERS = new Map<string, (channel: ChannelContext) => Promise<unknown>>([
+  [STATUS_QUEUE, statusOf],
+  [LIST_QUEUE, lastingQueues],
+  [PERMISSIONS_QUEUE, async ({ client }) => (await client.whoAmI()).allow],
+]);
+
 export function isMigrationStatus({ connection }: ChannelContext, queue: string): boolean {
-  return connection.shovelQueue === "" && (queue === STATUS_QUEUE || queue === LIST_QUEUE);
+  return connection.shovelQueue === "" && READERS.has(queue);
 }
 
 /** Responds to a `basic.get`. The message needs no ack. */
 export async function sendMigrationStatus(channel: ChannelContext, queue: string): Promise<void> {
-  const value = queue === LIST_QUEUE ? await lastingQueues(channel) : await statusOf(channel);
+  const value = await READERS.get(queue)!(channel);
   const origin = { deliveryTag: 0, redelivered: false, exchange: "", routingKey: queue };
   channel.sendContent(
     { kind: "basic.get-ok", ...origin, messageCount: 0 },
