@@ -73,7 +73,7 @@ export async function takeCensus(
   }
 }
 
-function unknown(cause: string, isTransient: boolean): Remainder {
+export function unknown(cause: string, isTransient: boolean): Remainder {
   return { kind: "unknown", reason: `it is unknown whether it is empty: ${cause}`, isTransient };
 }
 

@@ -262,6 +262,22 @@ Deno.test("flowmq migrate", async (t) => {
     assertEquals([(await running).code, await to.drain("live")], [ExitCode.ok, upTo(40)]);
   });
 
+  await t.step("reports the messages of a queue that is created during the run", async () => {
+    await declare("late.first");
+    await from.fill("late.first", 1);
+    const terminal = new MemoryTerminal();
+    const running = migrate("--queue late.* --follow", terminal);
+    const first = from.client.queue("late.first");
+    await until("the run has started", async () => (await first.info()).acked === 1);
+    await declare("late.second");
+    await from.fill("late.second", 3);
+    terminal.interrupt();
+    const { code, stdout, stderr } = await running;
+    assertEquals(code, ExitCode.interrupted, stderr.join("\n"));
+    assertMatch(stdout, /^late\.second +0 +0 +3 +0$/m);
+    assertEquals((await migrate("--queue late.*")).code, ExitCode.ok);
+  });
+
   for (const name of ["source", "target", "source with a delivery limit"]) {
     const cutSide = name.split(" ")[0]!;
     await t.step(

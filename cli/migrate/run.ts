@@ -7,6 +7,7 @@
 import { ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
 import { MIGRATION_LOGIN } from "../../server/ports/amqp/common/shovel.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { forEachConcurrently, repeat } from "../../lib/runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";
 import { rabbitMqAccessOf } from "../definitions/rabbitmq/access.ts";
@@ -20,7 +21,7 @@ import type { Terminal } from "../terminal/terminal.ts";
 import { interruptGrace } from "../terminal/waiting.ts";
 import { Broker } from "./broker.ts";
 import { type BrokerUrl, parseBrokerUrl } from "./broker_url.ts";
-import { type CensusOptions, takeCensus } from "./census.ts";
+import { type CensusOptions, type Remainder, takeCensus, unknown } from "./census.ts";
 import { type CheckedQueue, checkQueue } from "./checks.ts";
 import { checkCluster, checkVisibility } from "./completeness.ts";
 import { declareExclusive } from "./dialect.ts";
@@ -72,9 +73,11 @@ export async function runMigration(
   const common = { ...brokers, clock, timeoutMs, signal, acceptLoss };
   const checked: CheckedQueue[] = [];
   let listing: QueueListing | undefined;
+  let inventory: Inventory;
   try {
     await identify(brokers);
-    const queues = selectQueues(await inventoryOf(source, vhost, flags, terminal), selection);
+    inventory = await inventoryOf(source, vhost, flags, terminal);
+    const queues = selectQueues(inventory, selection);
     if (queues.length === 0) {
       const place = vhost === undefined ? "" : ` in virtual host ${JSON.stringify(vhost)}`;
       throw new CommandError(`there is no queue to move${place}`, ExitCode.notFound);
@@ -104,8 +107,25 @@ export async function runMigration(
   const moves = checked.filter(({ moves }) => moves)
     .map(({ queue, messages }) => new QueueMove(queue, options, messages));
   await move(moves, flags, terminal);
+  // Applications may have created queues meanwhile. Ctrl-C ends `--follow`, but not this check.
+  let unlisted: Remainder | undefined;
+  try {
+    const again = { ...terminal, interrupted: abandoned.signal };
+    const current = await currentInventory(inventory, source, vhost, flags, again);
+    const known = new Set(checked.map(({ queue }) => queue.label));
+    for (const queue of selectQueues(current, selection)) {
+      if (known.has(queue.label) || queue.isTemporary) continue;
+      moves.push(new QueueMove(queue, options, 0));
+      await moves.at(-1)!.stop();
+    }
+  } catch (error) {
+    unlisted = unknown(`the queues cannot be listed again: ${messageOf(error)}`, false);
+  }
   const remainders = await takeCensus(moves.map(({ queue }) => queue), options);
-  for (const one of moves) one.apply({ kind: "counted", remainder: remainders.get(one.queue)! });
+  for (const one of moves) {
+    const remainder = remainders.get(one.queue)!;
+    one.apply({ kind: "counted", remainder: remainder.kind === "empty" && unlisted || remainder });
+  }
   return moveReport(moves.map(({ state }) => state), brokers, signal.aborted);
 }
 
@@ -200,6 +220,20 @@ async function inventoryOf(
   }
   const { virtualHosts } = input.definitions.imported!;
   return { rabbitMq: input.rabbitMqQueues, virtualHosts, flowMq: names };
+}
+
+/** Adds the source's present queues. The earlier ones stay, because a flag may name only those. */
+async function currentInventory(
+  earlier: Inventory,
+  ...[source, vhost, flags, terminal]: Parameters<typeof inventoryOf>
+): Promise<Inventory> {
+  if (earlier.flowMq !== undefined) {
+    const names = await source.withLink(vhost ?? "/", listQueues);
+    return { ...earlier, flowMq: [...earlier.flowMq, ...names] };
+  }
+  if (!isManagementUrl(flags.definitions ?? "")) return earlier;
+  const current = await inventoryOf(source, vhost, flags, terminal);
+  return { ...current, rabbitMq: [...earlier.rabbitMq, ...current.rabbitMq] };
 }
 
 async function move(
