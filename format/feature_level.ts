@@ -288,6 +288,8 @@ export const FEATURES = {
   extraRoutingKeys: 6,
   /** A moved message's `x-death` becomes its dead-letter history (`death_headers.ts`). */
   movedHistories: 6,
+  /** The catalog keeps quarantined queues and topics, whose copies follow their targets (`shard_tables.ts`). */
+  keptQuarantines: 6,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -65,6 +65,12 @@ export function growthLine({ growingFrom, settings }: QueueReport): string[] {
   ];
 }
 
+/** Names the quarantined partitions, if any. */
+export function quarantineLines({ partitions }: QueueReport): string[] {
+  return partitions.filter((one) => one.isQuarantined)
+    .map(({ partition }) => `partition ${partition} is quarantined: see flowmq cluster status`);
+}
+
 /** Reports the progress of partitions that are moving to other shards, if any. */
 export function moveLine(reports: readonly QueueReport[]): string[] {
   const moves = movesIn(reports);

@@ -50,6 +50,7 @@ import { LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `corrupt`: a log file is corrupt, and no reachable node has an intact copy;
+ * - `quarantined`: a partition is out of service after a bug;
  * - `noQuorum`: the shard has lost its quorum;
  * - `noLeader`: a quorum is reachable, but the shard has no leader.
  */
@@ -83,6 +84,7 @@ export type ExplanationReason =
   | "noSubscription"
   | "copiesBlocked"
   | "corrupt"
+  | "quarantined"
   | "noQuorum"
   | "noLeader";
 
@@ -103,6 +105,8 @@ export interface Explanation {
 /** The maximum number of consumers or nodes that a sentence names. */
 const NAMES_MAX = 3;
 
+const QUARANTINED = "is in a quarantined partition. For instructions, run: flowmq cluster status";
+
 /** Explains why a message is not being delivered. */
 export function explainMessage(report: MessageReport, partition: PartitionInspection): Explanation {
   const { id, state, nextOffset, nowMs, message } = report;
@@ -119,6 +123,7 @@ export function explainMessage(report: MessageReport, partition: PartitionInspec
     const history = `the history of ${JSON.stringify(message.queue)}`;
     return because("gone", id, `was acked. It is retained in ${history} and can be replayed`);
   }
+  if (partition.isQuarantined) return because("quarantined", id, QUARANTINED);
   if (message.state === "leased") return explainLease(message, nowMs);
   if (message.state === "delayed") {
     const why = `is delayed until ${at(message.dueAtMs!, nowMs)}`;
@@ -189,16 +194,17 @@ export function explainShortages(
   partitions: readonly (PartitionInspection & { readonly shard: number })[],
 ): Explanation[] {
   const found = new Map<ExplanationReason, Explanation>();
-  for (const { shard, refusal, memoryShortage, diskShortage } of partitions) {
+  for (const { shard, refusal, memoryShortage, diskShortage, isQuarantined } of partitions) {
     const add = (reason: ExplanationReason, message: string, verdict?: Verdict): void => {
-      const sentence = `Publishes wait. ${message}.`;
+      const sentence = `Publishes ${isQuarantined ? "fail" : "wait"}. ${message}.`;
       if (!found.has(reason)) {
         found.set(reason, { reason, sentence, shard, ...verdict && { verdict } });
       }
     };
     if (refusal) {
       const { resource, problem, fix } = refusal;
-      add(REFUSAL_REASONS[resource] ?? "limitReached", `${problem}. ${fix}`, refusal);
+      const reason = isQuarantined ? "quarantined" : REFUSAL_REASONS[resource] ?? "limitReached";
+      add(reason, `${problem}. ${fix}`, refusal);
     }
     // Version 0.5.0 reports only these.
     if (memoryShortage) add("memoryFull", memoryShortage.message);
@@ -341,6 +347,9 @@ export function explainCounts(
     reason,
     sentence: `The next message of ${queue}/${partition.partition} ${why}`,
   });
+  if (partition.isQuarantined && ready + leased + delayed > 0) {
+    return explain("quarantined", QUARANTINED);
+  }
   const cooldown = partition.cooldowns?.find(({ key }) => key === undefined);
   if (ready > 0 && cooldown !== undefined) {
     const until = at(cooldown.untilMs, partition.nowMs);

@@ -67,8 +67,9 @@ async function checkPartitions(
   });
   const frozen = replies.flatMap(({ partitions }) => partitions).find((one) => one.isQuarantined);
   if (frozen === undefined) return;
+  const { number } = queue.partitions.find(({ id }) => id === frozen.partitionId)!;
   throw new FlowMQError(
-    `Cannot ${what}: partition ${frozen.partitionId} is quarantined. See flowmq cluster status`,
+    `Cannot ${what}: partition ${number} is quarantined. See flowmq cluster status`,
     { code: ErrorCode.shardHalted },
   );
 }

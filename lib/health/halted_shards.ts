@@ -82,7 +82,7 @@ export function quarantineProblems(statuses: readonly NodeStatus[]): string[] {
   return leaders.flatMap(({ id, quarantined = [], pausedCommands = [] }) => {
     const lift = `Once all nodes have a fixed version, run: flowmq quarantine lift --shard ${id}`;
     const frozen = quarantined.map(({ partitionId, queue, isDamaged }) => {
-      const problem = `Partition ${partitionId}${
+      const problem = `The partition with the ID ${partitionId}${
         queue === undefined ? "" : ` of queue "${queue}"`
       }`;
       const save = topicNameOf(queue ?? "") === undefined

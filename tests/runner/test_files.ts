@@ -88,6 +88,7 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/migrate/census_test.ts",
   "cli/migrate/migrate_test.ts",
   "cli/workers/shell_job_test.ts",
+  "server/broker/dispatch/quarantined_requests_test.ts",
   "server/broker/recovery/quarantine_test.ts",
   "server/broker/recovery/damaged_state_test.ts",
   "server/broker/restore/restoration_test.ts",

@@ -25,6 +25,7 @@ import {
   incomingLine,
   keyLine,
   moveLine,
+  quarantineLines,
   queueJson,
   trafficLine,
 } from "../../messages/queue_report.ts";
@@ -104,6 +105,7 @@ export const queueInfo = clusterCommand({
         `queue ${paint.bold(report.name)}${report.paused ? " (paused)" : ""}: ` +
         describeSettings(report.settings),
         ...policyLine(policies),
+        ...quarantineLines(report),
         ...growthLine(report),
         ...moveLine([report]),
         countsLine(report),

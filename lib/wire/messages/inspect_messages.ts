@@ -214,6 +214,8 @@ export interface PartitionInspection {
   readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
   /** Present while publishes to the partition are refused, for any resource. Since 0.6.0. */
   readonly refusal?: Verdict;
+  /** Present while the partition is quarantined after a bug. Since 0.7.0. */
+  readonly isQuarantined?: boolean;
   /** Its data that no reachable node can read, if any. Since 0.5.0. */
   readonly corruptData?: readonly CorruptData[];
   /** Its longest cooldowns, if any. Those of keys need permission to consume or manage. Since 0.6.0. */
@@ -350,6 +352,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   "memoryShortage?": record({ message: text }),
   "diskShortage?": record({ message: text }),
   "refusal?": verdict,
+  "isQuarantined?": boolean,
   "corruptData?": [corruptData],
   "cooldowns?": [record<Cooldown>({ "key?": text, untilMs: uint })],
   "unlistedCooldowns?": uint,

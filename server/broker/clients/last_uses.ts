@@ -40,13 +40,14 @@ export class LastUses {
 
   /**
    * When a partition was last used; `null` if it is in use now, by a consumer, a lease or a long
-   * poll. Consumers count even while their clients are disconnected.
+   * poll. Consumers count even while their clients are disconnected, and so does a quarantine, in
+   * which no client can use it.
    */
   last(partitionId: number): LastUse {
     this.#resetIfNewTerm();
     const stats = this.#shard.machine.stats(partitionId);
     const isInUse = stats === undefined || stats.consumers > 0 || stats.leased > 0 ||
-      this.#waits.areFor(partitionId);
+      this.#waits.areFor(partitionId) || !this.#shard.machine.isActive(partitionId);
     return isInUse ? null : this.#lastUseMs.get(partitionId) ?? this.#termStartMs;
   }
 

@@ -33,6 +33,13 @@ export interface LocalReplicas {
   add(count: number, isInitialMember: boolean): Promise<void>;
 }
 
+/** What a bug has made unavailable, according to this node's replicas. */
+export interface Outages {
+  haltedShards(): number[];
+  /** Whether any of the partitions is frozen, or a paused command names it. */
+  isQuarantined(partitions: readonly { readonly shard: number; readonly id: number }[]): boolean;
+}
+
 export interface ShardHost {
   readonly nodeId: NodeId;
   /** The number of active shards, which can hold partitions. May lag behind shard 0. */
@@ -59,6 +66,8 @@ export interface ShardHost {
   readonly memory: NodeMemory;
   /** The disk space and memory of all nodes. */
   readonly capacity: ClusterCapacity;
+  /** Present in the thread of shard 0. */
+  readonly outages?: Outages | undefined;
 
   // Node operations.
 

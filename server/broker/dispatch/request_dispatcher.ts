@@ -1,12 +1,13 @@
 /**
  * Enforces a request's declaration on the leader of its shard, in this order: the permission, the
- * precheck, and the feature that it needs. Then its handler runs.
+ * quarantine, the precheck, and the feature that it needs. Then its handler runs.
  *
  * @module
  */
 
 import { topicTarget } from "../../../format/topic.ts";
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
+import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { type ClientRequest, featureOf, type Frame } from "../../../lib/wire/mod.ts";
 import { partitionOf } from "../clients/moved_partitions.ts";
 import type { Denial } from "../clients/permissions.ts";
@@ -63,14 +64,14 @@ export class RequestDispatcher {
     if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
   }
 
-  /** Runs a request's precheck and feature check. Returns `undefined` if either rejected it. */
+  /** Runs the checks that follow the permission. Returns `undefined` if one rejected the request. */
   #admit(
     link: ClientLink,
     frame: Frame,
     shard: Shard,
     request: ClientRequest,
   ): ShardCall | undefined {
-    const { permission, precheck, belowLevel } = REQUESTS[request.kind];
+    const { permission, changes, precheck, belowLevel } = REQUESTS[request.kind];
     const call = new ShardCall(
       link,
       frame,
@@ -80,6 +81,10 @@ export class RequestDispatcher {
       permission,
       this.#responses,
     );
+    const frozen = changes?.(request, shard.machine).find((name) =>
+      this.#host.outages?.isQuarantined(shard.machine.catalog?.find(name)?.partitions ?? [])
+    );
+    if (frozen !== undefined) return void call.rejectWithReply(quarantinedQueueReply(frozen));
     if (precheck?.(call, request)) return undefined;
     const feature = featureOf(request.kind);
     if (feature === undefined || hasFeature(shard.machine.level, feature)) return call;

@@ -65,7 +65,7 @@ export async function inspectPartitions(
 
 /** Adds why publishes to a partition are refused, if they are. */
 export function withRefusal(
-  { admission, authorizer }: Shard,
+  { admission, authorizer, machine }: Shard,
   caller: ClientLink,
   found: PartitionInspection,
 ): PartitionInspection {
@@ -78,6 +78,7 @@ export function withRefusal(
   return {
     ...found,
     refusal,
+    ...machine.quarantine.rejectionFor(partitionId) && { isQuarantined: true },
     ...refusal.resource === "memory" && { memoryShortage: shortage },
     ...refusal.resource === "disk" && { diskShortage: shortage },
   };

@@ -305,8 +305,8 @@ class Node implements RunningNode {
       halted: announce,
       outages: {
         haltedShards: (): number[] => requests.report.haltedShards(),
-        isQuarantined: (shard: number, id: number): boolean =>
-          requests.report.isQuarantined(shard, id),
+        isQuarantined: (partitions): boolean =>
+          partitions.some(({ shard, id }) => requests.report.isQuarantined(shard, id)),
       },
       policiesChanged: (policies) => threads?.setPolicies(policies),
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,

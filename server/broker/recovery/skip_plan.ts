@@ -162,6 +162,12 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     new LogReplay(files, path, shard, stopIndex, { ...from && { base: from }, skipsCovered: true });
   const after = replay(undefined, base);
   const later = replayLater(after, before.machine, index);
+  // Below feature level 6, a later `deleteTopic` ignores the quarantine.
+  const lost = quarantined.find((id) => after.machine.identity(id) === undefined);
+  if (lost !== undefined) {
+    const problem = `Cannot quarantine "${nameOf(lost)}", because a later entry would delete it`;
+    throw new RecoveryError(`${problem}. Use --drop-partition ${lost}, which saves its messages`);
+  }
   if (isForced) {
     const whole = replay(after.failure?.entry.index);
     whole.finish();

@@ -12,6 +12,7 @@ import type {
   messageDeclarations,
   RequestOf,
 } from "../../../lib/wire/mod.ts";
+import type { ShardMachine } from "../../queue/mod.ts";
 import type { Permission } from "../clients/permissions.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -54,6 +55,11 @@ export interface Members<Request = ClientRequest> {
   readonly belowLevel: BelowLevel;
   /** For a read of one partition: it is served in a quarantine too, which rejects all others. */
   readonly readsQuarantined?: true;
+  /**
+   * The catalog names of the queues and topics that it would edit, move, replace or delete. It is
+   * rejected if one of them is quarantined, in any shard.
+   */
+  changes?(request: Request, machine: ShardMachine): readonly string[];
   /** A check that precedes the feature check. Returns whether it rejected the request. */
   precheck?(call: ShardCall, request: Request): boolean;
   /** Runs on the shard's leader. */
@@ -72,7 +78,7 @@ type Note<K extends Kind> = K extends keyof WireRows
 type With<K extends Kind, Name extends keyof Members> = Pick<Members<RequestOf<K>>, Name>;
 
 type OnLeader<K extends Kind> =
-  & With<K, "precheck" | "serve" | "readsQuarantined">
+  & With<K, "precheck" | "serve" | "readsQuarantined" | "changes">
   & ([Exclude<Note<K>, "reads">] extends [never] ? unknown : With<K, "belowLevel">);
 
 export type Declaration<K extends Kind> =

@@ -9,6 +9,7 @@ import {
   FEATURES,
   hasFeature,
   levelOfSettings,
+  type QueueInfo,
   type QueueSettings,
   queueSettings,
   queueSettingsProblem,
@@ -33,13 +34,23 @@ export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests,
     belowLevel: "unknown",
     serve: createTemporaryQueue,
   },
-  editQueue: { permission: ["queue", "manage"], isAudited: true, serve: editQueue },
-  moveQueue: { permission: ["queue", "manage"], isAudited: true, serve: moveQueue },
+  editQueue: { permission: ["queue", "manage"], isAudited: true, changes: named, serve: editQueue },
+  moveQueue: { permission: ["queue", "manage"], isAudited: true, changes: named, serve: moveQueue },
   cancelMove: { permission: ["queue", "manage"], isAudited: true, serve: cancelMove },
-  deleteQueue: { permission: ["queue", "manage"], isAudited: true, serve: deleteQueue },
+  deleteQueue: {
+    permission: ["queue", "manage"],
+    isAudited: true,
+    changes: named,
+    serve: deleteQueue,
+  },
   findQueue: { permission: ["queue", ...VERBS], serve: findQueue },
   listQueues: { permission: ["login"], serve: listQueues },
 };
+
+/** The `changes` of a request for one queue. */
+export function named({ name }: { readonly name: string }): readonly string[] {
+  return [name];
+}
 
 function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
   const { autoCreate } = call.host;
@@ -78,6 +89,10 @@ function proposeCreation(
   const { name } = command;
   const chosen = hasFeature(call.shard.machine.level, "policies") ? chosenSettings(request) : [];
   const { catalog } = call.shard.machine;
+  // Clients would retry `queueDeleting` until the lift.
+  if (awaitsLift(call, catalog?.find(name))) {
+    return call.rejectWithReply(quarantinedQueueReply(name));
+  }
   if (request.settings.maxResults && catalog !== undefined && catalog.find(name) === undefined) {
     const supplied = catalog.policies.completed(name, queueSettings({}));
     if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
@@ -91,9 +106,7 @@ function proposeCreation(
 
 /** Responds when all partitions have the new settings. */
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
-  if (rejectInvalidSettings(call, request.settings) || rejectQuarantined(call, request.name)) {
-    return;
-  }
+  if (rejectInvalidSettings(call, request.settings)) return;
   const { name } = request;
   const current = call.shard.machine.catalog?.find(name)?.settings;
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
@@ -109,7 +122,6 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
 
 /** Responds once the catalog records the move. The partitions then move one by one, while in use. */
 function moveQueue(call: ShardCall, request: RequestOf<"moveQueue">): void {
-  if (rejectQuarantined(call, request.name)) return;
   call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
     respondWithQueue(call, request.name, false);
   });
@@ -124,7 +136,6 @@ function cancelMove(call: ShardCall, request: RequestOf<"cancelMove">): void {
 }
 
 function deleteQueue(call: ShardCall, request: RequestOf<"deleteQueue">): void {
-  if (rejectQuarantined(call, request.name)) return;
   call.propose(request, (done) => whenReady(call, request.name, () => call.respondDone(done)));
 }
 
@@ -134,20 +145,24 @@ function findQueue(call: ShardCall, { name, use }: RequestOf<"findQueue">): void
 
 function listQueues(call: ShardCall, { after, withTopics }: RequestOf<"listQueues">): void {
   call.read(() => {
-    const queues = call.shard.machine.catalog?.list() ?? [];
-    const page = queuePage(queues, after, (name) => call.canSee(name), withTopics);
-    call.respond({ kind: "queueList", ...page });
+    const all = call.shard.machine.catalog?.list() ?? [];
+    const { queues, ...page } = queuePage(all, after, (name) => call.canSee(name), withTopics);
+    call.respond({ kind: "queueList", queues: queues.map((q) => asReported(call, q)), ...page });
   });
 }
 
-/** Rejects a change that would stop halfway at a quarantined partition, or bypass a paused command. Returns whether it did. */
-export function rejectQuarantined(call: ShardCall, name: string): boolean {
-  const { partitions = [] } = call.shard.machine.catalog?.find(name) ?? {};
-  const isAffected = partitions.some(({ shard, id }) =>
-    call.host.outages?.isQuarantined(shard, id)
-  );
-  if (isAffected) call.rejectWithReply(quarantinedQueueReply(name));
-  return isAffected;
+/** Whether the deletion of a queue has stopped at a quarantined partition. */
+function awaitsLift({ host }: ShardCall, queue: QueueInfo | undefined): boolean {
+  return queue?.state === "deleting" && host.outages?.isQuarantined(queue.partitions) === true;
+}
+
+/**
+ * The end of a session cannot be refused, but a quarantined partition keeps its messages until the
+ * lift. If that is all of a temporary queue, it is reported as existing, so that it can be exported.
+ */
+function asReported(call: ShardCall, queue: QueueInfo): QueueInfo {
+  const isKept = queue.owner && queue.partitions.length === 1 && awaitsLift(call, queue);
+  return isKept ? { ...queue, state: "ready" } : queue;
 }
 
 /** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */
@@ -179,7 +194,12 @@ function whenReady(call: ShardCall, name: string, next: () => void): void {
   const { catalog } = call.shard.reconcilers;
   // Only shard 0 has the catalog.
   if (catalog === undefined) return next();
-  if (call.shard.machine.catalog!.find(name)?.restoration !== undefined) {
+  const queue = call.shard.machine.catalog!.find(name);
+  if (awaitsLift(call, queue)) {
+    if (asReported(call, queue!).state === "ready") return next();
+    return call.rejectWithReply(quarantinedQueueReply(name));
+  }
+  if (queue?.restoration !== undefined) {
     // A restore may take hours, so the client must retry.
     const message = `Queue ${JSON.stringify(name)} is being restored from a backup`;
     return call.reject("overloaded", message);
@@ -198,11 +218,11 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
   const isOwnerDisconnected = queue.owner !== undefined &&
     call.shard.clients.bindings.link(queue.owner) === undefined;
   const partitions = queue.partitions.map((one) =>
-    call.host.outages?.isQuarantined(one.shard, one.id) ? { ...one, isQuarantined: true } : one
+    call.host.outages?.isQuarantined([one]) ? { ...one, isQuarantined: true } : one
   );
   call.respond({
     kind: "queueReply",
-    queue: { ...reportedQueue(queue), partitions },
+    queue: { ...reportedQueue(asReported(call, queue)), partitions },
     created,
     ...(isOwnerDisconnected && { isOwnerDisconnected }),
   });

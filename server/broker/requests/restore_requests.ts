@@ -31,7 +31,7 @@ import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
 import { rejectCheckpoint } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
-import { rejectQuarantined } from "./queue_requests.ts";
+import { named } from "./queue_requests.ts";
 import {
   featureLevelMessage,
   placementOf,
@@ -47,6 +47,7 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
     permission: ["cluster", "admin"],
     isAudited: true,
     belowLevel: "overloaded",
+    changes: named,
     serve: restoreQueue,
   },
   // Of a restore's steps, the repeated ones are not audited.
@@ -60,18 +61,21 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
     permission: ["cluster", "admin"],
     isAudited: true,
     belowLevel: "overloaded",
+    changes: stagedNames,
     serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
   },
   stageQueue: {
     permission: ["cluster", "admin"],
     isAudited: true,
     belowLevel: "overloaded",
+    changes: named,
     serve: restoreQueue,
   },
   commitRestoration: {
     permission: ["cluster", "admin"],
     isAudited: true,
     belowLevel: "overloaded",
+    changes: stagedNames,
     serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
   },
   abortRestoration: {
@@ -103,6 +107,12 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
     serve: changeUsers,
   },
 };
+
+/** A quarantine may begin after a restore has staged the replacement of its queue. */
+function stagedNames(request: { restoration: string }, { catalog }: ShardMachine): string[] {
+  const staged = catalog?.restorations.get(request.restoration)?.queues ?? [];
+  return Array.from(staged, ({ info }) => info.name);
+}
 
 function renewRestoration(
   call: ShardCall,
@@ -157,7 +167,6 @@ function restoreQueue(
     readonly usedIds?: UsedIds;
   },
 ): void {
-  if (rejectQuarantined(call, request.name)) return;
   const { shard } = call;
   const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
   call.propose({ ...request, ...ids, ...placementOf(call) }, ({ reply }) => {

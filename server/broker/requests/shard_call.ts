@@ -43,18 +43,12 @@ import {
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { KnownCluster } from "../cluster/cluster_identity.ts";
+import type { Outages } from "../cluster/shard_host.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import type { Shard } from "../shard/shard.ts";
-
-/** What a bug has made unavailable, according to this node's replicas. */
-export interface Outages {
-  haltedShards(): number[];
-  /** Whether a partition is frozen, or a paused command names it. */
-  isQuarantined(shard: number, partitionId: number): boolean;
-}
 
 /** The node services that request handlers need. */
 export interface ServingHost {

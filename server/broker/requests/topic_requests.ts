@@ -60,6 +60,7 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
     isAudited: true,
     precheck: rejectOutsideCatalog,
     belowLevel: "unknown",
+    changes: ({ topic }) => [topicTarget(topic)],
     serve: (call, request) => call.propose(request),
   },
   listTopics: {

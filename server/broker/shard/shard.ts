@@ -337,7 +337,7 @@ export class Shard implements RunningShard {
   /** Keeps the retries of a command that would be rejected out of the log. Returns whether it is one. */
   #rejectQuarantined(encoded: Uint8Array, done: OutcomeCallback | undefined): boolean {
     const command = decodeCommand(encoded);
-    const reply = this.#machine.quarantine.rejection(command);
+    const reply = this.#machine.quarantineRejection(command);
     // A rejected tick still advances the time.
     if (reply === undefined || !this.#hasBegunTerm || command.kind === "tick") return false;
     const { term, appliedIndex: index } = this.#raft;

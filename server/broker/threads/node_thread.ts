@@ -49,7 +49,7 @@ import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { PING_INTERVAL_MS } from "../peers/outgoing_stream.ts";
 import { type LocalNodeState, NodeStateAnnouncer } from "../peers/node_state_announcer.ts";
 import type { PeerConnections } from "../peers/peer_network.ts";
-import type { Outages } from "../requests/shard_call.ts";
+import type { Outages } from "../cluster/shard_host.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";

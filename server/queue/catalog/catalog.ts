@@ -73,6 +73,7 @@ interface CatalogShard {
   readonly level: number;
   queueGrown?(name: string): void;
   queueDeleted?(name: string): void;
+  deletionRejection?(queue: QueueInfo): Reply | undefined;
   /** The shards that get no new partitions. */
   readonly avoidedShards?: readonly number[] | undefined;
 }
@@ -575,11 +576,15 @@ export class Catalog {
     return OK;
   }
 
-  /** Rejects the deletion of a protected queue. A restored queue is protected from its commit on. */
+  /**
+   * Rejects the deletion of a protected queue, or one that is quarantined in this shard. A restored
+   * queue is protected from its commit on.
+   */
   #protectionOf(name: string): Reply | undefined {
     const queue = this.#queues.get(name);
     if (queue === undefined || queue.info.state === "deleting" || isStaged(queue)) return undefined;
-    return protectionRejection(name, queue.info.settings);
+    return this.#shard.deletionRejection?.(queue.info) ??
+      protectionRejection(name, queue.info.settings);
   }
 
   /** Starts deleting the temporary queues of a session. */

@@ -130,7 +130,12 @@ import { liftCooldowns, reportProgress, saveCheckpoint, setCooldown } from "./jo
 import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { applyJobBatchCommand, dropFinishedBatches } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
-import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
+import {
+  applyTopicCommand,
+  deleteUnusedTopics,
+  sourceRejection,
+  topicInfo,
+} from "./topic_commands.ts";
 import type { TopicInfo } from "../../../format/topic.ts";
 import { stepCount, stepsSince } from "../structures/work.ts";
 import { releasesBefore, type ReleaseSlice } from "../partition/lease_releases.ts";
@@ -374,8 +379,7 @@ export class ShardMachine {
   }
 
   #quarantined(id: number): Partition | undefined {
-    const { quarantine, departures } = this.#tables;
-    return quarantine.partitions.has(id) ? departures.find(id)!.partition : undefined;
+    return this.#tables.departures.quarantined.get(id)?.partition;
   }
 
   get quarantine(): Pick<
@@ -383,6 +387,11 @@ export class ShardMachine {
     "isEmpty" | "rejection" | "rejectionFor" | "pausedPartitions" | "capture"
   > {
     return this.#tables.quarantine;
+  }
+
+  /** Why the quarantine keeps a command out of the log, if it does. */
+  quarantineRejection(command: Command): Reply | undefined {
+    return this.#tables.quarantine.rejection(command) ?? sourceRejection(this.#tables, command);
   }
 
   /** The identity of a local partition, even if it is closed (frozen for a move). */
@@ -398,9 +407,9 @@ export class ShardMachine {
 
   /** An offset above that of every message that this shard has had, as far as it remembers. */
   get highestOffset(): number {
-    const { catalog, partitions, tombstones, quarantine } = this.#tables;
+    const { catalog, partitions, tombstones, departures } = this.#tables;
     return Math.max(
-      ...quarantine.partitions.keys().map((id) => this.#quarantined(id)!.nextOffset),
+      ...departures.quarantined.values().map(({ partition }) => partition.nextOffset),
       catalog?.floors.highest ?? 0,
       partitions.highestOffset,
       tombstones.highestOffset,
@@ -458,7 +467,7 @@ export class ShardMachine {
 
   /** The same, followed by the quarantined ones. */
   readablePartitions(): PartitionView[] {
-    const frozen = this.#tables.quarantine.partitions.keys().map((id) => this.partition(id)!);
+    const frozen = this.#tables.departures.quarantined.keys().map((id) => this.partition(id)!);
     return [...this.partitions(), ...frozen];
   }
 
@@ -576,9 +585,9 @@ export class ShardMachine {
 
   /** The schedules of a partition, even if it is quarantined. */
   schedulesOf(id: number): ReturnType<ScheduleTable["list"]> {
-    if (this.#quarantined(id) === undefined) return this.#tables.schedules.list(id);
-    const { otherParts } = this.#tables.departures.find(id)!;
-    return otherParts.flatMap((part) => part.kind === "schedules" ? part.schedules : []);
+    return this.#tables.departures.quarantined.get(id)?.otherParts
+      .flatMap((part) => part.kind === "schedules" ? part.schedules : []) ??
+      this.#tables.schedules.list(id);
   }
 
   /** The running redrives, and the most recently ended ones. */
@@ -644,11 +653,8 @@ export class ShardMachine {
 
   /** The partitions that may have pending copies, including the quarantined ones. */
   get #copySources(): Partition[] {
-    const { waitingForOutbox, quarantine } = this.#tables;
-    return [
-      ...waitingForOutbox,
-      ...quarantine.partitions.keys().map((id) => this.#quarantined(id)!),
-    ];
+    const { waitingForOutbox, departures } = this.#tables;
+    return [...waitingForOutbox, ...departures.quarantined.values().map((one) => one.partition)];
   }
 
   /**
@@ -687,8 +693,8 @@ export class ShardMachine {
 
   /** The ids of the partitions with a pending move, starting with those already frozen for it. */
   *moving(): Generator<number> {
-    for (const { partition: { identity: { id } } } of this.#tables.departures.closed) {
-      if (this.#quarantined(id) === undefined) yield id;
+    for (const { partition, quarantine } of this.#tables.departures.closed) {
+      if (quarantine === undefined) yield partition.identity.id;
     }
     for (const { identity } of this.#tables.moving) yield identity.id;
   }
@@ -733,9 +739,8 @@ export class ShardMachine {
    */
   locationOf(partitionId: number): number | "closed" | undefined {
     const { departures } = this.#tables;
-    if (this.#quarantined(partitionId) !== undefined) return undefined;
-    if (departures.find(partitionId) !== undefined) return "closed";
-    return departures.movedTo(partitionId)?.shard;
+    const frozen = departures.find(partitionId);
+    return frozen && !frozen.quarantine ? "closed" : departures.movedTo(partitionId)?.shard;
   }
 
   /** Hashes all replicated state. Replicas at the same index have the same hash. */

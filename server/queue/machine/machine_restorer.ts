@@ -11,6 +11,7 @@ import { invariant } from "../structures/invariant.ts";
 import type { MachineLimits } from "../../../format/limits.ts";
 import {
   type PartitionPart,
+  type QuarantinedPartition,
   type ShardPart,
   SNAPSHOT_VERSION,
   SNAPSHOT_VERSION_0,
@@ -31,6 +32,8 @@ export class TablesRestorer {
   #move: { take(part: SnapshotPart): void } | undefined;
   /** Registers a leaving partition once all its parts are read. */
   #endMove: () => void = () => {};
+  /** 0.6.0 may list a partition that it has deleted. That id is dropped. */
+  #quarantined: readonly QuarantinedPartition[] = [];
   #parts = 0;
   #isComplete = false;
 
@@ -92,6 +95,7 @@ export class TablesRestorer {
     }
     this.#tables = new ShardTables(this.#shard, this.#limits);
     this.#tables.restore(part);
+    this.#quarantined = part.quarantine?.partitions ?? [];
   }
 
   #end(parts: number): void {
@@ -168,7 +172,7 @@ export class TablesRestorer {
     } else {
       const restorer = new DepartureRestorer(part, (own) => tables.restorePartition(own));
       this.#move = restorer;
-      this.#endMove = () => tables.departures.add(restorer.finish());
+      this.#endMove = () => tables.departures.add(restorer.finish(this.#quarantined));
     }
   }
 

@@ -48,7 +48,11 @@ export function closePartition(tables: ShardTables, partitionId: number): Reply 
 }
 
 /** Takes a partition out of the shard's tables, and keeps its state as a departure. */
-export function freeze(tables: ShardTables, partition: Partition): void {
+export function freeze(
+  tables: ShardTables,
+  partition: Partition,
+  quarantine?: Departure["quarantine"],
+): void {
   const { id: partitionId } = partition.identity;
   const otherParts = [...relatedParts(tables, partition)];
   for (const consumer of partition.consumers) {
@@ -64,6 +68,7 @@ export function freeze(tables: ShardTables, partition: Partition): void {
   tables.departures.add({
     partition,
     otherParts,
+    quarantine,
     closedMs,
     calendarAheadMs,
     ...copiesRecords && { copiesRecords },

@@ -276,7 +276,7 @@ export function transferDone(tables: ShardTables, command: CommandOf<"transferDo
 export function purgeIncoming(tables: ShardTables, { queue }: CommandOf<"purgeIncoming">): Reply {
   if (!hasFeature(tables.level, "transitPurges")) return tables.notUpgraded();
   let count = tables.outbox.drop(queue, ({ as }) => as !== "member");
-  for (const { copies } of tables.waitingForOutbox) count += copies?.discard(queue) ?? 0;
+  for (const { copies } of tables.mutableCopySources()) count += copies?.discard(queue) ?? 0;
   tables.sendPending([queue]);
   return { kind: "purged", count };
 }

@@ -32,8 +32,7 @@ export function quarantinePartition(tables: ShardTables, partitionId: number): v
     tables.sessions.get(consumer.sessionId)!.removeConsumer(consumer);
     partition.detach(consumer, undefined, tables.nowMs);
   }
-  freeze(tables, partition);
-  tables.quarantine.partitions.set(partitionId, { partitionId, ...damage });
+  freeze(tables, partition, { partitionId, ...damage });
   tables.dispatch();
 }
 
@@ -43,12 +42,12 @@ export function liftQuarantine(tables: ShardTables, { drop }: CommandOf<"liftQua
   if (!hasFeature(tables.level, "quarantine")) return tables.notUpgraded();
   if (drop === undefined) {
     quarantine.commands = [];
-    for (const { partitionId, isDamaged } of [...quarantine.partitions.values()]) {
+    for (const { partitionId, isDamaged } of quarantine.capture().partitions) {
       if (!isDamaged) reactivate(tables, partitionId, copyOf);
     }
     return OK;
   }
-  const dropped = quarantine.partitions.get(drop);
+  const dropped = tables.departures.quarantined.get(drop)?.quarantine;
   if (dropped === undefined) {
     return refused("invalidArgument", `Partition ${drop} is not quarantined, or already dropped`);
   }
@@ -85,8 +84,8 @@ function reactivate(
   }
   const partition = rebuild(tables, frozen);
   partition.arrive(tables.nowMs, calendarAheadMs - tables.calendarAheadMs);
+  tables.departures.endQuarantine(partitionId);
   tables.departures.remove(partitionId);
-  tables.quarantine.partitions.delete(partitionId);
   tables.activate(partition);
 }
 

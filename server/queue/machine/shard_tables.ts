@@ -36,6 +36,7 @@ import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
 import { partitionNotFound, refused, type Reply } from "../../../format/replies.ts";
+import type { QueueInfo } from "../../../format/queue_info.ts";
 import { Quarantine } from "../tables/quarantine.ts";
 import { RedriveTable } from "../tables/redrive_table.ts";
 import { ScheduleTable } from "../tables/schedule_table.ts";
@@ -104,10 +105,9 @@ export class ShardTables {
     (part) => this.restorePartition(part),
     (partition) => this.memory.changed(partition),
   );
-  /** The partitions that are leaving for other shards, and those that have left. */
+  /** The partitions that are quarantined or leaving for other shards, and those that have left. */
   readonly departures: Departures;
-  /** Its partitions are among the departures. */
-  readonly quarantine: Quarantine = new Quarantine();
+  readonly quarantine: Quarantine;
   /** The partitions that are moving here, by id, in start order. */
   readonly arrivals = new Map<number, Arrival>();
   readonly memory: MemoryLedger = new MemoryLedger(this);
@@ -146,6 +146,7 @@ export class ShardTables {
     this.publishers = new PublisherTable(limits);
     this.tombstones = new Tombstones(limits.tombstones);
     this.departures = new Departures(limits.tombstones);
+    this.quarantine = new Quarantine(this.departures.quarantined);
     this.schedules = new ScheduleTable(limits);
     this.outbox = new Outbox(
       limits.outboxTransfers,
@@ -223,9 +224,27 @@ export class ShardTables {
     }
   }
 
+  /**
+   * The partitions whose fan-out copies follow a purge, deletion or growth of their target. A
+   * quarantined one would otherwise send them after the lift, perhaps to a new queue of that name.
+   */
+  *mutableCopySources(): Generator<Partition> {
+    yield* this.#waitingForOutbox;
+    if (!hasFeature(this.level, "keptQuarantines")) return;
+    for (const { partition, quarantine } of this.departures.quarantined.values()) {
+      if (!quarantine!.isDamaged) yield partition;
+    }
+  }
+
+  /** Called by the catalog before it deletes or replaces a queue or topic. */
+  deletionRejection({ partitions }: QueueInfo): Reply | undefined {
+    if (this.quarantine.isEmpty || !hasFeature(this.level, "keptQuarantines")) return undefined;
+    return partitions.map(({ id }) => this.quarantine.rejectionFor(id)).find(Boolean);
+  }
+
   /** Called by the catalog when a queue has gained partitions. */
   queueGrown(queue: string): void {
-    for (const { copies, nextOffset } of this.#waitingForOutbox) {
+    for (const { copies, nextOffset } of this.mutableCopySources()) {
       if (copies instanceof TopicCopies) copies.targetGrown(queue, nextOffset);
     }
   }
@@ -236,7 +255,7 @@ export class ShardTables {
    */
   queueDeleted(queue: string): void {
     let isDropped = this.outbox.drop(queue, ({ topic }) => topic !== undefined) > 0;
-    for (const { copies } of this.#waitingForOutbox) {
+    for (const { copies } of this.mutableCopySources()) {
       if (copies instanceof TopicCopies && copies.discard(queue) > 0) isDropped = true;
     }
     if (isDropped) this.sendPending([]);
@@ -503,7 +522,7 @@ export class ShardTables {
     this.terms.restore(part.terms ?? []);
     for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
     for (const one of part.throttles ?? []) this.throttles.set(one.partitionId, one);
-    if (part.quarantine !== undefined) this.quarantine.restore(part.quarantine);
+    this.quarantine.commands = part.quarantine?.commands ?? [];
     this.tombstones.restore(part);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);
@@ -513,7 +532,6 @@ export class ShardTables {
 
   /** Finishes restoring a snapshot. */
   finishRestore(checksInvariants: boolean): void {
-    this.quarantine.follow(this.departures);
     for (const partition of this.partitions.busy) {
       this.#watchOrQuiesce(partition);
       this.watchChanges(partition);
@@ -544,9 +562,6 @@ export class ShardTables {
     this.departures.checkInvariants((id) => this.partitions.has(id));
     for (const id of this.arrivals.keys()) {
       invariant(!this.partitions.has(id), "An arriving partition is not active yet");
-    }
-    for (const id of this.quarantine.partitions.keys()) {
-      invariant(this.departures.find(id) !== undefined, "A quarantined partition is frozen");
     }
     for (const id of this.throttles.keys()) {
       invariant(this.partitions.has(id), "Only an active partition is throttled");

@@ -9,11 +9,11 @@
 
 import type { Catalog } from "../catalog/catalog.ts";
 import { taskCommand } from "../catalog/partition_task.ts";
-import type { CommandOf } from "../../../format/commands.ts";
+import type { Command, CommandOf } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { QueueInfo } from "../../../format/queue_info.ts";
 import { OK, refused, type Reply } from "../../../format/replies.ts";
-import { type TopicInfo, topicNameOf } from "../../../format/topic.ts";
+import { type TopicInfo, topicNameOf, topicTarget } from "../../../format/topic.ts";
 import { restoreRejection, topicNotFound } from "../topics/topics.ts";
 import type { ShardMachine } from "./machine.ts";
 import { createPartition, deletePartition } from "./partition_commands.ts";
@@ -62,7 +62,7 @@ function deleteTopic(
 ): Reply {
   const info = catalog.topics.find(topic);
   if (info === undefined) return topicNotFound(topic);
-  const rejection = restoreRejection(info);
+  const rejection = restoreRejection(info) ?? tables.deletionRejection(info);
   if (rejection !== undefined) return rejection;
   const { size } = catalog.topics.subscriptions.ofTopic(topic);
   if (ifUnused && size > 0) {
@@ -84,13 +84,31 @@ function deleteTopic(
   return OK;
 }
 
-/** Deletes the topics that `autoDelete` has marked, unless copies still wait in them. */
+/**
+ * Rejects a command on the leader while replicas must apply it as 0.6.0 does. That version keeps the
+ * copies of a quarantined topic for a purged or deleted target, and `autoDelete` deletes the topic.
+ */
+export function sourceRejection(
+  { catalog, quarantine, level }: ShardTables,
+  command: Command,
+): Reply | undefined {
+  const target = command.kind === "deleteQueue" && command.name ||
+    command.kind === "purgeIncoming" && command.queue ||
+    command.kind === "deleteTopic" && topicTarget(command.topic) ||
+    command.kind === "unsubscribe" && command.subscription.target;
+  if (!target || hasFeature(level, "keptQuarantines")) return undefined;
+  return catalog?.sourcesOf(target).filter((name) => catalog.topics.topicNode(name))
+    .map((name) => quarantine.rejectionFor(catalog.find(name)!.partitions[0]!.id)).find(Boolean);
+}
+
+/** Deletes the topics that `autoDelete` has marked, unless they are quarantined or copies still wait in them. */
 export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void {
   // Deleting a topic may remove the last subscription of another one.
   for (;;) {
     const due = [...catalog.topics.unused].map((name) => catalog.find(name)!)
       // A restored partition may have pending copies before it is active.
-      .filter((info) => info.restoration === undefined && waitingCopies(tables, info) === 0);
+      .filter((info) => info.restoration === undefined && waitingCopies(tables, info) === 0)
+      .filter((info) => tables.deletionRejection(info) === undefined);
     if (due.length === 0) return;
     for (const info of due.sort((a, b) => a.id - b.id)) removeTopic(tables, catalog, info);
   }
@@ -99,6 +117,8 @@ export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void 
 function removeTopic(tables: ShardTables, catalog: Catalog, info: QueueInfo): void {
   const { id } = info.partitions[0]!;
   catalog.deleteTopic(info.name);
+  // 0.6.0 deletes a quarantined topic, and all replicas must agree with it.
+  if (!hasFeature(tables.level, "keptQuarantines")) tables.departures.endQuarantine(id);
   deletePartition(tables, id);
   catalog.completeTask(id, "delete");
 }

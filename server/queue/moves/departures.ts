@@ -1,13 +1,18 @@
 /**
- * Partitions that leave this shard for another one (`docs/internals/design/moving.md`).
+ * Partitions that are frozen: those that leave this shard for another one
+ * (`docs/internals/design/moving.md`), and those in quarantine (`halted-shards.md`).
  *
  * ```text
  *   active ── closePartition ─▶ closed ── leavePartition ─▶ moved
+ *   active ── flowmq log skip ─▶ quarantined ── liftQuarantine ─▶ active
  * ```
  *
  * A closed partition is frozen: commands cannot find it, and its deadlines do not fire. Its state
  * is a list of snapshot parts, which the new shard imports in order. The list is the same on every
  * replica and every read.
+ *
+ * A quarantine is part of its partition's entry, so it cannot outlive the partition. The table
+ * refuses to remove such an entry, except after `endQuarantine`.
  *
  * The new shard of a moved partition is remembered, because clients may still request it here.
  *
@@ -20,19 +25,21 @@ import type {
   MovedPartitions,
   PartitionContent,
   PartitionPart,
+  QuarantinedPartition,
   SnapshotPart,
 } from "../../../format/machine_snapshot.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRestorer, RestoredSessions } from "../partition/partition_restorer.ts";
 
-/** A closed partition. */
+/** A partition that is closed for a move, or quarantined. */
 export interface Departure extends DeparturePart {
   readonly partition: Partition;
   /**
    * Its state in other tables: sessions, producer windows, schedules, redrives and transfer marks.
    */
   readonly otherParts: readonly SnapshotPart[];
+  readonly quarantine?: QuarantinedPartition | undefined;
 }
 
 /** Where a partition has moved. */
@@ -46,9 +53,10 @@ interface Moved {
 export class Departures {
   readonly #movedMax: number;
   readonly #closed = new Map<number, Departure>();
+  /** An index of the entries with a quarantine, because every command checks for one. */
+  readonly #quarantined = new Map<number, Departure>();
   /** In departure order. */
   readonly #moved = new Map<number, Moved>();
-  onRemoved: ((id: number) => void) | undefined;
 
   /** `movedMax` limits how many moved partitions are remembered. */
   constructor(movedMax: number) {
@@ -63,6 +71,10 @@ export class Departures {
   /** The closed partitions, in the order in which they were closed. */
   get closed(): IterableIterator<Departure> {
     return this.#closed.values();
+  }
+
+  get quarantined(): ReadonlyMap<number, Departure> {
+    return this.#quarantined;
   }
 
   find(id: number): Departure | undefined {
@@ -80,12 +92,15 @@ export class Departures {
   }
 
   add(departure: Departure): void {
-    this.#closed.set(departure.partition.identity.id, departure);
+    const { id } = departure.partition.identity;
+    this.remove(id);
+    this.#closed.set(id, departure);
+    if (departure.quarantine !== undefined) this.#quarantined.set(id, departure);
   }
 
   /** Records that a closed partition has moved. */
   leave({ partition: { identity: { id, revision } } }: Departure, shard: number): void {
-    this.#closed.delete(id);
+    this.remove(id);
     this.#record(id, { shard, revision });
   }
 
@@ -99,14 +114,18 @@ export class Departures {
 
   /** Removes a partition that was deleted or has returned. */
   remove(id: number): void {
+    invariant(!this.#quarantined.has(id), "A quarantined partition is not deleted or replaced");
     this.#closed.delete(id);
     this.#moved.delete(id);
-    this.onRemoved?.(id);
+  }
+
+  /** Allows the removal of a quarantined partition, which must follow in the same command. */
+  endQuarantine(id: number): void {
+    this.#quarantined.delete(id);
   }
 
   /**
-   * Captures the moved partitions, then each closed one, as snapshot parts. Closed partitions are
-   * immutable.
+   * Captures the moved partitions, then each closed one, as snapshot parts.
    */
   capture(): Iterable<SnapshotPart>[] {
     const moved: SnapshotPart = {
@@ -115,7 +134,8 @@ export class Departures {
       shard: Uint32Array.from(this.#moved.values(), ({ shard }) => shard),
       revision: Float64Array.from(this.#moved.values(), ({ revision }) => revision),
     };
-    return [this.#moved.size === 0 ? [] : [moved], ...this.#closed.values().map(savedParts)];
+    const closed = this.#closed.values().map((one) => savedParts(one));
+    return [this.#moved.size === 0 ? [] : [moved], ...closed];
   }
 
   restoreMoved({ partitionId, shard, revision }: MovedPartitions): void {
@@ -160,10 +180,10 @@ export function* partsToMove(departure: Departure, omitsCopied: boolean): Genera
 
 function* partsOf(
   { otherParts, partition, closedMs }: Departure,
-  omitsCopied = false,
+  omitsCopied: boolean,
+  state = partition.capture(closedMs),
 ): Generator<SnapshotPart> {
   yield* otherParts;
-  const state = partition.capture(closedMs);
   yield* partsOfPartition(
     omitsCopied ? { ...state, features: partition.features.capture(true) } : state,
   );
@@ -173,9 +193,13 @@ function headOf({ closedMs, calendarAheadMs, copiesRecords }: DeparturePart): De
   return { closedMs, calendarAheadMs, ...copiesRecords && { copiesRecords } };
 }
 
-function* savedParts(departure: Departure): Generator<SnapshotPart> {
+/** `state` is captured by the call, because a quarantined partition may lose copies before it is read. */
+function* savedParts(
+  departure: Departure,
+  state = departure.partition.capture(departure.closedMs),
+): Generator<SnapshotPart> {
   yield { kind: "departure", ...headOf(departure) };
-  for (const part of partsOf(departure)) yield { kind: "carried", part };
+  for (const part of partsOf(departure, false, state)) yield { kind: "carried", part };
 }
 
 /**
@@ -207,9 +231,12 @@ export class DepartureRestorer {
     else this.#restorer.take(part as PartitionContent);
   }
 
-  finish(): Departure {
+  /** @param quarantined The list in the snapshot's header. */
+  finish(quarantined: readonly QuarantinedPartition[]): Departure {
     invariant(this.#partition !== undefined, "A departure has a partition");
     this.#partition.features.notify("release");
-    return { partition: this.#partition, otherParts: this.#otherParts, ...headOf(this.#head) };
+    const partition = this.#partition;
+    const quarantine = quarantined.find(({ partitionId }) => partitionId === partition.identity.id);
+    return { partition, otherParts: this.#otherParts, quarantine, ...headOf(this.#head) };
   }
 }

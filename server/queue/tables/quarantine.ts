@@ -13,6 +13,8 @@ import type {
   QuarantinedPartition,
   QuarantineSnapshot,
 } from "../../../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
+import { topicNameOf } from "../../../format/topic.ts";
 import { refused, type Reply } from "../../../format/replies.ts";
 
 /** The first of these that a command has narrows its pause. Without one, its whole kind is paused. */
@@ -20,14 +22,22 @@ const SUBJECT_FIELDS = ["partitionId", "sessionId", "name", "queue", "topic", "c
 
 const ADVICE = "because of a bug in FlowMQ. For instructions, run: flowmq cluster status";
 
-type FrozenPartitions = { has(id: number): boolean; onRemoved: ((id: number) => void) | undefined };
+/** A view of `Departures.quarantined`, which has the partitions. */
+type Frozen = ReadonlyMap<number, {
+  readonly partition: { readonly identity: PartitionIdentity };
+  readonly quarantine?: QuarantinedPartition | undefined;
+}>;
 
 export class Quarantine {
-  readonly partitions: Map<number, QuarantinedPartition> = new Map();
+  readonly #frozen: Frozen;
   commands: readonly PausedCommand[] = [];
 
+  constructor(frozen: Frozen) {
+    this.#frozen = frozen;
+  }
+
   get isEmpty(): boolean {
-    return this.partitions.size === 0 && this.commands.length === 0;
+    return this.#frozen.size === 0 && this.commands.length === 0;
   }
 
   /**
@@ -55,7 +65,10 @@ export class Quarantine {
 
   /** The response to any change of a partition, if it is quarantined. */
   rejectionFor(partitionId: number): Reply | undefined {
-    return this.partitions.has(partitionId) ? quarantinedReply(partitionId) : undefined;
+    const identity = this.#frozen.get(partitionId)?.partition.identity;
+    if (identity === undefined) return undefined;
+    const partition = `Partition ${identity.number} of ${nameOf(identity.queueName)}`;
+    return refused("shardHalted", `${partition} is quarantined ${ADVICE}`);
   }
 
   /**
@@ -71,32 +84,20 @@ export class Quarantine {
   }
 
   capture(): QuarantineSnapshot {
-    return { partitions: [...this.partitions.values()], commands: this.commands };
-  }
-
-  restore({ partitions, commands }: QuarantineSnapshot): void {
-    for (const one of partitions) this.partitions.set(one.partitionId, one);
-    this.commands = commands;
-  }
-
-  /**
-   * Ends a partition's quarantine when the frozen partition is gone. Version 0.6.0 deleted
-   * quarantined topics, which its snapshots still list, and its logs repeat the deletion.
-   */
-  follow(frozen: FrozenPartitions): void {
-    for (const id of this.partitions.keys()) if (!frozen.has(id)) this.partitions.delete(id);
-    frozen.onRemoved = (id) => this.partitions.delete(id);
+    const partitions = Array.from(this.#frozen.values(), ({ quarantine }) => quarantine!);
+    return { partitions, commands: this.commands };
   }
 }
 
-/** The response to a change of a queue that the quarantine affects. */
+/** The response to a change of a queue or topic that the quarantine affects. */
 export function quarantinedQueueReply(name: string): Reply {
-  const problem = `Queue ${JSON.stringify(name)} is quarantined, or has a paused command,`;
+  const problem = `The ${nameOf(name)} is quarantined, or has a paused command,`;
   return refused("shardHalted", `${problem} ${ADVICE}`);
 }
 
-function quarantinedReply(partitionId: number): Reply {
-  return refused("shardHalted", `Partition ${partitionId} is quarantined ${ADVICE}`);
+function nameOf(name: string): string {
+  const topic = topicNameOf(name);
+  return `${topic === undefined ? "queue" : "topic"} ${JSON.stringify(topic ?? name)}`;
 }
 
 function subjectOf(command: object): string | number | undefined {

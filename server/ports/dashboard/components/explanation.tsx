@@ -32,6 +32,7 @@ const SUGGESTED_FIXES: {
   queueRate: changeSettings,
   queueConcurrency: changeSettings,
   corrupt: seeNodes,
+  quarantined: seeNodes,
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,
