@@ -163,7 +163,9 @@ export class JobChecker {
     const { message, message: { checkpoints = [] } } = this.#model.find(job)!;
     const what = `delivery ${job.deliveryCount} of ${formatMessageId(job)}`;
     const isCurrent = message.state === "leased" && message.deliveryCount === job.deliveryCount;
-    if (isCurrent && job.failures !== job.deliveryCount - 1 - message.unfailed) {
+    // A delivery that was sent before a refund still includes the refunded lease.
+    const unfailed = job.deliveryCount - 1 - job.failures;
+    if (isCurrent && unfailed !== message.unfailed && unfailed !== message.unfailedAtDelivery) {
       throw this.#world.violated("a delivery knows its failures", `${what} has ${job.failures}`);
     }
     const last = checkpoints.findLastIndex((one) => one.deliveryCount < job.deliveryCount);

@@ -91,6 +91,8 @@ export interface ModelMessage
   }[];
   /** Number of deliveries that ended without a failure. */
   unfailed: number;
+  /** The value of `unfailed` when the last lease began. A refund can raise it during the lease. */
+  unfailedAtDelivery?: number;
   /** The delivery count of the last lease that a consumer lost, until it is refunded. */
   lostLease?: number | undefined;
   /** A poison candidate may have crashed its consumers, and must be delivered alone. */

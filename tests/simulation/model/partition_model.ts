@@ -481,6 +481,7 @@ export class ModelPartition {
   deliver(message: ModelMessage, consumer: ModelConsumer, isReserved = false): void {
     this.#become(message, "leased");
     message.deliveryCount++;
+    message.unfailedAtDelivery = message.unfailed;
     message.deliveredIndex = this.#host.index;
     const deadlineMs = this.#host.nowMs + this.leaseMsOf(consumer);
     message.lease = { consumer, deadlineMs, isReserved };
