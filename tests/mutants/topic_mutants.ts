@@ -67,8 +67,8 @@ export const TOPIC_MUTANTS: readonly Mutant[] = [
     breaks: "each message of a batch is routed by its own headers",
     edits: [{
       file: "server/queue/routing/topic_graph.ts",
-      find: 'const key = readsHeaders ? position : message.routingKey ?? "";',
-      replace: 'const key = message.routingKey ?? "";',
+      find: "const key = readsHeaders || message.extraRoutingKeys ? position",
+      replace: "const key = message.extraRoutingKeys ? position",
     }],
     foundBy: { file: "server/queue/machine/model_test.ts", name: "with topics" },
     why: "its subscriptions have no header filters",
