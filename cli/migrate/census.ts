@@ -52,7 +52,7 @@ export async function takeCensus(
   const remainders = new Map<MovedQueue, Remainder>();
   const respondsSinceMs = new Map<MovedQueue, number>();
   const endMs = clock.monotonic() + (listing ? TOTAL_LAG_MS + RETRY_MS : 0);
-  for (let open = queues;; await sleep(RETRY_MS, undefined, clock)) {
+  for (let open = queues;;) {
     const roundMs = clock.monotonic();
     await forEachConcurrently(CONCURRENCY, open, async (queue) => {
       const sinceMs = respondsSinceMs.get(queue) ?? Infinity;
@@ -65,11 +65,16 @@ export async function takeCensus(
         respondsSinceMs.delete(queue);
       }
     });
+    const hasSeenAll = open.length === queues.length;
     open = open.filter((queue) => {
       const remainder = remainders.get(queue)!;
       return remainder.kind === "unknown" && remainder.isTransient;
     });
-    if (open.length === 0 || roundMs > endMs + (signal.aborted ? 0 : timeoutMs)) return remainders;
+    const isLate = roundMs > endMs + (signal.aborted ? 0 : timeoutMs);
+    if (hasSeenAll && (open.length === 0 || isLate)) return remainders;
+    // An earlier proof is stale by now, so the last round examines every queue.
+    if (open.length === 0 || isLate) open = queues;
+    else await sleep(RETRY_MS, undefined, clock);
   }
 }
 

@@ -273,3 +273,23 @@ Deno.test("the management API of another cluster is rejected", async () => {
   await check(own);
   await assertRejects(() => check(other), BrokerError, "is not the management API of RabbitMQ");
 });
+
+Deno.test("a classic queue is counted again after the wait for a quorum queue", async () => {
+  const clock = new ManualClock();
+  const rabbit = new Rabbit(clock);
+  const [classic, quorum] = ["classic", "quorum"].map((label) => ({
+    vhost: "/",
+    name: "q",
+    label,
+  }));
+  const listing = {
+    of: ({ label }: MovedQueue) => Promise.resolve({ type: label, messages: 0 }),
+  } as unknown as QueueListing;
+  clock.setTimeout(() => rabbit.ready++, 4_000);
+  const work = async () => {
+    await using source = await rabbit.broker();
+    const { signal } = new AbortController();
+    return await takeCensus([classic!, quorum!], { source, clock, listing, signal, timeoutMs: 0 });
+  };
+  assertEquals((await finish(clock, work())).get(classic!)!.kind, "left");
+});

@@ -107,21 +107,23 @@ export async function runMigration(
   const moves = checked.filter(({ moves }) => moves)
     .map(({ queue, messages }) => new QueueMove(queue, options, messages));
   await move(moves, flags, terminal);
+  const remainders = await takeCensus(moves.map(({ queue }) => queue), options);
   // Applications may have created queues meanwhile. Ctrl-C ends `--follow`, but not this check.
   let unlisted: Remainder | undefined;
   try {
     const again = { ...terminal, interrupted: abandoned.signal };
     const current = await currentInventory(inventory, source, vhost, flags, again);
     const known = new Set(checked.map(({ queue }) => queue.label));
-    for (const queue of selectQueues(current, selection)) {
-      if (known.has(queue.label) || queue.isTemporary) continue;
+    const added = selectQueues(current, selection)
+      .filter(({ label, isTemporary }) => !known.has(label) && !isTemporary);
+    for (const [queue, remainder] of await takeCensus(added, options)) {
+      remainders.set(queue, remainder);
       moves.push(new QueueMove(queue, options, 0));
       await moves.at(-1)!.stop();
     }
   } catch (error) {
     unlisted = unknown(`the queues cannot be listed again: ${messageOf(error)}`, false);
   }
-  const remainders = await takeCensus(moves.map(({ queue }) => queue), options);
   for (const one of moves) {
     const remainder = remainders.get(one.queue)!;
     one.apply({ kind: "counted", remainder: remainder.kind === "empty" && unlisted || remainder });
