@@ -250,3 +250,30 @@ Deno.test("cluster recover lists the messages in transit to a queue that it drop
     const text = [stdout, ...stderr].join(" ").replaceAll(/\s+/g, " ");
     assertStringIncludes(text, 'undeliverable: "next": 1 message');
   }));
+
+Deno.test("a dump has the messages of a partition that is closed for a move", () =>
+  withDirectory(async (directory) => {
+    await using cluster = await start(directory, 2);
+    await using client = await cluster.connect();
+    await publishMany(client, "jobs", 5);
+    await client.queue("jobs").move({ shards: [1] });
+    // Shard 0 halts after the source has closed the partition, and before it has left.
+    let isHalted = false;
+    using _bug = plantCommandBug(({ kind }) => {
+      isHalted ||= kind === "partitionMoved";
+      return kind === "partitionMoved";
+    });
+    const moving = client.queue("jobs").move({ shards: [0], timeoutMs: 1_000 }).catch(() => {});
+    await until("shard 0 has halted", () => isHalted);
+    await moving;
+    const lines = (await dumpOf(directory)).filter(({ file }) => file.includes("shard-1"));
+    assertEquals(lines.map(({ state }) => state), Array(5).fill("ready"));
+  }));
+
+Deno.test("queue rm reports the messages in transit to the queue", () =>
+  withNode(async (call, _, cluster) => {
+    await using client = await cluster.connect();
+    await fillTopic(client);
+    const { stderr } = await call(["queue", "rm", "subscriber"]);
+    assertStringIncludes(stderr.join("\n"), "it also had 1,200 messages in transit");
+  }));

@@ -316,7 +316,7 @@ function* messagesOf(
   catalog: RolledBackCatalog | undefined,
 ): Generator<LoggedMessage, void> {
   const { command, entry: { data } } = replayed;
-  const queue = end.partition(partitionId);
+  const queue = end.partition(partitionId) ?? end.departure(partitionId)?.partition;
   const isLost = queue && catalog && isOrphan(catalog, end.shard, queue.identity);
   const stored = (offset: number): MessageOutcome => {
     if (queue === undefined) return "gone";

@@ -27,14 +27,18 @@ async function effectsOf(
   name: string,
 ): Promise<{ readonly messages: number | undefined; readonly notes: string[] }> {
   const queue = client.queue(name);
-  const [info, subscriptions, topics] = await Promise.all([
+  const [info, incoming, subscriptions, topics] = await Promise.all([
     queue.info(lookup).catch(() => undefined),
+    queue.incoming({ ...lookup, limit: 0 }).catch(() => undefined),
     queue.subscriptions(lookup).catch(() => []),
     client.topics.list(lookup).catch(() => []),
   ]);
   const subscribed = [...new Set(subscriptions.map(({ topic }) => topic))];
   const fallingBack = topics.filter(({ fallback }) => fallback === name).map(({ name }) => name);
   const notes: string[] = [];
+  if (incoming?.count) {
+    notes.push(`it also had ${formatMany(incoming.count, "message")} in transit`);
+  }
   if (subscribed.length > 0) {
     const count = formatMany(subscriptions.length, "subscription");
     notes.push(`also removed its ${count} to ${topicList(subscribed)}`);

@@ -465,10 +465,10 @@ export class ShardMachine {
     return this.#tables.partitions.all().map((partition) => partition.view());
   }
 
-  /** The same, followed by the quarantined ones. */
+  /** The same, followed by those that are quarantined or closed for a move. */
   readablePartitions(): PartitionView[] {
-    const frozen = this.#tables.departures.quarantined.keys().map((id) => this.partition(id)!);
-    return [...this.partitions(), ...frozen];
+    const frozen = this.#tables.departures.closed;
+    return [...this.partitions(), ...Array.from(frozen, ({ partition }) => partition.view())];
   }
 
   /** Counts live messages and consumers. The cost is linear in the partitions that have any. */
