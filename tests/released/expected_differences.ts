@@ -24,6 +24,11 @@ export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [{
   test: "a consumer gets a lower prefetch if its leases would not fit",
   error: /5000[^]*1024/,
   reason: "The prefetch is now halved until it fits, and 0.6.0 lowered it to the minimum at once",
+}, {
+  file: "tests/cluster/rabbitmq_api_test.ts",
+  test: "the queue route counts ready and leased messages of all partitions",
+  error: /queues\/sho\?page=1/,
+  reason: "A page of a virtual host without queues is 200 again, as in 0.5.0",
 }];
 
 /** The line that a test process prints when a difference occurs. */
