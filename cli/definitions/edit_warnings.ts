@@ -6,6 +6,7 @@
  */
 
 import type { QueueReport } from "../../mod.ts";
+import { DEFAULT_LIMITS } from "../../format/limits.ts";
 import type { QueueSettings } from "../../format/settings.ts";
 import type { TopicSettings } from "../../format/topic.ts";
 import { type LimitName, magnitude, READY_LIMITS } from "../../format/rules/policy_rules.ts";
@@ -14,42 +15,66 @@ import { changesDestination } from "../../format/rules/dead_letter_route.ts";
 /** An upper bound of the messages that an edit deletes, of those in a queue or in transit to it. */
 export type LossCounter = (report: QueueReport, inTransit: number) => number;
 
+/** `receivers` store the queue's dead letters. It is absent if a dead letter may reach no queue. */
+export type RoutedSettings = QueueSettings & { readonly receivers?: QueueSettings[] | undefined };
+
+const SIZE_LIMITS: readonly LimitName[] = READY_LIMITS.flat();
+const RETENTION_LIMITS = ["ttlMs", "removeUnusedMs", ...SIZE_LIMITS] as const;
+
 /**
- * Every edit that can delete stored messages has a warning, so the others need no counts.
+ * The lowest value of a limit at which a queue's dead letters are deleted. A receiver's limit counts
+ * even if the receiver dead-letters in turn, so that chains and cycles need not be followed.
+ */
+function retention({ receivers }: RoutedSettings, name: LimitName): number {
+  const isSize = SIZE_LIMITS.includes(name);
+  const deleting = receivers?.filter(({ overflow }) => !isSize || overflow === "dropOldest");
+  return Math.min(...deleting?.map((one) => magnitude(name, one[name])) ?? [0]);
+}
+
+/**
+ * A message leaves a queue unconsumed by four exits: overflow, expiry, a failed last attempt, and
+ * the queue's removal. An exit puts its messages at risk if it is tighter than before and deletes
+ * them, or if their dead letters are deleted sooner than before.
  *
- * The cluster does not report each message's age and attempts. An edit that shortens the life of
- * stored messages therefore counts all of them.
- *
- * @param keepsDeadLetters Whether the queue's dead letters are known to be stored after the edit.
+ * The cluster does not report each message's age, TTL and attempts, so an exit counts every message
+ * that could take it. `countLoss` is absent if the edit needs no counts.
  */
 export function editEffects(
-  before: QueueSettings,
-  after: QueueSettings,
-  keepsDeadLetters: boolean,
-): { warnings: string[]; countLoss: LossCounter } {
+  before: RoutedSettings,
+  after: RoutedSettings,
+): { warnings: string[]; countLoss?: LossCounter } {
   const isLowered = (name: LimitName): boolean =>
     magnitude(name, after[name]) < magnitude(name, before[name]);
   const isEnabled = (name: keyof QueueSettings): boolean => !before[name] && !!after[name];
+  const keeps = RETENTION_LIMITS.every((name) => retention(after, name) === Infinity);
   const stopsKeeping = isEnabled("discardDeadLetters") || isEnabled("forDeadLetters");
-  const isRerouted = !keepsDeadLetters && !stopsKeeping && (changesDestination(before, after) ||
+  const isRerouted = !keeps && !stopsKeeping && (changesDestination(before, after) ||
     after.deadLetterRoutingKey !== before.deadLetterRoutingKey);
-  const losesDeadLetters = stopsKeeping || isRerouted;
-  const dropsExpired = after.retroactiveTtl && isLowered("ttlMs")
-    ? !(after.deadLetterExpired && keepsDeadLetters)
-    : before.ttlMs > 0 && before.deadLetterExpired &&
-      (!after.deadLetterExpired || losesDeadLetters);
-  const dropsFailed = !keepsDeadLetters && isLowered("maxDeliveries");
-  const releasesDelayed = after.retroactiveDelay && isLowered("delayMs");
+  const losesDeadLetters = stopsKeeping || isRerouted ||
+    RETENTION_LIMITS.some((name) => retention(after, name) < retention(before, name));
+  const keepsLess = (exit: "deadLetterExpired" | "deadLetterOverflow"): boolean =>
+    before[exit] && (!after[exit] || losesDeadLetters);
+  const dropsExpired = isLowered("ttlMs") && !(after.deadLetterExpired && keeps);
+  const dropsFailed = !keeps && isLowered("maxDeliveries");
   const dropsOldest = after.overflow === "dropOldest" &&
-    (before.overflow !== "dropOldest" || READY_LIMITS.flat().some(isLowered) || releasesDelayed);
+    (before.overflow !== "dropOldest" || SIZE_LIMITS.some(isLowered) ||
+      after.retroactiveDelay && isLowered("delayMs") || keepsLess("deadLetterOverflow"));
+  // A full receiver leaves its dead letters in the outbox, which then has no capacity for overflow.
+  const keepsOverflow = after.deadLetterOverflow && keeps &&
+    after.receivers!.every((one) => SIZE_LIMITS.every((n) => magnitude(n, one[n]) === Infinity));
+  const losesAll = dropsExpired && after.retroactiveTtl || keepsLess("deadLetterExpired") ||
+    dropsFailed || isEnabled("autoDelete");
   const countLoss: LossCounter = (report, inTransit) => {
     const { ready, leased, delayed, consumers } = report;
     const all = ready + leased + delayed + inTransit;
-    const expiresUnused = isLowered("removeUnusedMs") && consumers + leased === 0;
-    if (dropsExpired || dropsFailed || expiresUnused || isEnabled("autoDelete")) return all;
-    const excess = dropsOldest ? excessOf(report, after, inTransit, releasesDelayed) : 0;
-    // Dead letters that wait in the queue count as delayed, and take a new route at once.
-    return Math.min(all, excess + (losesDeadLetters ? delayed : 0));
+    if (losesAll || isLowered("removeUnusedMs") && consumers + leased === 0) return all;
+    const excess = dropsOldest ? excessOf(report, after, inTransit) : 0;
+    // Overflow cannot wait for the outbox, half of which is left to other dead letters.
+    const dropped = keepsOverflow && excess <= DEFAULT_LIMITS.outboxDeadLetters / 2 ? 0 : excess;
+    // A lease may be a last attempt, and dead letters that wait in the queue count as delayed.
+    const failed = losesDeadLetters ? leased + delayed : 0;
+    // A message in transit gets the TTL that the queue has when it arrives.
+    return Math.min(all, dropped + failed + (dropsExpired ? inTransit : 0));
   };
   const warnings = applicable({
     "messages expire sooner": isLowered("ttlMs"),
@@ -62,7 +87,7 @@ export function editEffects(
       isEnabled("autoDelete"),
     "rejected messages are dropped, not dead-lettered": stopsKeeping,
     "messages are dropped after fewer attempts": dropsFailed,
-    "dead letters are dropped if their new route has no queue or capacity for them": isRerouted,
+    "dead letters can be dropped or expire on their new route": isRerouted,
     "a key's messages can be processed out of order": before.order === "key" &&
       after.order !== "key",
     "older message history is deleted": isLowered("historyMs"),
@@ -72,18 +97,17 @@ export function editEffects(
       !after.deletionProtection,
     "the number of partitions cannot be reduced again": after.partitions > before.partitions,
   });
-  return { warnings, countLoss };
+  return { warnings, ...(warnings.length > 0 || losesDeadLetters) && { countLoss } };
 }
 
 /**
- * The messages above each partition's share of the size limits, as in `PartitionLimits`. They count
- * even with `deadLetterOverflow`, which drops those for which the outbox has no capacity.
+ * The messages above each partition's share of the size limits, as in `PartitionLimits`. Leased and
+ * delayed messages count toward the limits on ready messages too, because they can become ready.
  */
 function excessOf(
   { partitions, growingFrom = partitions.length }: QueueReport,
   settings: QueueSettings,
   inTransit: number,
-  releasesDelayed: boolean,
 ): number {
   // The old partitions of a growing queue keep their capacity until their messages are gone.
   const share = (name: LimitName): number => {
@@ -96,12 +120,9 @@ function excessOf(
     // A partition that had no byte limit also assumes the average size.
     const average = Math.ceil(totals.bytesPublished / totals.published) || 1;
     const each = bytesHeld ? bytesHeld / held : average;
-    const droppable = ready + arriving + (releasesDelayed ? delayed : 0);
-    const excess = Math.max(
-      held + arriving - Math.min(share("maxMessages"), Math.max(1, share("maxBytes") / each)),
-      droppable - Math.min(share("maxReady"), share("maxReadyBytes") / each),
-    );
-    return sum + Math.min(droppable, Math.max(0, Math.ceil(excess)));
+    const byCount = Math.min(share("maxMessages"), share("maxReady"));
+    const byBytes = Math.min(Math.max(1, share("maxBytes") / each), share("maxReadyBytes") / each);
+    return sum + Math.max(0, Math.ceil(held + arriving - Math.min(byCount, byBytes)));
   }, 0);
 }
 

@@ -1,11 +1,16 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { QueueReport } from "../../mod.ts";
+import type { Client, QueueReport } from "../../mod.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { deadLetteringShard } from "../../server/queue/_model/test_shard.ts";
 import { Partition } from "../../server/queue/partition/partition.ts";
+import type { ClusterState } from "./cluster_state.ts";
 import { editEffects } from "./edit_warnings.ts";
+import { withLosses } from "./execute.ts";
+import type { Definitions } from "./model.ts";
+import { makePlan } from "./plan.ts";
+import type { Plan, Planner } from "./planner.ts";
 
 type Settings = Partial<QueueSettings>;
 
@@ -37,10 +42,10 @@ const EFFECTS: { readonly [N in keyof QueueSettings]: "keeps" | Deleting<QueueSe
   deadLetterRoutingKey: [{ deadLetterTopic: "events" }, "unbound"],
   removeUnusedMs: [{}, 1_000],
   autoDelete: [{}, true],
-  // These act on stored messages only together with a change of the TTL, the delay or a limit.
+  deadLetterOverflow: [{ ...DROPS, maxReady: 10, deadLetterOverflow: true }, false],
+  // These act on stored messages only together with a change of the TTL or the delay.
   retroactiveTtl: "keeps",
   retroactiveDelay: "keeps",
-  deadLetterOverflow: "keeps",
   // Old partitions keep their capacity until they are drained.
   partitions: "keeps",
   // These delete records of finished messages.
@@ -98,8 +103,9 @@ function predicted(partition: Partition, change: Settings, keeps = false, inTran
   const { settings } = partition.identity;
   const stats = partition.stats();
   const report = { ...stats, partitions: [stats] } as unknown as QueueReport;
-  const { warnings, countLoss } = editEffects(settings, { ...settings, ...change }, keeps);
-  return warnings.length === 0 ? 0 : countLoss(report, inTransit);
+  const routed = (one: QueueSettings) => ({ ...one, ...keeps && { receivers: [queueSettings()] } });
+  const { countLoss } = editEffects(routed(settings), routed({ ...settings, ...change }));
+  return countLoss?.(report, inTransit) ?? 0;
 }
 
 /** Edits the partition, and returns the number of messages that this deleted. */
@@ -108,7 +114,8 @@ function deleted(partition: Partition, change: Settings): number {
   const before = held();
   const settings = { ...partition.identity.settings, ...change };
   partition.update({ settings, paused: false, revision: 1 }, 10);
-  partition.advanceTime(10, Infinity);
+  // The delayed messages become ready meanwhile.
+  partition.advanceTime(2_000, Infinity);
   partition.dropUndelivered();
   return before - held();
 }
@@ -135,7 +142,7 @@ Deno.test("the other settings delete nothing from a queue at its limit", () => {
   }
 });
 
-Deno.test("the count for a size limit is what a partition drops", () => {
+Deno.test("the count for a size limit covers what a partition drops", () => {
   const limits = fc.record({
     overflow: fc.constantFrom("reject", "dropOldest"),
     maxMessages: fc.nat(40),
@@ -146,7 +153,9 @@ Deno.test("the count for a size limit is what a partition drops", () => {
   fc.assert(
     fc.property(limits, limits, fc.nat(30), fc.nat(5), (before, change, ready, delayed) => {
       const partition = filled({ ...before, overflow: "reject" }, ready, delayed);
-      assertEquals(predicted(partition, change), deleted(partition, change));
+      const [count, actual] = [predicted(partition, change), deleted(partition, change)];
+      // Delayed messages above `maxMessages` or `maxBytes` can stay until the next publish.
+      assert(count >= actual && count <= actual + delayed, `${count} for ${actual}`);
     }),
     { numRuns: 1_000 },
   );
@@ -161,4 +170,129 @@ Deno.test("messages that become dead letters, or keep their TTL, are not at risk
   assertEquals(predicted(kept, { ttlMs: 1, maxDeliveries: 1 }, true), 0);
   assertEquals(predicted(kept, { ttlMs: 1 }, false), 15);
   assertEquals(predicted(filled({}, 10, 5), { ttlMs: 1 }), 0);
+});
+
+const EMPTY: ClusterState = {
+  isAdmin: true,
+  shardCount: 1,
+  nowMs: 0,
+  isLocked: false,
+  policies: [],
+  entries: new Map(),
+  subscriptions: [],
+  schedules: [],
+  users: [],
+};
+
+type Held = Partial<Record<"ready" | "leased" | "delayed" | "inTransit", number>>;
+
+function file(queues: Record<string, Settings>): Definitions {
+  return { queues: Object.entries(queues).map(([name, settings]) => ({ name, settings })) };
+}
+
+/** Plans the second file for a cluster that has the first, and messages only in the queue `q`. */
+function planFor(first: Definitions, second: Definitions, held: Held): Promise<Plan> {
+  const { catalog } = makePlan(EMPTY, first) as Planner;
+  const entries = new Map(catalog.list().map((one) => [one.name, one]));
+  const subscriptions = [...catalog.topics.subscriptions.ofTopic("t").values()];
+  const plan = makePlan({ ...EMPTY, entries, subscriptions }, second);
+  assertEquals(plan.problems, []);
+  const queue = (name: string) => {
+    const { inTransit = 0, ...counts } = name === "q" ? held : {};
+    const totals = { consumers: 0, published: 1, bytesPublished: SIZE };
+    const stats = { ready: 0, leased: 0, delayed: 0, ...totals, ...counts };
+    return {
+      incoming: () => Promise.resolve({ count: inTransit }),
+      info: () => Promise.resolve({ ...stats, partitions: [stats] }),
+    };
+  };
+  return withLosses({ queue } as unknown as Client, plan, {});
+}
+
+async function atRisk(first: Definitions, second: Definitions, held: Held): Promise<number> {
+  return (await planFor(first, second, held)).atRisk!.get("q") ?? 0;
+}
+
+const PLAIN = file({ q: {} });
+const EXPIRES_NOW = { ttlMs: 1, retroactiveTtl: true, deadLetterExpired: true };
+const SPILLS = { ...DROPS, maxMessages: 2, deadLetterOverflow: true };
+
+Deno.test("limits on ready messages count leased and delayed messages", async () => {
+  assertEquals(await atRisk(PLAIN, file({ q: { ...DROPS, maxReady: 1 } }), { leased: 6 }), 5);
+  const capped = file({ q: { ...DROPS, maxReadyBytes: SIZE } });
+  assertEquals(await atRisk(PLAIN, capped, { delayed: 6 }), 5);
+});
+
+Deno.test("expired messages are at risk if a policy makes their dead-letter queue drop", async () => {
+  const second = file({ q: EXPIRES_NOW });
+  const defaults = { ...DROPS, maxMessages: 2 };
+  const policies = [{ name: "p", pattern: "*.dead", defaults, limits: {}, maxQueues: 0 }];
+  assertEquals(await atRisk(PLAIN, second, { ready: 6 }), 0);
+  assertEquals(await atRisk(PLAIN, { ...second, policies }, { ready: 6 }), 6);
+});
+
+Deno.test("expired messages are at risk if their dead-letter queue has a TTL", async () => {
+  const second = file({ q: { ...EXPIRES_NOW, deadLetterQueue: "d" }, d: { ttlMs: 500 } });
+  assertEquals(await atRisk(PLAIN, second, { ready: 6 }), 6);
+});
+
+Deno.test("expired messages are at risk unless a subscriber of their topic keeps all", async () => {
+  const routed = (q: Settings, d: Settings, pattern: string): Definitions => ({
+    ...file({ q: { ...q, deadLetterTopic: "t" }, d }),
+    topics: [{ name: "t", options: {} }],
+    subscriptions: [{ topic: "t", target: "d", pattern }],
+  });
+  const count = (d: Settings, pattern: string) =>
+    atRisk(routed({}, d, pattern), routed(EXPIRES_NOW, d, pattern), { ready: 6 });
+  assertEquals([await count({}, "#"), await count({}, "a"), await count({ ttlMs: 1 }, "#")], [
+    0,
+    6,
+    6,
+  ]);
+});
+
+Deno.test("a queue that becomes a dead-letter queue loses its expiring messages", async () => {
+  const first = file({ q: KEEPS_EXPIRED });
+  const other = { deadLetterQueue: "q" };
+  assertEquals(await atRisk(first, file({ q: KEEPS_EXPIRED, other }), { ready: 6 }), 6);
+  assertEquals(await atRisk(first, file({ other }), { ready: 6 }), 6);
+});
+
+Deno.test("a queue without a step is at risk if its dead-letter queue gets a tighter limit", async () => {
+  const first = file({ q: { ...KEEPS_EXPIRED, deadLetterQueue: "d" }, d: { ttlMs: 500 } });
+  const { notes } = await planFor(first, file({ d: { ttlMs: 400 } }), { ready: 6 });
+  assertEquals(notes, [
+    { message: 'The changes can delete 6 of the messages in "q" (needs --accept-loss)' },
+  ]);
+  assertEquals(await atRisk(first, file({ d: { ttlMs: 600 } }), { ready: 6 }), 0);
+});
+
+Deno.test("messages may have their own TTL when expired messages are no longer kept", async () => {
+  const first = file({ q: { deadLetterExpired: true } });
+  const discards = file({ q: { deadLetterExpired: true, discardDeadLetters: true } });
+  assertEquals(await atRisk(first, PLAIN, { ready: 6 }), 6);
+  assertEquals(await atRisk(first, discards, { ready: 6 }), 6);
+});
+
+Deno.test("a new TTL that is not retroactive applies to messages in transit", async () => {
+  const held = { ready: 1, inTransit: 5 };
+  assertEquals(await atRisk(PLAIN, file({ q: { ttlMs: 500 } }), held), 5);
+  assertEquals(await atRisk(PLAIN, file({ q: KEEPS_EXPIRED }), held), 0);
+  const dead = (q: Settings) => file({ source: { deadLetterQueue: "q" }, q });
+  assertEquals(await atRisk(dead({ maxMessages: 1 }), dead(KEEPS_EXPIRED), held), 5);
+});
+
+Deno.test("discardDeadLetters puts leased messages at risk", async () => {
+  const second = file({ q: { discardDeadLetters: true } });
+  assertEquals(await atRisk(PLAIN, second, { ready: 3, leased: 6 }), 6);
+});
+
+Deno.test("overflow that a dead-letter queue keeps is not at risk", async () => {
+  assertEquals(await atRisk(PLAIN, file({ q: SPILLS }), { ready: 6 }), 0);
+});
+
+Deno.test("overflow is at risk if the outbox or the dead-letter queue may be full", async () => {
+  assertEquals(await atRisk(PLAIN, file({ q: SPILLS }), { ready: 30_002 }), 30_000);
+  const limited = file({ q: { ...SPILLS, deadLetterQueue: "d" }, d: { maxMessages: 1 } });
+  assertEquals(await atRisk(PLAIN, limited, { ready: 6 }), 4);
 });

@@ -107,18 +107,26 @@ async function inTransitTo(client: Client, name: string, wait?: WaitOptions): Pr
 }
 
 /**
- * Returns the plan with the messages that each edit can delete now. It fails if a count cannot be
+ * Returns the plan with the messages that it can delete now. It fails if a count cannot be
  * read, because that is no evidence of an empty queue.
  */
 export async function withLosses(client: Client, plan: Plan, wait: WaitOptions): Promise<Plan> {
-  const counted = new Map<Step, Step>();
-  await pipelined(plan.phases.flat().filter(({ countLoss }) => countLoss), async (step) => {
-    const { change, countLoss } = step;
-    const inTransit = await inTransitTo(client, change.name, wait);
-    const messagesAtRisk = countLoss!(await client.queue(change.name).info(wait), inTransit);
-    if (messagesAtRisk > 0) counted.set(step, { ...step, change: { ...change, messagesAtRisk } });
+  const atRisk = new Map<string, number>();
+  await pipelined([...plan.lossCounters], async ([name, countLoss]) => {
+    const inTransit = await inTransitTo(client, name, wait);
+    const count = countLoss(await client.queue(name).info(wait), inTransit);
+    if (count > 0) atRisk.set(name, count);
   });
-  return { ...plan, phases: plan.phases.map((all) => all.map((one) => counted.get(one) ?? one)) };
+  const unedited = new Map(atRisk);
+  const counted = (step: Step): Step => {
+    if (step.request.kind !== "editQueue" || !unedited.delete(step.change.name)) return step;
+    return { ...step, change: { ...step.change, messagesAtRisk: atRisk.get(step.change.name)! } };
+  };
+  const phases = plan.phases.map((all) => all.map(counted));
+  const notes = Array.from(unedited, ([name, count]) => ({
+    message: `The changes can delete ${count} of the messages in "${name}" (needs --accept-loss)`,
+  }));
+  return { ...plan, phases, atRisk, notes: [...plan.notes, ...notes] };
 }
 
 /** Whether an error means that the goal was reached: by a lost attempt, or by another client. */

@@ -6,11 +6,11 @@
 
 import { deadLetterQueueOf, isDeadLetterQueue } from "../../format/queue_name.ts";
 import { isReplyQueue } from "../../format/reply_queue.ts";
-import { type QueueSettings, queueSettingsProblem } from "../../format/settings.ts";
+import { type QueueSettings, queueSettings, queueSettingsProblem } from "../../format/settings.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
 import { changesDestination, routeTargetOf } from "../../format/rules/dead_letter_route.ts";
-import { editEffects } from "./edit_warnings.ts";
+import { editEffects, type RoutedSettings } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { changedSettings, declaredSettings, NO_POLICIES, shortestSettings } from "./settings.ts";
@@ -25,11 +25,16 @@ export class QueueSteps {
   readonly #queues = new Map<string, WantedQueue>();
   /** The queues that are another's `deadLetterQueue`, or will be. */
   readonly #targets = new Set<string | undefined>();
+  /** The queues before the plan, except temporary ones, which may vanish before they are counted. */
+  readonly #initial = new Map<string, RoutedSettings>();
 
   /** @param policies The policies that the cluster will have. */
   constructor(planner: Planner, policies: Policies) {
     this.#planner = planner;
     const { state: { entries }, definitions: { queues = [] } } = planner;
+    for (const { name, settings, owner } of entries.values()) {
+      if (owner === undefined) this.#initial.set(name, routed(name, settings, planner.catalog));
+    }
     const declared = new Set(queues.map(({ name }) => name));
     const others = [...entries.values()].filter(({ name }) => !declared.has(name));
     for (const { settings } of [...queues, ...others]) this.#targets.add(settings.deadLetterQueue);
@@ -57,8 +62,8 @@ export class QueueSteps {
   ): void {
     const { name, path = [] } = queue;
     const exact = declaredSettings(queue, NO_POLICIES, current, this.#targets.has(name));
-    const limited = { ...wanted, partitions: exact.partitions };
-    const { warnings } = editEffects(exact, limited, !wanted.discardDeadLetters);
+    const limited = { ...wanted, receivers: wanted.discardDeadLetters ? undefined : [] };
+    const { warnings } = editEffects(exact, { ...limited, partitions: exact.partitions });
     if (warnings.length === 0) return;
     const message = `A policy of the cluster changes queue "${name}", so that ` +
       `${warnings.join(", and ")}. See flowmq policy ls`;
@@ -94,6 +99,19 @@ export class QueueSteps {
     this.#planner.phase(this.#queues.values(), (queue) => this.#edit(queue));
   }
 
+  /**
+   * Compares every queue before and after the whole plan. A queue needs no step to lose messages: a
+   * step may change its dead-letter queue or a policy, or make it another queue's dead-letter queue.
+   */
+  findRisks(): void {
+    const { catalog, lossCounters } = this.#planner;
+    for (const [name, before] of this.#initial) {
+      const final = queueIn(catalog, name);
+      const countLoss = final && editEffects(before, routed(name, final, catalog)).countLoss;
+      if (countLoss) lossCounters.set(name, countLoss);
+    }
+  }
+
   #creation({ name, wanted, path }: WantedQueue): Step | undefined {
     const { catalog } = this.#planner;
     if (catalog.find(name) !== undefined) return undefined;
@@ -121,7 +139,7 @@ export class QueueSteps {
       Object.keys(changed).some((setting) => !(setting in given));
     const reset =
       "settings from AMQP arguments are reset, although declarations with them still succeed";
-    const effects = editEffects(current, wanted, this.#keepsDeadLetters(name, wanted));
+    const effects = editEffects(current, routed(name, wanted, this.#planner.catalog));
     const all = [...effects.warnings, ...resetsArguments ? [reset] : []];
     if (wanted.maxPriority < current.maxPriority) all.push("new messages have fewer priorities");
     const warnings = this.#warnings(all, changed);
@@ -132,30 +150,7 @@ export class QueueSteps {
       change: { action: "update", kind: "queue", name, fields, ...warnings },
       request: { kind: "editQueue", name, settings },
       path,
-      ...effects.warnings.length > 0 && { countLoss: effects.countLoss },
     };
-  }
-
-  #keepsDeadLetters(name: string, settings: QueueSettings): boolean {
-    if (settings.discardDeadLetters || isDeadLetterQueue(name, settings)) return false;
-    const route = routeTargetOf(settings);
-    const target = route ?? deadLetterQueueOf(name, settings);
-    const final = this.#queues.get(target)?.wanted ?? this.#planner.catalog.find(target)?.settings;
-    // The cluster creates a missing dead-letter queue, but not the target of a route.
-    return final?.overflow !== "dropOldest" && (route === undefined || this.#keepsAll(route));
-  }
-
-  /** Whether a name is a queue, or a topic with a queue that gets whatever is unmatched. */
-  #keepsAll(name: string): boolean {
-    const { catalog } = this.#planner;
-    const isQueue = (one = ""): boolean => !!catalog.find(one) && !catalog.find(one)!.topic;
-    const topic = topicNameOf(name);
-    if (topic === undefined) return isQueue(name);
-    return isQueue(catalog.find(name)?.topic?.fallback) ||
-      catalog.topics.subscriptions.ofTopic(topic).values().some(
-        ({ target, routingKey, pattern = "#", headers }) =>
-          isQueue(target) && routingKey === undefined && pattern === "#" && headers === undefined,
-      );
   }
 
   /** Adds a warning if the settings turn an existing work queue into a dead-letter queue. */
@@ -171,4 +166,25 @@ export class QueueSteps {
     const warnings = [...others, ...isConverted ? [conversion] : []];
     return warnings.length === 0 ? {} : { warnings };
   }
+}
+
+function queueIn(catalog: Planner["catalog"], name = ""): QueueSettings | undefined {
+  const entry = catalog.find(name);
+  return entry?.topic || entry?.state === "deleting" ? undefined : entry?.settings;
+}
+
+/** Adds the queues that get a queue's dead letters. */
+function routed(name: string, own: QueueSettings, catalog: Planner["catalog"]): RoutedSettings {
+  if (own.discardDeadLetters || isDeadLetterQueue(name, own)) return own;
+  const target = routeTargetOf(own) ?? deadLetterQueueOf(name, own);
+  // The cluster creates a missing dead-letter queue, but not the target of a route.
+  const created = !routeTargetOf(own) && catalog.policies.completed(target, queueSettings());
+  const fallback = queueIn(catalog, catalog.find(target)?.topic?.fallback);
+  // With a fallback, every message reaches a queue, but any subscriber may be the only one.
+  const subscribers = catalog.topics.subscriptions.ofTopic(own.deadLetterTopic).values().filter(
+    ({ routingKey, pattern = "#", headers }) =>
+      fallback || routingKey === undefined && pattern === "#" && headers === undefined,
+  ).map((one) => queueIn(catalog, one.target));
+  const receivers = [queueIn(catalog, target) ?? created, fallback, ...subscribers];
+  return receivers.some(Boolean) ? { ...own, receivers: receivers.filter((one) => !!one) } : own;
 }

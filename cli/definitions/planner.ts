@@ -5,6 +5,7 @@
  */
 
 import type { ClusterState } from "./cluster_state.ts";
+import type { LossCounter } from "./edit_warnings.ts";
 import type { Definitions, Finding, Path, Unmapped } from "./model.ts";
 import { Rehearsal } from "./rehearsal.ts";
 import type { Step } from "./step.ts";
@@ -18,6 +19,10 @@ export interface Plan {
   readonly notes: readonly Finding[];
   /** Where the cluster's policies make an imported queue drop what RabbitMQ would keep. */
   readonly unmapped: readonly Unmapped[];
+  /** By name, the queues whose stored messages the plan can delete. */
+  readonly lossCounters: ReadonlyMap<string, LossCounter>;
+  /** The counts above zero, once `withLosses()` has read them. */
+  readonly atRisk?: ReadonlyMap<string, number>;
 }
 
 export class Planner implements Plan {
@@ -28,6 +33,7 @@ export class Planner implements Plan {
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];
   readonly unmapped: Unmapped[] = [];
+  readonly lossCounters = new Map<string, LossCounter>();
   /** The catalog names whose steps have no topological order, and are left to `orderCycles()`. */
   readonly cycles = new Set<string>();
   readonly #rehearsal: Rehearsal;

@@ -6,7 +6,6 @@
 
 import { isSameSetting } from "../../format/settings.ts";
 import type { RequestOf } from "../../lib/wire/mod.ts";
-import type { LossCounter } from "./edit_warnings.ts";
 import { type Mapping, withUnit } from "./file_values.ts";
 import type { Path } from "./model.ts";
 
@@ -67,8 +66,6 @@ export interface Step {
   readonly path: Path | undefined;
   /** For the deletion of a queue: it must still be empty. */
   readonly ifEmpty?: boolean;
-  /** For an edit of a queue that can delete its messages. */
-  readonly countLoss?: LossCounter;
   /** For the first user of a cluster: the token with which the client continues. */
   readonly token?: string;
 }

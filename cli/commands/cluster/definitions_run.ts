@@ -184,9 +184,8 @@ function objectionTo(input: Input, plan: Plan, options: PlanOptions): string | u
     return `${formatMany(unmapped.length, "item")} cannot be imported exactly, and --strict is set`;
   }
   if (options.acceptLoss || options.mode === "diff") return undefined;
-  const deletions = plan.phases.flat().flatMap(({ change: { name, messagesAtRisk: count } }) =>
-    count ? [`${formatMany(count, "message")} of queue "${name}"`] : []
-  );
+  const deletions = [...plan.atRisk ?? []]
+    .map(([name, count]) => `${formatMany(count, "message")} of queue "${name}"`);
   if (deletions.length > 0) {
     return `the new settings can delete ${deletions.join(", ")}: see flowmq definitions diff, ` +
       "and consume the messages first, change the file, or add --accept-loss";

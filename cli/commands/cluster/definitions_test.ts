@@ -156,7 +156,8 @@ Deno.test("an omitted setting is reset, and a change that can lose messages has 
       "topics: [{ name: t, amqpDeclaration: { type: fanout } }]";
     const { stdout } = await apply(call, file);
     assertMatch(stdout, /~ queue a: ttlMs 0 -> 1d, historyMs 1h -> 0, deadLetterQueue b -> ""\n/);
-    assertMatch(stdout, /warning: messages expire sooner\n +warning: older message history/);
+    // The policy gives the new dead-letter queue a TTL too.
+    assertMatch(stdout, /expire sooner\n.* expire on their new route\n.*: older message history/);
     assertMatch(stdout, /fallback a -> none.*\n +warning: messages that match no subscription/);
     assertEquals((await apply(call, file)).stdout, "no changes\n");
     await using client = await connect(server);
