@@ -33,7 +33,7 @@ export interface LocalReplicas {
   add(count: number, isInitialMember: boolean): Promise<void>;
 }
 
-/** What a bug has made unavailable, according to this node's replicas. */
+/** The queues that a bug has made unavailable, according to this node's replicas. */
 export interface Outages {
   haltedShards(): number[];
   /** Whether any of the partitions is frozen, or a paused command names it. */
