@@ -101,6 +101,24 @@ export function editEffects(
 }
 
 /**
+ * Adds the losses of the queues that a queue's dead letters reach later. For them, the messages that
+ * can become dead letters without another attempt count as in transit.
+ */
+export function withLaterLosses(
+  own: LossCounter | undefined,
+  later: readonly LossCounter[],
+  { deadLetterExpired }: QueueSettings,
+): LossCounter {
+  return (report, inTransit) => {
+    const count = report.leased + report.delayed + (deadLetterExpired ? report.ready : 0);
+    const none = { ready: 0, leased: 0, delayed: 0, bytesHeld: 0 };
+    const partitions = [{ ...report.partitions[0]!, ...none }];
+    const empty = { ...report, ...none, partitions, growingFrom: 1 };
+    return Math.max(own?.(report, inTransit) ?? 0, ...later.map((one) => one(empty, count)));
+  };
+}
+
+/**
  * The messages above each partition's share of the size limits, as in `PartitionLimits`. Leased and
  * delayed messages count toward the limits on ready messages too, because they can become ready.
  */

@@ -296,3 +296,26 @@ Deno.test("overflow is at risk if the outbox or the dead-letter queue may be ful
   const limited = file({ q: { ...SPILLS, deadLetterQueue: "d" }, d: { maxMessages: 1 } });
   assertEquals(await atRisk(PLAIN, limited, { ready: 6 }), 4);
 });
+
+Deno.test("a queue is at risk if a queue behind its topic or its forward gets a TTL", async () => {
+  const q = { deadLetterExpired: true, deadLetterRoutingKey: "good" };
+  const viaTopic = (d: Settings): Definitions => ({
+    ...file({ q: { ...q, deadLetterTopic: "t" }, d }),
+    topics: [{ name: "t", options: {} }],
+    subscriptions: [{ topic: "t", target: "d", pattern: "good" }],
+  });
+  const viaKey = (d: Settings) =>
+    file({ q: { ...q, deadLetterForward: "d.{routingKey}" }, "d.good": d });
+  for (const route of [viaTopic, viaKey]) {
+    assertEquals(await atRisk(route({}), route({ ttlMs: 500 }), { ready: 6 }), 6);
+    assertEquals(await atRisk(route({}), route({ leaseMs: 5_000 }), { ready: 6 }), 0);
+    assertEquals(await atRisk(route({}), route({ ttlMs: 500 }), {}), 0);
+  }
+});
+
+Deno.test("a queue is at risk if the second hop of its dead letters stops keeping them", async () => {
+  const chain = (d: Settings) =>
+    file({ q: { deadLetterExpired: true, deadLetterForward: "d" }, d: { ttlMs: 500, ...d } });
+  assertEquals(await atRisk(chain({ deadLetterExpired: true }), chain({}), { ready: 6 }), 6);
+  assertEquals(await atRisk(chain({}), chain({ deadLetterExpired: true }), { ready: 6 }), 0);
+});

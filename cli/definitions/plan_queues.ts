@@ -9,8 +9,13 @@ import { isReplyQueue } from "../../format/reply_queue.ts";
 import { type QueueSettings, queueSettings, queueSettingsProblem } from "../../format/settings.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
-import { changesDestination, routeTargetOf } from "../../format/rules/dead_letter_route.ts";
-import { editEffects, type RoutedSettings } from "./edit_warnings.ts";
+import {
+  changesDestination,
+  deadLetterTargetOf,
+  forwardPrefixOf,
+  routeTargetOf,
+} from "../../format/rules/dead_letter_route.ts";
+import { editEffects, type RoutedSettings, withLaterLosses } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { changedSettings, declaredSettings, NO_POLICIES, shortestSettings } from "./settings.ts";
@@ -110,6 +115,11 @@ export class QueueSteps {
       const countLoss = final && editEffects(before, routed(name, final, catalog)).countLoss;
       if (countLoss) lossCounters.set(name, countLoss);
     }
+    const own = new Map(lossCounters);
+    for (const [name, settings] of own.size > 0 ? this.#initial : []) {
+      const later = [...deadLetterPath(name, catalog)].flatMap((one) => own.get(one) ?? []);
+      if (later.length > 0) lossCounters.set(name, withLaterLosses(own.get(name), later, settings));
+    }
   }
 
   #creation({ name, wanted, path }: WantedQueue): Step | undefined {
@@ -171,6 +181,23 @@ export class QueueSteps {
 function queueIn(catalog: Planner["catalog"], name = ""): QueueSettings | undefined {
   const entry = catalog.find(name);
   return entry?.topic || entry?.state === "deleting" ? undefined : entry?.settings;
+}
+
+/** The other queues that a queue's dead letters can reach, through any topics and queues. */
+function deadLetterPath(start: string, catalog: Planner["catalog"]): ReadonlySet<string> {
+  const reached = new Set([start]);
+  // The iterator also yields the names that are added meanwhile.
+  for (const name of reached) {
+    const own = queueIn(catalog, name);
+    if (own === undefined || own.discardDeadLetters || isDeadLetterQueue(name, own)) continue;
+    const prefix = forwardPrefixOf(own.deadLetterForward);
+    const target = prefix === undefined
+      ? deadLetterTargetOf(name, own)
+      : prefix + own.deadLetterRoutingKey;
+    for (const one of catalog.topics.targetsOf(target)) reached.add(one);
+  }
+  reached.delete(start);
+  return reached;
 }
 
 /** Adds the queues that get a queue's dead letters. */
