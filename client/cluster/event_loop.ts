@@ -52,11 +52,19 @@ const SILENT_SWEEPS_MAX = clientLimits.stallMs / sweepIntervalMs;
 /** The limit of `LiveNode.responseMs`. A response that spans a suspend can take hours. */
 const RESPONSE_MS_MAX = 15_000;
 
-/** A sweep that is later than this indicates that the application blocks the event loop. */
-const BLOCKED_MS = 50;
+/**
+ * A sweep that is late by this share of the shortest lease counts as a block. A busy event loop is
+ * often late by less, and a yield would only slow it down.
+ */
+const BLOCKED_LEASE_SHARE = 1 / 64;
+const BLOCKED_MS_MIN = 50;
+const BLOCKED_MS_MAX = 400;
 
 /** The length of a recovery. It covers a reattach, the congestion window's growth and short jobs. */
 const RECOVERY_MS = 500;
+
+/** How long a flush can wait for the turns of other consumers, unless a handler blocks. */
+const FLUSH_DELAY_MS_MAX = 5;
 
 const MANY_CLIENTS = 20;
 
@@ -83,18 +91,25 @@ export class EventLoop {
   #dueMs = 0;
   /** How late the last sweep ran. */
   #lateMs = 0;
+  /** A sweep that is later than this indicates that the application blocks the event loop. */
+  #blockedMs = BLOCKED_MS_MAX;
   /** The time of the last sweep, on `elapsed`. */
   #sweptMs = 0;
   /** Set during a yield: the sessions and consumers that await a response. */
   #awaited: Set<object> | undefined;
   /** The tasks that wait for their turn, oldest first, each with the consumer that it serves. */
   readonly #turns = new Map<() => void, object>();
+  /** Stays before the oldest task. A new iterator would first have to skip all deleted entries. */
+  readonly #oldestTurns = this.#turns.entries();
   /** The consumer whose turn it is. */
   #turnOwner: object | undefined;
   /** The owner's loop that has claimed messages in this turn. */
   #turnLoop: object | undefined;
   /** Counts the calls of `takeTurn()`, each of which prolongs the turn. It is never 0. */
   #takenCount = 1;
+  /** The flushes that wait for the next turns, and until when, on `elapsed`. */
+  readonly #flushes: (() => void)[] = [];
+  #flushAtMs = 0;
   /** When the last yield began, on `elapsed`. */
   #yieldedMs = -Infinity;
   /** The consumers that have lost deliveries to a block, and have not had their recovery yet. */
@@ -120,12 +135,18 @@ export class EventLoop {
   }
 
   get wasBlocked(): boolean {
-    return this.#lateMs > BLOCKED_MS;
+    return this.#lateMs > this.#blockedMs;
+  }
+
+  /** Call with the duration of a lease that a block would endanger. */
+  noteLease(leaseMs: number): void {
+    const blockedMs = Math.max(BLOCKED_MS_MIN, leaseMs * BLOCKED_LEASE_SHARE);
+    this.#blockedMs = Math.min(this.#blockedMs, blockedMs);
   }
 
   /** Sweeps at once if the sweep is overdue, as of the last reading of `elapsed`. */
   mustYield(): boolean {
-    if (this.elapsed.lastMs - this.#sweptMs > sweepIntervalMs + BLOCKED_MS) {
+    if (this.elapsed.lastMs - this.#sweptMs > sweepIntervalMs + this.#blockedMs) {
       if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
       this.#sweep(true);
     }
@@ -183,12 +204,25 @@ export class EventLoop {
     if (this.#turnOwner === undefined) this.#nextTurn();
   }
 
+  /** Runs `flush` after the turns that wait, so that the acks of many consumers share one write. */
+  afterTurns(flush: () => void): void {
+    if (this.#turnOwner === undefined) return flush();
+    if (this.#flushes.push(flush) === 1) this.#flushAtMs = this.elapsed.lastMs + FLUSH_DELAY_MS_MAX;
+  }
+
   #nextTurn(): void {
     this.#turnOwner = this.#turnLoop = undefined;
-    if (this.#turns.size === 0) return;
+    if (this.#turns.size > 0) this.#startTurn();
+    if (this.#flushes.length === 0) return;
+    if (this.#turnOwner !== undefined && this.elapsed.lastMs < this.#flushAtMs) return;
+    for (const flush of this.#flushes.splice(0)) flush();
+  }
+
+  #startTurn(): void {
     this.elapsed.now();
     if (this.mustYield()) return;
-    for (const [task, owner] of this.#turns) {
+    const turns = this.#recoveryEndMs === undefined ? this.#oldestTurns : this.#turns;
+    for (const [task, owner] of turns) {
       if (this.#isAdmitted(owner) && this.#turns.delete(task)) return this.#runTurn(owner, task);
     }
   }
@@ -341,6 +375,7 @@ export class EventLoop {
     // The callbacks of the old promise refer to the closed clients.
     this.#next = withResolvers();
     this.#lateMs = 0;
+    this.#blockedMs = BLOCKED_MS_MAX;
     this.#liveNodes.clear();
     this.#recoveryEndMs = undefined;
     this.#recovering.clear();

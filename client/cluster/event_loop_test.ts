@@ -8,7 +8,7 @@ import { EventLoop } from "./event_loop.ts";
 function startEventLoop() {
   const host = { timers: new ManualClock(), skippedMs: 0 };
   const clock: Clock = {
-    now: () => host.timers.now(),
+    now: () => host.timers.now() + host.skippedMs,
     monotonic: () => host.timers.monotonic() + host.skippedMs,
     setTimeout: (callback, ms) => host.timers.setTimeout(callback, ms),
     clearTimeout: (id) => host.timers.clearTimeout(id),
@@ -129,4 +129,39 @@ Deno.test("ping timeouts are extended only while the node responds to one of man
   assertEquals(eventLoop.pingTimeoutMs("node", 5_000), 20_000);
   await host.timers.advance(400);
   assertEquals(eventLoop.pingTimeoutMs("node", 5_000), 5_000);
+});
+
+Deno.test("a late sweep causes a yield only if the delay endangers the shortest lease", async () => {
+  const yieldsAfter = async (lateMs: number, leasesMs: number[]) => {
+    const { host, eventLoop } = startEventLoop();
+    eventLoop.addSweep(() => {});
+    for (const leaseMs of leasesMs) eventLoop.noteLease(leaseMs);
+    await host.timers.advance(100);
+    host.skippedMs = 100 + lateMs;
+    eventLoop.elapsed.now();
+    return eventLoop.mustYield();
+  };
+  assertEquals(await yieldsAfter(150, [30_000]), false);
+  assertEquals(await yieldsAfter(450, [3_600_000]), true);
+  assertEquals(await yieldsAfter(150, [2_000, 30_000]), true);
+  assertEquals(await yieldsAfter(40, [100]), false);
+});
+
+Deno.test("flushes wait for the turns of other consumers, but only for a few milliseconds", async () => {
+  const eventsWith = async (turnMs: number) => {
+    const { host, eventLoop } = startEventLoop();
+    eventLoop.addSweep(() => {});
+    const events: string[] = [];
+    for (const name of ["a", "b", "c", "d"]) {
+      eventLoop.inTurn({}, () => {
+        events.push(name);
+        eventLoop.afterTurns(() => events.push(`flush ${name}`));
+        host.skippedMs += turnMs;
+      });
+    }
+    await host.timers.advance(1);
+    return events.join(", ");
+  };
+  assertEquals(await eventsWith(0), "a, b, c, d, flush a, flush b, flush c, flush d");
+  assertEquals(await eventsWith(6), "a, b, flush a, flush b, c, d, flush c, flush d");
 });

@@ -137,7 +137,7 @@ export class Session {
   /** The connection of the pending probe. One that the session has left may never respond. */
   #probingOn: Connection | undefined;
   readonly #cluster: Cluster;
-  readonly #eventLoop: EventLoop;
+  readonly eventLoop: EventLoop;
   readonly #producer: string | undefined;
   readonly #members = new Set<SessionMember>();
   readonly #closing = new AbortController();
@@ -178,8 +178,8 @@ export class Session {
   ) {
     this.#producer = producer;
     this.#cluster = cluster;
-    this.#eventLoop = EventLoop.of(cluster.runtime.clock);
-    this.elapsed = this.#eventLoop.elapsed;
+    this.eventLoop = EventLoop.of(cluster.runtime.clock);
+    this.elapsed = this.eventLoop.elapsed;
     this.#backoff = new Backoff(clientLimits.backoff, cluster.runtime.random);
   }
 
@@ -292,7 +292,7 @@ export class Session {
     const sentMs = this.elapsed.now();
     if (sentMs - this.contactMs < this.#probeIntervalMs) return;
     // Deliveries may be unread in the socket, where their leases are not extended.
-    this.#eventLoop.awaitResponse(this);
+    this.eventLoop.awaitResponse(this);
     if (!connection || connection === this.#probingOn) return;
     this.#probingOn = connection;
     const answered = () => this.noteContact(this.shard, sentMs);
@@ -302,7 +302,7 @@ export class Session {
     }).finally(() => {
       if (this.#probingOn === connection) this.#probingOn = undefined;
       // A session that has begun to reattach is not ready for the next block.
-      if (this.#connection !== undefined) this.#eventLoop.responded(this);
+      if (this.#connection !== undefined) this.eventLoop.responded(this);
     });
   }
 

@@ -49,8 +49,13 @@ export class LeaseProofs {
     this.#sessionTimeoutMs = sessionTimeoutMs;
   }
 
+  /** How long a lease lasts without contact, because it also ends with its session. */
+  get durationMs(): number {
+    return Math.min(this.#leaseMs, this.#sessionTimeoutMs);
+  }
+
   get probeIntervalMs(): number {
-    return Math.min(this.#leaseMs, this.#sessionTimeoutMs) / PROBES_PER_LEASE;
+    return this.durationMs / PROBES_PER_LEASE;
   }
 
   /** How soon a lease must be extended, because an older cluster cannot renew a proof that has ended. */

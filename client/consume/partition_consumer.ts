@@ -252,8 +252,10 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
 
   /** An owner that takes no deliveries back claims none, and so needs no proofs. */
   #keepContact(): void {
+    const { session } = this.#attachment;
+    session.eventLoop.noteLease(this.leases.proofs.durationMs);
     if (this.#events.restored === undefined) return;
-    this.#attachment.session.keepContact(this.leases.proofs.probeIntervalMs);
+    session.keepContact(this.leases.proofs.probeIntervalMs);
   }
 
   canceled({ partitionId, offset }: PushOf<"jobCanceled">): void {

@@ -101,6 +101,7 @@ export class Settler {
     this.#isFlushing = false;
     this.seal();
   };
+  readonly #endTurn = () => this.#session.eventLoop.afterTurns(this.#flush);
 
   constructor(
     core: ClientCore,
@@ -153,7 +154,7 @@ export class Settler {
     if (this.#isFlushing) return;
     this.#core.keepAlive.acquire();
     this.#isFlushing = true;
-    atEndOfTurn(this.#gathered, this.#flush);
+    atEndOfTurn(this.#gathered, this.#endTurn);
   }
 
   /** Acks a message and publishes others, together with other such acks of this turn. */
