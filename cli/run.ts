@@ -11,7 +11,14 @@ import { printOutput } from "./terminal/command_output.ts";
 import { ExitCode } from "./terminal/exit_codes.ts";
 import { CommandError, UsageError } from "./terminal/failures.ts";
 import type { Flags } from "./flags/flags.ts";
-import { commandHelp, exitCodeHelp, generalHelp, groupHelp, sectionHelp } from "./flags/help.ts";
+import {
+  commandHelp,
+  exitCodeHelp,
+  generalHelp,
+  groupHelp,
+  type HelpStyle,
+  sectionHelp,
+} from "./flags/help.ts";
 import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
 import {
   mayBeMisspelled,
@@ -79,21 +86,21 @@ function isHelpWord(word: string): boolean {
   return word === "--help" || word === "-h";
 }
 
-async function showHelp(words: readonly string[], terminal: Terminal): Promise<void> {
-  const style = { columns: terminal.stdout.columns, paint: terminal.stdout.paint };
+async function showHelp(words: readonly string[], { stdout }: Terminal): Promise<ExitCode> {
   const { commandSections } = await loadCommands();
   const sections = commandSections.filter(({ name }) => words[0] === name || words[0] === "--all");
   const lines = words.length === 0
-    ? generalHelp(commandSections, version, style)
+    ? generalHelp(commandSections, version, stdout)
     : sections.length > 0
-    ? sectionHelp(sections, style)
+    ? sectionHelp(sections, stdout)
     : words[0] === "exit-codes"
-    ? exitCodeHelp(style)
-    : targetHelp(await findTarget(words), style);
-  terminal.stdout.text(lines.join("\n") + "\n");
+    ? exitCodeHelp(stdout)
+    : targetHelp(await findTarget(words), stdout);
+  stdout.text(lines.join("\n") + "\n");
+  return ExitCode.ok;
 }
 
-function targetHelp(target: Target, style: Parameters<typeof generalHelp>[2]): string[] {
+function targetHelp(target: Target, style: HelpStyle): string[] {
   return target.kind === "command"
     ? commandHelp(target.command, style)
     : groupHelp(target.group, target.commands, style);
@@ -102,23 +109,15 @@ function targetHelp(target: Target, style: Parameters<typeof generalHelp>[2]): s
 async function dispatch(words: readonly string[], terminal: Terminal): Promise<ExitCode> {
   const [first] = words;
   if (first === undefined || isHelpWord(first)) {
-    await showHelp(words.filter((word) => word === "--all"), terminal);
-    return ExitCode.ok;
+    return await showHelp(words.filter((word) => word === "--all"), terminal);
   }
   if (first === "help") {
-    await showHelp(words.slice(1).filter((word) => !isHelpWord(word)), terminal);
-    return ExitCode.ok;
+    return await showHelp(words.slice(1).filter((word) => !isHelpWord(word)), terminal);
   }
   const target = await findTarget(first === "--version" || first === "-V" ? ["version"] : words);
-  if (target.kind === "group") {
-    await showHelp(target.group.split(" "), terminal);
-    return ExitCode.ok;
-  }
+  if (target.kind === "group") return await showHelp(target.group.split(" "), terminal);
   const { command, rest } = target;
-  if (isHelpRequest(rest, command)) {
-    await showHelp(command.name.split(" "), terminal);
-    return ExitCode.ok;
-  }
+  if (isHelpRequest(rest, command)) return await showHelp(command.name.split(" "), terminal);
   const environment = (name: string) => terminal.environment(name);
   const misspelled = command.hidden === true
     ? []

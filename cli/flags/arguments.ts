@@ -171,6 +171,12 @@ const booleanWords: Readonly<Record<string, boolean>> = {
   off: false,
 };
 
+function parseBoolean(text: string): boolean {
+  const truth = booleanWords[text];
+  if (truth === undefined) throw new SyntaxError("expected true or false");
+  return truth;
+}
+
 /** Whether a text turns a switch off. */
 export function isFalseWord(text: string): boolean {
   return booleanWords[text.toLowerCase()] === false;
@@ -178,7 +184,6 @@ export function isFalseWord(text: string): boolean {
 
 /** Parses a flag's value. `label` names the flag, variable or setting in error messages. */
 export function parseFlagValue(flag: Flag, texts: readonly string[], label: string): unknown {
-  const last = texts.at(-1)!;
   const readText = <T>(text: string, parse: (text: string) => T): T => {
     try {
       return parse(text);
@@ -188,19 +193,8 @@ export function parseFlagValue(flag: Flag, texts: readonly string[], label: stri
       throw new UsageError(`cannot use ${label} ${written}: ${error.message}`);
     }
   };
-  switch (flag.kind) {
-    case "switch":
-    case "toggle":
-      return readText(last, (text) => {
-        const truth = booleanWords[text];
-        if (truth === undefined) throw new SyntaxError("expected true or false");
-        return truth;
-      });
-    case "value":
-      return readText(last, flag.parse);
-    case "list":
-      return texts.map((text) => readText(text, flag.parse));
-  }
+  if (flag.kind === "list") return texts.map((text) => readText(text, flag.parse));
+  return readText(texts.at(-1)!, flag.kind === "value" ? flag.parse : parseBoolean);
 }
 
 /** Returns each flag's explicit value, or its default. */

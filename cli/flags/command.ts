@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Arguments, ArgumentSpec } from "./arguments.ts";
+import type { Arguments, ArgumentSpec, Positional } from "./arguments.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
 import type { ExitCode } from "../terminal/exit_codes.ts";
 import type { Flags } from "./flags.ts";
@@ -31,9 +31,12 @@ export interface Command<F extends Flags = Flags> extends ArgumentSpec<F> {
   run(args: Arguments<F>, terminal: Terminal): CommandResult | Promise<CommandResult>;
 }
 
-/**
- * Returns `command` unchanged. It exists to infer the flag types, so that `run` gets typed values.
- */
-export function defineCommand<const F extends Flags>(command: Command<F>): Command<F> {
-  return command;
+/** A command as its file declares it. Without `positionals`, it takes none. */
+export interface CommandDeclaration<F extends Flags> extends Omit<Command<F>, "positionals"> {
+  readonly positionals?: readonly Positional[];
+}
+
+/** Also infers the flag types, so that `run` gets typed values. */
+export function defineCommand<const F extends Flags>(command: CommandDeclaration<F>): Command<F> {
+  return { positionals: [], ...command };
 }

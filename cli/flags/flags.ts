@@ -227,41 +227,27 @@ export function toggleFlag(options: FlagOptions): ToggleFlag {
   return { kind: "toggle", ...flagInfo(options), default: undefined };
 }
 
-/** A repeatable string. */
-export function textsFlag(options: FlagOptions & { readonly valueName: string }): ListFlag<string> {
-  const { valueName } = options;
-  return { kind: "list", ...flagInfo(options), valueName, default: [], parse: (text) => text };
+function defineListType<T>(
+  valueName: string,
+  parse: (text: string) => T,
+): (options: FlagOptions) => ListFlag<T> {
+  return (options) => ({
+    kind: "list",
+    ...flagInfo(options),
+    valueName: options.valueName ?? valueName,
+    default: [],
+    parse,
+  });
 }
+
+/** A repeatable string. */
+export const textsFlag = defineListType("TEXT", (text) => text);
 
 /** A repeatable `NAME:VALUE`. */
-export function headersFlag(options: FlagOptions): ListFlag<readonly [string, string]> {
-  return {
-    kind: "list",
-    ...flagInfo(options),
-    valueName: options.valueName ?? "NAME:VALUE",
-    default: [],
-    parse: parseHeader,
-  };
-}
+export const headersFlag = defineListType("NAME:VALUE", parseHeader);
 
 /** A repeatable `NAME=VALUE`. */
-export function tagsFlag(options: FlagOptions): ListFlag<readonly [string, string]> {
-  return {
-    kind: "list",
-    ...flagInfo(options),
-    valueName: "NAME=VALUE",
-    default: [],
-    parse: parseTag,
-  };
-}
+export const tagsFlag = defineListType("NAME=VALUE", parseTag);
 
 /** A repeatable web origin. */
-export function originsFlag(options: FlagOptions): ListFlag<string> {
-  return {
-    kind: "list",
-    ...flagInfo(options),
-    valueName: options.valueName ?? "ORIGIN",
-    default: [],
-    parse: parseOrigin,
-  };
-}
+export const originsFlag = defineListType("ORIGIN", parseOrigin);

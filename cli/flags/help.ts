@@ -9,7 +9,7 @@ import type { Command } from "./command.ts";
 import { flagGroups } from "./common_arguments.ts";
 import { exitCodeMeanings } from "../terminal/exit_codes.ts";
 import type { Flag } from "./flags.ts";
-import { visibleLength, wrap } from "../terminal/format.ts";
+import { pad, visibleLength, wrap } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 import { variableOf } from "./variables.ts";
 
@@ -42,21 +42,22 @@ const MORE_HELP = [
   ["flowmq help exit-codes", "List the exit codes"],
 ] as const;
 
+/** Long lines are hard to read, even in a wide terminal. */
+function widthOf({ columns }: HelpStyle): number {
+  return Math.min(100, columns);
+}
+
 /** Formats two columns: terms, and descriptions that wrap within their column. */
 function definitionList(pairs: readonly (readonly [string, string])[], width: number): string[] {
   const termWidth = Math.min(34, Math.max(...pairs.map(([term]) => visibleLength(term))));
   const textWidth = Math.max(30, width - indent.length - termWidth - 2);
   return pairs.flatMap(([term, text]) => {
     const lines = wrap(text, textWidth);
-    const first = visibleLength(term) > termWidth ? [indent + term] : [];
-    return [
-      ...first,
-      ...lines.map((line, i) => {
-        const left = i === 0 && first.length === 0 ? term : "";
-        const space = " ".repeat(termWidth - visibleLength(left));
-        return `${indent}${left}${space}  ${line}`.trimEnd();
-      }),
-    ];
+    // A term that is too long for its column gets a line of its own.
+    if (visibleLength(term) > termWidth) lines.unshift("");
+    return lines.map((line, i) =>
+      `${indent}${pad(i === 0 ? term : "", termWidth)}  ${line}`.trimEnd()
+    );
   });
 }
 
@@ -76,7 +77,7 @@ function flagText(flag: Flag, variable: string | undefined): string {
 
 export function commandHelp(command: Command, style: HelpStyle): string[] {
   const { bold, cyan } = style.paint;
-  const width = Math.min(100, style.columns);
+  const width = widthOf(style);
   const lines = [
     `${bold(`flowmq ${command.name}`)}: ${command.summary}`,
     "",
@@ -94,13 +95,10 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
   const sections = Map.groupBy(own, ([, { section }]) => section ?? "Flags");
   for (const [title, flags] of [...sections, ["Connection flags", shared] as const]) {
     if (flags.length === 0) continue;
-    lines.push("", bold(title));
-    lines.push(...definitionList(
-      flags.map((
-        [key, flag],
-      ) => [flagTerm(key, flag), flagText(flag, variableOf(command.name, key))]),
-      width,
-    ));
+    const rows = flags.map(([key, flag]) =>
+      [flagTerm(key, flag), flagText(flag, variableOf(command.name, key))] as const
+    );
+    lines.push("", bold(title), ...definitionList(rows, width));
   }
   lines.push("", bold("Examples"));
   for (const [example, note] of Object.entries(command.examples)) {
@@ -116,7 +114,7 @@ export function generalHelp(
   style: HelpStyle,
 ): string[] {
   const { bold, cyan } = style.paint;
-  const width = Math.min(100, style.columns);
+  const width = widthOf(style);
   return [
     `${bold("flowmq")} ${version}: a replicated message queue in one executable`,
     "",
@@ -149,7 +147,7 @@ export function sectionHelp(sections: readonly HelpSection[], style: HelpStyle):
   const nameWidth = Math.max(
     ...sections.flatMap(({ commands }) => commands.map(({ name }) => name.length)),
   );
-  const width = Math.min(100, style.columns);
+  const width = widthOf(style);
   return [
     ...sections.flatMap(({ title, commands }) => [
       style.paint.bold(title),
@@ -179,10 +177,7 @@ export function groupHelp(
     `${indent}flowmq ${group} COMMAND [arguments] [flags]`,
     "",
     bold("Commands"),
-    ...definitionList(
-      commands.map(({ name, summary }) => [name, summary]),
-      Math.min(100, style.columns),
-    ),
+    ...definitionList(commands.map(({ name, summary }) => [name, summary]), widthOf(style)),
     "",
     `Run flowmq ${group} COMMAND --help for details.`,
   ];
@@ -191,9 +186,6 @@ export function groupHelp(
 export function exitCodeHelp(style: HelpStyle): string[] {
   return [
     style.paint.bold("Exit codes"),
-    ...definitionList(
-      Object.entries(exitCodeMeanings),
-      Math.min(100, style.columns),
-    ),
+    ...definitionList(Object.entries(exitCodeMeanings), widthOf(style)),
   ];
 }

@@ -7,7 +7,12 @@
 
 import type { Client } from "../../mod.ts";
 import type { Arguments } from "../flags/arguments.ts";
-import { type Command, type CommandResult, defineCommand } from "../flags/command.ts";
+import {
+  type Command,
+  type CommandDeclaration,
+  type CommandResult,
+  defineCommand,
+} from "../flags/command.ts";
 import { clusterFlags } from "../flags/common_arguments.ts";
 import type { Flags, FlagValues } from "../flags/flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
@@ -22,7 +27,8 @@ export type WithCluster = <T>(
 /** The values of a cluster command's own flags and the shared ones. */
 export type ClusterValues<F extends Flags> = FlagValues<F & typeof clusterFlags>;
 
-export interface ClusterCommand<F extends Flags> extends Omit<Command<F>, "flags" | "run"> {
+export interface ClusterCommand<F extends Flags>
+  extends Omit<CommandDeclaration<F>, "flags" | "run"> {
   /** The command's own flags. The connection flags and `--json` are added automatically. */
   readonly flags?: F;
   /**

@@ -140,13 +140,8 @@ export function lostNodeAdvice({ delays, level = 0 }: ClusterVersions): string |
   const unreachableIds = delays.filter(({ why }) => why === "away").map(({ node }) => node);
   if (unreachableIds.length === 0) return undefined;
   const finish = `flowmq cluster upgrade finish --lost ${unreachableIds.join(",")}`;
-  return !hasFeature(level, "members")
-    ? `To continue without ${
-      formatNodeIds(unreachableIds)
-    }, run ${finish}, and then flowmq cluster replace or ` +
-      "remove."
-    : `To continue without ${
-      formatNodeIds(unreachableIds)
-    }, run flowmq cluster replace or remove first, or ` +
-      `${finish}.`;
+  const steps = hasFeature(level, "members")
+    ? `flowmq cluster replace or remove first, or ${finish}`
+    : `${finish}, and then flowmq cluster replace or remove`;
+  return `To continue without ${formatNodeIds(unreachableIds)}, run ${steps}.`;
 }

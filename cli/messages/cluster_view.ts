@@ -18,12 +18,8 @@ const statusTimeoutMs = 1_000;
 const busyTimeoutMs = 5_000;
 
 /** Returns the status of the node at an address, or `undefined` if it does not respond. */
-export async function statusOf(client: Client, address: string): Promise<NodeStatus | undefined> {
-  try {
-    return await client.cluster.nodeStatus(address, { timeoutMs: statusTimeoutMs });
-  } catch (error) {
-    return treatAsDown(error);
-  }
+export function statusOf(client: Client, address: string): Promise<NodeStatus | undefined> {
+  return client.cluster.nodeStatus(address, { timeoutMs: statusTimeoutMs }).catch(treatAsDown);
 }
 
 /**

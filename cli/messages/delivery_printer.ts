@@ -16,9 +16,9 @@ export interface DeliveryPrinterOptions<D> {
   /** Writes all of the bytes. */
   write(bytes: Uint8Array): Promise<void>;
   /** Acks, nacks or rejects a written message. `undefined` leaves messages unsettled. */
-  readonly settle: ((delivery: D) => Promise<unknown>) | undefined;
+  readonly settle?: ((delivery: D) => Promise<unknown>) | undefined;
   /** Called when settling fails, which means that the message may be redelivered. */
-  onSettleFailed(error: unknown): void;
+  onSettleFailed?(error: unknown): void;
 }
 
 export class DeliveryPrinter<D> {
@@ -28,6 +28,8 @@ export class DeliveryPrinter<D> {
   #settling = new Set<Promise<unknown>>();
   #failure: { readonly error: unknown } | undefined;
   readonly #broken = Promise.withResolvers<void>();
+  /** Resolves when a write fails. Nothing more is printed, and `finish()` throws the error. */
+  readonly broken: Promise<void> = this.#broken.promise;
   /** The number of deliveries written. */
   written = 0;
 
@@ -38,11 +40,6 @@ export class DeliveryPrinter<D> {
   /** The number of written deliveries that are still being settled. */
   get settling(): number {
     return this.#settling.size;
-  }
-
-  /** Resolves when a write fails. Nothing more is printed, and `finish()` throws the error. */
-  get broken(): Promise<void> {
-    return this.#broken.promise;
   }
 
   /** Queues a delivery for printing. Does nothing after a write error. */
@@ -86,7 +83,7 @@ export class DeliveryPrinter<D> {
       () => void this.#settling.delete(settling),
       (error) => {
         this.#settling.delete(settling);
-        this.#options.onSettleFailed(error);
+        this.#options.onSettleFailed?.(error);
       },
     );
     this.#settling.add(settling);

@@ -11,7 +11,7 @@ import { type Client, type ClusterNode, RequestTimeoutError } from "../../mod.ts
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ProgressLine } from "../terminal/progress.ts";
-import type { Output, Terminal } from "../terminal/terminal.ts";
+import type { Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { formatMs } from "../terminal/format.ts";
 import { JOIN_TIMEOUT_MS } from "../../server/broker/common/member_rules.ts";
@@ -30,34 +30,6 @@ const POLL_MS = 250;
 
 /** After this long without progress, the command reports the likely cause. */
 const STALL_MS = 10_000;
-
-/** Prints status updates: in place on a terminal, and otherwise one line per change. */
-class StatusPrinter implements Disposable {
-  readonly #output: Output;
-  readonly #progress: ProgressLine;
-  #last = "";
-
-  constructor(output: Output) {
-    this.#output = output;
-    this.#progress = new ProgressLine(output);
-  }
-
-  update(text: string): void {
-    if (this.#output.isTerminal) this.#progress.update(() => text);
-    else if (text !== this.#last) this.#output.line(text);
-    this.#last = text;
-  }
-
-  /** Prints a line that later status updates do not overwrite. */
-  note(text: string): void {
-    this.#progress.clear();
-    this.#output.line(text);
-  }
-
-  [Symbol.dispose](): void {
-    this.#progress.clear();
-  }
-}
 
 export class MemberChanges {
   readonly #client: Client;
@@ -174,7 +146,7 @@ export class MemberChanges {
   /** Calls `poll` repeatedly and prints the status that it returns, until that is `undefined`. */
   async #follow(poll: () => Promise<string | undefined>): Promise<void> {
     const { stderr, interrupted } = this.#terminal;
-    using printer = new StatusPrinter(stderr);
+    using progress = new ProgressLine(stderr);
     let before = "";
     let progressAtMs = this.#clock.monotonic();
     for (;;) {
@@ -182,16 +154,17 @@ export class MemberChanges {
       if (text === undefined) return;
       const nowMs = this.#clock.monotonic();
       if (text !== before) progressAtMs = nowMs;
+      if (stderr.isTerminal) progress.update(() => text);
+      else if (text !== before) stderr.line(text);
       before = text;
-      printer.update(text);
       if (nowMs - progressAtMs > STALL_MS) {
         progressAtMs = Infinity;
         const blocker = await this.#describeBlocker();
-        if (blocker !== undefined) printer.note(blocker);
+        if (blocker !== undefined) progress.print(blocker);
       }
       await sleep(POLL_MS, interrupted, this.#clock);
       if (interrupted.aborted) {
-        printer.note(
+        progress.print(
           "the change continues in the background: rerun the command to follow its progress",
         );
         interrupted.throwIfAborted();

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { concat } from "../terminal/std.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -69,20 +70,10 @@ export function messageSource(
     if (given !== undefined) {
       throw new UsageError(`${given} reads stdin: omit BODY ${JSON.stringify(body)}`);
     }
-    return {
-      parts: single(() => new TextEncoder().encode(body)),
-      read: asBody,
-      name: () => "the message",
-    };
+    return singleMessage(() => new TextEncoder().encode(body));
   }
   const { stdin } = terminal;
-  if (whole) {
-    return {
-      parts: single(() => readAll(stdin)),
-      read: asBody,
-      name: () => "the message",
-    };
-  }
+  if (whole) return singleMessage(() => readAll(stdin));
   if (terminal.stdinIsTerminal) {
     terminal.stderr.line(
       terminal.stderr.paint.dim("Enter one message per line. Press Ctrl-D to finish."),
@@ -130,14 +121,11 @@ export function jsonSource(
   };
 }
 
-function asBody(body: Uint8Array): SourceMessage {
-  return { body };
-}
-
-async function* single(
-  read: () => Uint8Array | Promise<Uint8Array>,
-): AsyncGenerator<Uint8Array> {
-  yield await read();
+function singleMessage(readBody: () => Uint8Array | Promise<Uint8Array>): MessageSource {
+  async function* parts(): AsyncGenerator<Uint8Array> {
+    yield await readBody();
+  }
+  return { parts: parts(), read: (body) => ({ body }), name: () => "the message" };
 }
 
 /** Reads the whole stream. Throws if it exceeds the largest size that any server accepts. */
@@ -184,9 +172,8 @@ export function parsePublished(
     text = utf8.decode(line).trim();
     return text === "" ? undefined : publishedMessage(JSON.parse(text), onIgnored);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
     throw new CommandError(
-      `line ${number} is not a message in the format of flowmq sub --json: ${reason}` +
+      `line ${number} is not a message in the format of flowmq sub --json: ${messageOf(error)}` +
         (text.startsWith("[") ? " (convert an array to lines with jq -c '.[]')" : "") +
         (text === "{" ? " (jq -c . puts each message on one line)" : ""),
       undefined,

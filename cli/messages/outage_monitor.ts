@@ -30,6 +30,8 @@ export class OutageMonitor implements Disposable {
    * The current problem, phrased as the start of a sentence. Empty while the cluster is healthy.
    */
   problem = "";
+  /** Resolves when an outage exceeds the timeout. */
+  readonly timedOut: Promise<void> = this.#timedOut.promise;
   /** Set once an outage has exceeded the timeout. */
   hasTimedOut = false;
 
@@ -45,11 +47,6 @@ export class OutageMonitor implements Disposable {
     this.#outageTimeoutMs = outageTimeoutMs;
     this.#clock = clock;
     void this.#watch();
-  }
-
-  /** Resolves when an outage exceeds the timeout. */
-  get timedOut(): Promise<void> {
-    return this.#timedOut.promise;
   }
 
   [Symbol.dispose](): void {

@@ -8,7 +8,7 @@ import { type Client, MessageTooLargeError, type Receipt } from "../../mod.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { jsonLine } from "../terminal/command_output.ts";
 import { DeliveryPrinter } from "./delivery_printer.ts";
-import { describeError } from "../terminal/describe_error.ts";
+import { describeError, type ErrorDescription } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { formatBytes, formatCount, formatMany, formatMs } from "../terminal/format.ts";
@@ -52,6 +52,7 @@ export class PublishRun {
   readonly #settings: PublishRunSettings;
   readonly #terminal: Terminal;
   readonly #window: PublishWindow<ReadMessage, SequencedReceipt>;
+  /** Prints receipts at the reader's pace, concurrently with publishing. */
   readonly #receipts: DeliveryPrinter<Record<string, unknown>>;
   readonly #progress: ProgressLine;
   readonly #watch: OutageMonitor;
@@ -66,19 +67,13 @@ export class PublishRun {
   constructor(settings: PublishRunSettings, terminal: Terminal) {
     this.#settings = settings;
     this.#terminal = terminal;
-    this.#receipts = receiptPrinter(terminal);
+    this.#receipts = new DeliveryPrinter({
+      format: (receipt) => [jsonLine(receipt)],
+      write: (bytes) => terminal.stdout.write(bytes),
+    });
     this.#progress = new ProgressLine(terminal.stderr);
-    this.#watch = new OutageMonitor(
-      settings.client.cluster,
-      {
-        line: (text) => {
-          this.#progress.clear();
-          terminal.stderr.line(text);
-        },
-      },
-      Infinity,
-      terminal.clock,
-    );
+    const output = { line: (text: string) => this.#progress.print(text) };
+    this.#watch = new OutageMonitor(settings.client.cluster, output, Infinity, terminal.clock);
     this.#window = new PublishWindow(
       settings.publish,
       windowLimits,
@@ -97,12 +92,7 @@ export class PublishRun {
     using gracePeriod = interruptGrace(this.#terminal);
     const grace = gracePeriod.expired;
     using _ = this.#watch;
-    let readFailure: { readonly error: unknown } | undefined;
-    try {
-      await this.#publishAll(grace);
-    } catch (error) {
-      readFailure = { error };
-    }
+    const readFailure = await this.#publishAll(grace).then(() => undefined, (error) => ({ error }));
     await Promise.race([this.#window.drained(), grace]);
     await this.#flushReceipts(grace);
     this.#progress.clear();
@@ -206,21 +196,11 @@ export class PublishRun {
   }
 }
 
-/** Prints receipts at the reader's pace, concurrently with publishing. */
-function receiptPrinter({ stdout }: Terminal): DeliveryPrinter<Record<string, unknown>> {
-  return new DeliveryPrinter({
-    format: (object) => [jsonLine(object)],
-    write: (bytes) => stdout.write(bytes),
-    settle: undefined,
-    onSettleFailed() {},
-  });
-}
-
 /** Describes which message failed and why: `line 17: …`. */
 function describeFailure(
   { number, message, error }: PublishFailure<ReadMessage>,
   source: MessageSource,
-): { line: string; exitCode: ExitCode } {
+): ErrorDescription {
   const where = source.name(number, message);
   if (error instanceof MessageTooLargeError) {
     return {
@@ -241,7 +221,7 @@ function describeFailure(
 function describeReadError(
   error: unknown,
   { path = "stdin" }: MessageSource,
-): { line: string; exitCode: ExitCode } {
+): ErrorDescription {
   if (error instanceof LineTooLongError) {
     return {
       line: `line ${error.lineNumber} is over ${formatCount(frameBytesMax)} bytes, the largest ` +

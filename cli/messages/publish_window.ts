@@ -25,8 +25,9 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
   #inFlight = 0;
   #bytesInFlight = 0;
   #waiter: (() => void) | undefined;
-  #firstFailure: PublishFailure<Message> | undefined;
   readonly #failing = Promise.withResolvers<void>();
+  /** Resolves at the first failure. */
+  readonly failing: Promise<void> = this.#failing.promise;
   /** Messages passed to `add()`. */
   published = 0;
   /** Messages the server has confirmed. */
@@ -35,6 +36,8 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
   confirmedBytes = 0;
   /** Messages that were rejected or whose outcome is unknown. */
   failed = 0;
+  /** The failure with the lowest message number so far. */
+  firstFailure: PublishFailure<Message> | undefined;
 
   constructor(
     publish: (message: Message) => Promise<Receipt>,
@@ -44,16 +47,6 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
     this.#publish = publish;
     this.#limits = limits;
     this.#onConfirmed = onConfirmed;
-  }
-
-  /** The failure with the lowest message number so far. */
-  get firstFailure(): PublishFailure<Message> | undefined {
-    return this.#firstFailure;
-  }
-
-  /** Resolves at the first failure. */
-  get failing(): Promise<void> {
-    return this.#failing.promise;
   }
 
   /**
@@ -74,8 +67,8 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
       },
       (error) => {
         this.failed++;
-        if (this.#firstFailure === undefined || number < this.#firstFailure.number) {
-          this.#firstFailure = { message, number, error };
+        if (this.firstFailure === undefined || number < this.firstFailure.number) {
+          this.firstFailure = { message, number, error };
         }
         this.#failing.resolve();
         this.#release(body.length);

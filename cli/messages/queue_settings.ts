@@ -45,8 +45,8 @@ type Name = Exclude<keyof QueueSettings, PortSettingName>;
  * The command-line form of a setting. Its bounds and default come from {@linkcode QUEUE_SETTINGS}.
  */
 interface Row<T> {
-  /** The key of its flag. */
-  readonly flag: string;
+  /** The key of its flag, if that differs from the setting's name. */
+  readonly flag?: string;
   /** The value syntax, if it is not obvious. Help shows it after the description. */
   readonly syntax?: string;
   /** The placeholder for a string value in help. @default {"QUEUE"} */
@@ -57,22 +57,19 @@ interface Row<T> {
 
 /** All settings, in the order used by help and `queue info`. */
 const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
-  partitions: { flag: "partitions", show: (count) => formatMany(count, "partition") },
+  partitions: { show: (count) => formatMany(count, "partition") },
   leaseMs: { flag: "lease", show: (ms) => `lease ${formatMs(ms)}` },
-  maxMessages: { flag: "maxMessages", show: (count) => `at most ${formatMany(count, "message")}` },
-  maxBytes: { flag: "maxBytes", show: (bytes) => `at most ${formatBytes(bytes)}` },
+  maxMessages: { show: (count) => `at most ${formatMany(count, "message")}` },
+  maxBytes: { show: (bytes) => `at most ${formatBytes(bytes)}` },
   maxReady: {
-    flag: "maxReady",
     show: (count) =>
       count < 0 ? "no limit on ready messages" : `at most ${formatMany(count, "ready message")}`,
   },
   maxReadyBytes: {
-    flag: "maxReadyBytes",
     show: (bytes) => bytes < 0 ? "no limit on ready bytes" : `at most ${formatBytes(bytes)} ready`,
   },
-  overflow: { flag: "overflow", show: (choice) => `overflow ${choice}` },
+  overflow: { show: (choice) => `overflow ${choice}` },
   maxDeliveries: {
-    flag: "maxDeliveries",
     show: (count) =>
       count === 0
         ? "unlimited deliveries"
@@ -80,36 +77,24 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   },
   backoffFirstMs: { flag: "backoff", show: (ms) => `initial backoff ${formatMs(ms)}` },
   backoffMaxMs: { flag: "backoffMax", show: (ms) => `max backoff ${formatMs(ms)}` },
-  backoffFactor: { flag: "backoffFactor", show: (factor) => `backoff multiplier ${factor}` },
+  backoffFactor: { show: (factor) => `backoff multiplier ${factor}` },
   backoffJitterPercent: { flag: "backoffJitter", show: (percent) => `backoff jitter ${percent}%` },
   ttlMs: { flag: "ttl", show: (ms) => `TTL ${formatMs(ms)}` },
   deadLetterExpired: {
-    flag: "deadLetterExpired",
     show: (on) => on ? "expired messages are dead-lettered" : "expired messages are dropped",
   },
-  maxPriority: { flag: "maxPriority", show: (priority) => `max priority ${priority}` },
-  starvationLimit: { flag: "starvationLimit", show: (count) => `starvation limit ${count}` },
-  order: {
-    flag: "order",
-    show: (order) => order === "key" ? "ordered per key" : "FIFO",
-  },
-  keyConcurrency: { flag: "keyConcurrency", show: (count) => `per-key concurrency ${count}` },
+  maxPriority: { show: (priority) => `max priority ${priority}` },
+  starvationLimit: { show: (count) => `starvation limit ${count}` },
+  order: { show: (order) => order === "key" ? "ordered per key" : "FIFO" },
+  keyConcurrency: { show: (count) => `per-key concurrency ${count}` },
   keyRatePerSecond: { flag: "keyRate", show: (rate) => `per-key rate limit ${showRate(rate)}` },
-  fairKeys: {
-    flag: "fairKeys",
-    show: (on) => on ? "round-robin across keys" : "no round-robin across keys",
-  },
-  orderedDebounce: {
-    flag: "orderedDebounce",
-    show: (on) => on ? "debounce keeps key order" : "debounce ignores key order",
-  },
+  fairKeys: { show: (on) => on ? "round-robin across keys" : "no round-robin across keys" },
+  orderedDebounce: { show: (on) => on ? "debounce keeps key order" : "debounce ignores key order" },
   keyHeader: {
-    flag: "keyHeader",
     valueName: "NAME",
     show: (name) => name === "" ? "no key header" : `key from AMQP header ${JSON.stringify(name)}`,
   },
   uniqueHeader: {
-    flag: "uniqueHeader",
     valueName: "NAME",
     show: (name) =>
       name === ""
@@ -129,7 +114,6 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     show: (bytes) => `max result size ${formatBytes(bytes)}`,
   },
   maxResults: {
-    flag: "maxResults",
     show: (count) => count === 0 ? "any number of results" : `the last ${count} results`,
   },
   delayMs: { flag: "delay", show: (ms) => `delay ${formatMs(ms)}` },
@@ -138,68 +122,46 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     syntax: "5/m is five per minute.",
     show: (rate) => `rate limit ${showRate(rate)}`,
   },
-  rateBurst: {
-    flag: "rateBurst",
-    show: (count) => count === 0 ? "no bursts" : `bursts of ${count}`,
-  },
+  rateBurst: { show: (count) => count === 0 ? "no bursts" : `bursts of ${count}` },
   maxConcurrency: {
-    flag: "maxConcurrency",
     show: (count) => count === 0 ? "no concurrency limit" : `concurrency limit ${count}`,
   },
   singleActiveConsumer: {
-    flag: "singleActiveConsumer",
     show: (isOn) => isOn ? "single active consumer" : "all consumers active",
   },
   deadLetterQueue: {
-    flag: "deadLetterQueue",
     show: (name) => name === "" ? "default dead-letter queue" : `dead-letter queue ${name}`,
   },
   deadLetterTopic: {
-    flag: "deadLetterTopic",
     valueName: "TOPIC",
     show: (name) => name === "" ? "no dead-letter topic" : `dead-letter topic ${name}`,
   },
   deadLetterForward: {
-    flag: "deadLetterForward",
     show: (name) =>
       name === "" ? "dead letters are not forwarded" : `forwards dead letters to ${name}`,
   },
   deadLetterRoutingKey: {
-    flag: "deadLetterRoutingKey",
     valueName: "KEY",
     show: (key) => `dead-letter routing key ${JSON.stringify(key)}`,
   },
-  discardDeadLetters: {
-    flag: "discardDeadLetters",
-    show: (on) => on ? "discards dead letters" : "keeps dead letters",
-  },
+  discardDeadLetters: { show: (on) => on ? "discards dead letters" : "keeps dead letters" },
   deadLetterOverflow: {
-    flag: "deadLetterOverflow",
     show: (on) => on ? "overflow is dead-lettered" : "overflow is not dead-lettered",
   },
-  forDeadLetters: {
-    flag: "forDeadLetters",
-    show: (on) => on ? "is a dead-letter queue" : "not a dead-letter queue",
-  },
+  forDeadLetters: { show: (on) => on ? "is a dead-letter queue" : "not a dead-letter queue" },
   feeds: {
-    flag: "feeds",
     syntax: "Example: orders,mails?key=eu-*&header.type=paid.",
     show: (feeds) => feeds.length === 0 ? "no fan-out" : `fans out to ${writeFeeds(feeds)}`,
   },
   feedsOnly: {
-    flag: "feedsOnly",
     show: (on) => on ? "keeps only messages that match no fan-out target" : "keeps all messages",
   },
   removeUnusedMs: {
     flag: "removeUnused",
     show: (ms) => ms === 0 ? "never deleted when idle" : `deleted when idle for ${formatMs(ms)}`,
   },
-  autoDelete: {
-    flag: "autoDelete",
-    show: (on) => on ? "deleted with its last consumer" : "kept without consumers",
-  },
+  autoDelete: { show: (on) => on ? "deleted with its last consumer" : "kept without consumers" },
   deletionProtection: {
-    flag: "deletionProtection",
     show: (on) => on ? "protected from deletion" : "not protected from deletion",
   },
   messageBytesMax: {
@@ -209,16 +171,9 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
       bytes === 0 ? "max message size set by the node" : `max message size ${formatBytes(bytes)}`,
   },
   receiveWaitMs: { flag: "receiveWait", show: (ms) => `long-poll time ${formatMs(ms)}` },
-  retroactiveTtl: {
-    flag: "retroactiveTtl",
-    show: (on) => on ? "retroactive TTL" : "TTL fixed at publish",
-  },
-  retroactiveDelay: {
-    flag: "retroactiveDelay",
-    show: (on) => on ? "retroactive delay" : "delay fixed at publish",
-  },
+  retroactiveTtl: { show: (on) => on ? "retroactive TTL" : "TTL fixed at publish" },
+  retroactiveDelay: { show: (on) => on ? "retroactive delay" : "delay fixed at publish" },
   purgeDeduplication: {
-    flag: "purgeDeduplication",
     show: (on) => on ? "purge resets deduplication" : "purge keeps deduplication",
   },
   tags: {
@@ -233,6 +188,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
 };
 
 const NAMES = Object.keys(ROWS) as Name[];
+
+function flagKey(name: Name): string {
+  return ROWS[name].flag ?? name;
+}
 
 function showRate(perSecond: number): string {
   const [count, unit = "s"] = writeRate(perSecond).split("/");
@@ -252,7 +211,7 @@ function flagsWith(defaultText: (name: Name) => string): Flags {
   return Object.fromEntries(
     NAMES.map((name) => {
       const section = COMPATIBILITY_SETTINGS.has(name) ? "SQS and AMQP compatibility" : undefined;
-      return [ROWS[name].flag, { ...flagOf(name, defaultText(name)), section }];
+      return [flagKey(name), { ...flagOf(name, defaultText(name)), section }];
     }),
   );
 }
@@ -312,7 +271,7 @@ export function formatAssignments(settings: Partial<QueueSettings>): string {
 }
 
 function bareFlag(name: Name): string {
-  return flagName(ROWS[name].flag).slice("--".length);
+  return flagName(flagKey(name)).slice("--".length);
 }
 
 /** Formats a value in command-line form. */
@@ -331,16 +290,16 @@ function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings
 export function settingsFromFlags(
   values: Readonly<Record<string, unknown>>,
 ): Partial<QueueSettings> {
-  const tags = values[ROWS.tags.flag] as readonly (readonly [string, string])[];
-  const topic = values[ROWS.deadLetterTopic.flag] as string | undefined;
+  const tags = values[flagKey("tags")] as readonly (readonly [string, string])[];
+  const topic = values.deadLetterTopic as string | undefined;
   const given: Readonly<Record<string, unknown>> = {
     ...values,
-    [ROWS.tags.flag]: tags.length === 0 ? undefined : Object.fromEntries(tags),
+    [flagKey("tags")]: tags.length === 0 ? undefined : Object.fromEntries(tags),
     // The topic commands accept the prefix too.
-    [ROWS.deadLetterTopic.flag]: topic && (topicNameOf(topic) || topic),
+    deadLetterTopic: topic && (topicNameOf(topic) || topic),
   };
   return Object.fromEntries(
-    NAMES.map((name) => [name, given[ROWS[name].flag]]).filter(([, value]) => value !== undefined),
+    NAMES.map((name) => [name, given[flagKey(name)]]).filter(([, value]) => value !== undefined),
   );
 }
 
@@ -349,7 +308,7 @@ export function flagDifferences(actual: QueueSettings, given: Partial<QueueSetti
   const wanted = queueSettings(given);
   return NAMES.filter((name) => !isSameSetting(actual[name], wanted[name]))
     .map((name) =>
-      `${flagName(ROWS[name].flag)} is ${formatFlagValue(name, actual[name])}, not ${
+      `${flagName(flagKey(name))} is ${formatFlagValue(name, actual[name])}, not ${
         formatFlagValue(name, wanted[name])
       }`
     )

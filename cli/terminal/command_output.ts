@@ -21,6 +21,11 @@ export interface CommandOutput {
   readonly exitCode?: ExitCode;
 }
 
+/** The output of a list: its table, or only a note if it is empty. */
+export function listOutput(json: readonly object[], table: string[], none: string): CommandOutput {
+  return json.length === 0 ? { json, text: [], textNotes: [none] } : { json, text: table };
+}
+
 const encoder = new TextEncoder();
 
 /**

@@ -220,28 +220,15 @@ function describeStorageError(error: Error): string | undefined {
   return undefined;
 }
 
-function describeSystemError(error: Error): ErrorDescription | undefined {
+function describeSystemError(error: Error): string | undefined {
   const message = lowerFirst(error.message);
-  if (error instanceof Deno.errors.NotCapable) {
-    return { line: `${message}, or with -A`, exitCode: ExitCode.failed };
-  }
+  if (error instanceof Deno.errors.NotCapable) return `${message}, or with -A`;
   if (error instanceof Deno.errors.PermissionDenied && !/^permission denied/.test(message)) {
-    return { line: `${message}: permission denied`, exitCode: ExitCode.failed };
+    return `${message}: permission denied`;
   }
   // OS errors, such as a full disk or a directory in place of a file, are not bugs.
-  if (error instanceof Deno.errors.NotFound || /\(os error \d+\)/.test(message)) {
-    return { line: message, exitCode: ExitCode.failed };
-  }
+  if (error instanceof Deno.errors.NotFound || /\(os error \d+\)/.test(message)) return message;
   return undefined;
-}
-
-/**
- * Recognizes arguments that the client rejects, such as an overlong key. Other range and type
- * errors are bugs.
- */
-function describeArgumentError(error: Error): ErrorDescription | undefined {
-  if (!isArgumentError(error)) return undefined;
-  return { line: lowerFirst(error.message), exitCode: ExitCode.usage };
 }
 
 /**
@@ -308,8 +295,12 @@ function describe(error: unknown): ErrorDescription {
     }
     const storage = describeStorageError(error);
     if (storage !== undefined) return { line: storage, exitCode: ExitCode.dataDirectory };
-    const expected = describeSystemError(error) ?? describeArgumentError(error);
-    if (expected !== undefined) return expected;
+    const system = describeSystemError(error);
+    if (system !== undefined) return { line: system, exitCode: ExitCode.failed };
+    // The client rejects arguments such as an overlong key. Other range and type errors are bugs.
+    if (isArgumentError(error)) {
+      return { line: lowerFirst(error.message), exitCode: ExitCode.usage };
+    }
   }
   const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
   return {

@@ -33,6 +33,12 @@ export class ProgressLine implements Disposable {
     this.#output.rewrite(oneLine(text(), this.#output.columns - 1));
   }
 
+  /** Prints a line that later updates do not overwrite. */
+  print(text: string): void {
+    this.clear();
+    this.#output.line(text);
+  }
+
   /** Erases the line before other output is written. */
   clear(): void {
     if (!this.#shown) return;

@@ -68,31 +68,18 @@ export interface Terminal {
   exitOnInterrupt(): void;
 }
 
-const plain: Paint = {
-  bold: (text) => text,
-  dim: (text) => text,
-  red: (text) => text,
-  green: (text) => text,
-  yellow: (text) => text,
-  cyan: (text) => text,
-};
-
-/** Returns a function that wraps text in two ANSI codes. */
-function ansiStyle(begin: number, end: number): (text: string) => string {
-  return (text) => colorMark(begin) + text + colorMark(end);
-}
-
-const colored: Paint = {
-  bold: ansiStyle(1, 22),
-  dim: ansiStyle(2, 22),
-  red: ansiStyle(31, 39),
-  green: ansiStyle(32, 39),
-  yellow: ansiStyle(33, 39),
-  cyan: ansiStyle(36, 39),
-};
-
 export function paintFor(colors: boolean): Paint {
-  return colors ? colored : plain;
+  /** Wraps text in two ANSI codes. */
+  const style = (begin: number, end: number) => (text: string): string =>
+    colors ? colorMark(begin) + text + colorMark(end) : text;
+  return {
+    bold: style(1, 22),
+    dim: style(2, 22),
+    red: style(31, 39),
+    green: style(32, 39),
+    yellow: style(33, 39),
+    cyan: style(36, 39),
+  };
 }
 
 /** A write target, such as `Deno.stdout`. */

@@ -7,6 +7,7 @@
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { sleep as sleepOn } from "../../lib/runtime/waiting.ts";
+import type { Terminal } from "./terminal.ts";
 
 /** Waits until a signal is aborted. */
 export function aborted(signal: AbortSignal): Promise<void> {
@@ -53,10 +54,7 @@ export interface GracePeriod extends Disposable {
 
 /** Returns the grace period that starts at Ctrl-C, extended by `extraMs`. */
 export function interruptGrace(
-  { interrupted, clock = denoClock }: {
-    readonly interrupted: AbortSignal;
-    readonly clock?: Clock | undefined;
-  },
+  { interrupted, clock = denoClock }: Pick<Terminal, "interrupted" | "clock">,
   extraMs = 0,
 ): GracePeriod {
   const { promise: expired, resolve } = Promise.withResolvers<void>();
