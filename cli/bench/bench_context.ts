@@ -5,6 +5,7 @@
  * @module
  */
 
+import { forEachConcurrently } from "../../lib/runtime/waiting.ts";
 import type { Client } from "../../mod.ts";
 import { type ClientAccess, connectTo } from "../messages/cluster_client.ts";
 import type { LocalCluster } from "../local_cluster/local_cluster.ts";
@@ -95,9 +96,11 @@ export class BenchContext implements AsyncDisposable {
     this.#partitions += queues * partitions;
     this.#stack.defer(async () => {
       if (this.signal.aborted) return;
-      await forEachBatched(created, ({ name }) => admin.deleteQueue(name));
+      await forEachConcurrently(queuesAtOnce, created, ({ name }) => admin.deleteQueue(name));
     });
-    await forEachBatched(created, ({ name }) => admin.createQueue(name, { partitions }));
+    await forEachConcurrently(queuesAtOnce, created, async ({ name }) => {
+      await admin.createQueue(name, { partitions });
+    });
     return created;
   }
 
@@ -135,15 +138,5 @@ export class BenchContext implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#stack.disposeAsync();
-  }
-}
-
-/** Runs `work` on every item, with bounded concurrency. */
-async function forEachBatched<T>(
-  all: readonly T[],
-  work: (one: T) => Promise<unknown>,
-): Promise<void> {
-  for (let i = 0; i < all.length; i += queuesAtOnce) {
-    await Promise.all(all.slice(i, i + queuesAtOnce).map(work));
   }
 }

@@ -37,11 +37,7 @@ export class DeliveryLedger {
   /** Delivery count per message, capped at 255. */
   #deliveries: Uint8Array;
   #acked: Uint8Array;
-  #published = 0;
-  #confirmed = 0;
-  #delivered = 0;
-  #redelivered = 0;
-  #ackedCount = 0;
+  readonly #totals = { published: 0, confirmed: 0, delivered: 0, redelivered: 0, acked: 0 };
   #duplicated = 0;
   #corrupted = 0;
 
@@ -55,12 +51,12 @@ export class DeliveryLedger {
 
   /** Messages confirmed as durable so far. */
   get confirmed(): number {
-    return this.#confirmed;
+    return this.#totals.confirmed;
   }
 
   /** Distinct messages with a confirmed ack. */
   get acked(): number {
-    return this.#ackedCount;
+    return this.#totals.acked;
   }
 
   /** Records that a message was passed to the client. */
@@ -70,13 +66,13 @@ export class DeliveryLedger {
       throw new TypeError(`Cannot publish message ${number} as it was published before`);
     }
     this.#stages[number] = Stage.published;
-    this.#published++;
+    this.#totals.published++;
   }
 
   /** Records a publish confirmation. */
   confirm(number: number): void {
     this.#stages[number] = Stage.confirmed;
-    this.#confirmed++;
+    this.#totals.confirmed++;
   }
 
   deliver(number: number, intact: boolean): void {
@@ -88,9 +84,9 @@ export class DeliveryLedger {
     if (this.#acked[number] === 1) {
       this.#duplicated++;
     } else if (this.#deliveries[number]! > 0) {
-      this.#redelivered++;
+      this.#totals.redelivered++;
     } else {
-      this.#delivered++;
+      this.#totals.delivered++;
     }
     if (this.#deliveries[number]! < 255) this.#deliveries[number]!++;
   }
@@ -99,13 +95,13 @@ export class DeliveryLedger {
   ack(number: number): void {
     if (this.#acked[number] === 1) return;
     this.#acked[number] = 1;
-    this.#ackedCount++;
+    this.#totals.acked++;
   }
 
   /** True once every message is confirmed and acked. */
   get complete(): boolean {
-    const count = this.#count ?? this.#published;
-    return this.#confirmed === count && this.#ackedCount >= count;
+    const count = this.#count ?? this.#totals.published;
+    return this.confirmed === count && this.acked >= count;
   }
 
   verdict(): Verdict {
@@ -114,11 +110,7 @@ export class DeliveryLedger {
       if (this.#stages[number] === Stage.confirmed && this.#deliveries[number] === 0) lost++;
     }
     return {
-      published: this.#published,
-      confirmed: this.#confirmed,
-      delivered: this.#delivered,
-      redelivered: this.#redelivered,
-      acked: this.#ackedCount,
+      ...this.#totals,
       lost,
       duplicated: this.#duplicated,
       corrupted: this.#corrupted,

@@ -13,24 +13,16 @@ const doublings = 31;
 
 export class Histogram {
   readonly #counts = new Float64Array((doublings + 1) * subBuckets);
-  #count = 0;
-  #max = 0;
-
-  get count(): number {
-    return this.#count;
-  }
-
+  count = 0;
   /** The exact maximum, or 0 if the histogram is empty. */
-  get maxMs(): number {
-    return this.#max;
-  }
+  maxMs = 0;
 
   /** Records a latency. Negative values count as 0, because two clocks may differ slightly. */
   record(ms: number): void {
     const value = Math.max(0, ms);
     this.#counts[bucketOf(value)]!++;
-    this.#count++;
-    if (value > this.#max) this.#max = value;
+    this.count++;
+    if (value > this.maxMs) this.maxMs = value;
   }
 
   /**
@@ -46,11 +38,11 @@ export class Histogram {
    * ```
    */
   percentileMs(share: number): number {
-    const wanted = Math.max(1, Math.ceil(share * this.#count));
+    const wanted = Math.max(1, Math.ceil(share * this.count));
     let seen = 0;
     for (const [bucket, count] of this.#counts.entries()) {
       seen += count;
-      if (seen >= wanted) return Math.min(upperEnd(bucket), this.#max);
+      if (seen >= wanted) return Math.min(upperEnd(bucket), this.maxMs);
     }
     return 0;
   }

@@ -13,12 +13,6 @@ import { NodeMeter, type NodesUsage } from "./node_meter.ts";
 import { sendOnSchedule } from "./schedule.ts";
 import { selfCommand } from "../local_cluster/self_command.ts";
 
-/** The load to send. One frame carries one batch of messages. */
-type PipelineLoad = Pick<
-  BenchLoad,
-  "size" | "batch" | "window" | "clients" | "messages" | "rate"
->;
-
 export interface PipelineResult {
   readonly messages: number;
   readonly seconds: number;
@@ -55,8 +49,8 @@ export class Pipeline implements AsyncDisposable {
     return pipeline;
   }
 
-  /** Sends messages and waits for all confirmations. */
-  async measure(load: PipelineLoad): Promise<PipelineResult> {
+  /** Sends one frame per batch of messages, and waits for all confirmations. */
+  async measure(load: BenchLoad): Promise<PipelineResult> {
     const latency = new Histogram();
     const port = this.#roles.at(-1)!.port;
     const connections = await Promise.all(
@@ -99,7 +93,7 @@ export class Pipeline implements AsyncDisposable {
 }
 
 /** Creates a frame stamped with its send or due time, which the confirmation echoes. */
-function frameOf({ batch, size }: PipelineLoad, from: number): Uint8Array {
+function frameOf({ batch, size }: BenchLoad, from: number): Uint8Array {
   const frame = new Uint8Array(confirmationBytes + batch * size);
   new DataView(frame.buffer).setFloat64(0, from, true);
   return frame;
@@ -128,7 +122,7 @@ async function readConfirmations(
 /** Closed loop: keeps one client's window full until every frame is confirmed. */
 async function sendInWindow(
   connection: FramedConnection,
-  load: PipelineLoad,
+  load: BenchLoad,
   frames: number,
   latency: Histogram,
 ): Promise<void> {
@@ -150,7 +144,7 @@ async function sendInWindow(
  */
 async function sendAtRate(
   connections: readonly FramedConnection[],
-  load: PipelineLoad,
+  load: BenchLoad,
   framesEach: number,
   latency: Histogram,
 ): Promise<void> {

@@ -13,6 +13,8 @@
  * @module
  */
 
+import { concat } from "../terminal/std.ts";
+
 /** Number of leading payload bytes that are echoed as the confirmation. */
 export const confirmationBytes = 12;
 
@@ -22,7 +24,6 @@ const loopback = "127.0.0.1";
 export class FramedConnection {
   readonly #connection: Deno.TcpConn;
   #outgoing: Uint8Array[] = [];
-  #outgoingBytes = 0;
   #writing = false;
 
   constructor(connection: Deno.TcpConn) {
@@ -40,10 +41,7 @@ export class FramedConnection {
    * are combined into the next one.
    */
   send(frame: Uint8Array): void {
-    const length = new Uint8Array(4);
-    new DataView(length.buffer).setUint32(0, frame.length, true);
-    this.#outgoing.push(length, frame);
-    this.#outgoingBytes += 4 + frame.length;
+    this.#outgoing.push(encodeUint32(frame.length), frame);
     if (!this.#writing) void this.#write();
   }
 
@@ -84,9 +82,8 @@ export class FramedConnection {
     this.#writing = true;
     try {
       while (this.#outgoing.length > 0) {
-        const bytes = joined(this.#outgoing, this.#outgoingBytes);
+        const bytes = concat(this.#outgoing);
         this.#outgoing = [];
-        this.#outgoingBytes = 0;
         for (let done = 0; done < bytes.length;) {
           done += await this.#connection.write(bytes.subarray(done));
         }
@@ -102,7 +99,6 @@ export class FramedConnection {
 class SyncedFile {
   readonly #file: Deno.FsFile;
   #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
   #appended = 0;
   #syncing = false;
   readonly #onSynced: (appends: number) => void;
@@ -115,7 +111,6 @@ class SyncedFile {
 
   append(bytes: Uint8Array): void {
     this.#waiting.push(bytes);
-    this.#waitingBytes += bytes.length;
     this.#appended++;
     if (!this.#syncing) void this.#sync();
   }
@@ -124,9 +119,8 @@ class SyncedFile {
     this.#syncing = true;
     while (this.#waiting.length > 0) {
       const appends = this.#appended;
-      const bytes = joined(this.#waiting, this.#waitingBytes);
+      const bytes = concat(this.#waiting);
       this.#waiting = [];
-      this.#waitingBytes = 0;
       for (let done = 0; done < bytes.length;) {
         done += this.#file.writeSync(bytes.subarray(done));
       }
@@ -137,14 +131,10 @@ class SyncedFile {
   }
 }
 
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+function encodeUint32(value: number): Uint8Array {
+  const bytes = new Uint8Array(4);
+  new DataView(bytes.buffer).setUint32(0, value, true);
+  return bytes;
 }
 
 async function serve(
@@ -159,11 +149,7 @@ async function serve(
 /** Runs a follower until the process exits. `onPort` receives the listening port. */
 export async function runFollower(path: string, onPort: (port: number) => void): Promise<never> {
   let leader: FramedConnection | undefined;
-  const file = new SyncedFile(path, (appends) => {
-    const response = new Uint8Array(4);
-    new DataView(response.buffer).setUint32(0, appends, true);
-    leader?.send(response);
-  });
+  const file = new SyncedFile(path, (appends) => leader?.send(encodeUint32(appends)));
   return await serve(onPort, (connection) => {
     leader = connection;
     void connection.read((frame) => file.append(frame));

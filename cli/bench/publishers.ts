@@ -89,16 +89,12 @@ export class Publishers {
     const queue = this.#clients[publisher]!.queue(at.name);
     if (this.#context.checker !== undefined) return this.#checkedCall(queue, at, publisher);
     const bodyAt = this.#uncheckedBodies();
-    if (batch === 1) {
-      return (from, done, failed) => {
-        queue.publish(bodyAt(from)).then(() => {
-          this.#confirmed(from, 1);
-          done();
-        }, failed);
-      };
-    }
     return (from, done, failed) => {
-      queue.publishBatch(new Array(batch).fill({ body: bodyAt(from) })).then(() => {
+      const body = bodyAt(from);
+      const published: Promise<unknown> = batch === 1
+        ? queue.publish(body)
+        : queue.publishBatch(new Array(batch).fill({ body }));
+      published.then(() => {
         this.#confirmed(from, batch);
         done();
       }, failed);

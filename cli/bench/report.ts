@@ -5,12 +5,12 @@
  */
 
 import {
-  type Column,
   formatBytes,
   formatCount,
   formatMany,
   formatMs,
   formatTable,
+  right,
 } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 import type { CheckVerdict } from "./checker.ts";
@@ -94,19 +94,12 @@ export function benchJson(report: BenchReport): Record<string, unknown> {
   };
 }
 
-const right = { align: "right" } as const;
-
 /** Formats reports as a throughput table, a latency table and one line per check. */
 export function benchTables(reports: readonly BenchReport[], paint: Paint): string[] {
   const tables = [rateTable(reports, paint), latencyTable(reports, paint)];
   const checks = reports.flatMap((report) => checkLine(report, paint) ?? []);
   return [...tables, checks].filter((lines) => lines.length > 0)
     .flatMap((lines, i) => i === 0 ? lines : ["", ...lines]);
-}
-
-/** A column that is shown only if some report has a value for it. */
-interface FigureColumn extends Column {
-  cell(report: BenchReport): string | undefined;
 }
 
 const times = (ratio: number | undefined) => ratio === undefined ? "" : `${ratio.toFixed(2)} ×`;
@@ -116,85 +109,51 @@ function labelOf({ load, tlsRatios }: BenchReport): string {
   return tlsRatios === undefined ? load.workload : `${load.workload}, TLS`;
 }
 
+/** The cells of a report, by the title of their column. */
+function rateCells(report: BenchReport, paint: Paint): Record<string, string | undefined> {
+  const { load, runs, figures, tlsRatios } = report;
+  const { nodes, limit } = figures;
+  const ratios = runs.map(({ limitRatio }) => percent(limitRatio));
+  return {
+    "workload": labelOf(report),
+    "size": formatBytes(load.size),
+    "clients": load.consumers === 0 ? String(load.clients) : `${load.clients} + ${load.consumers}`,
+    "batch": String(load.batch),
+    "messages/s": paint.bold(formatCount(figures.messagesPerSecond)),
+    "vs. plaintext": tlsRatios && percent(median(tlsRatios)) || undefined,
+    "MB/s": figures.megabytesPerSecond.toFixed(1),
+    "CPU": nodes && `${nodes.cpuSeconds.toFixed(1)} s`,
+    "per million": nodes && `${nodes.cpuSecondsPerMillion.toFixed(1)} s`,
+    "memory": nodes && formatBytes(nodes.memoryBytes),
+    "peak": nodes && formatBytes(nodes.memoryPeakBytes),
+    "bare pipeline": limit && formatCount(limit.messagesPerSecond),
+    "ratio": percent(figures.limitRatio) || undefined,
+    "ratio per run": runs.length > 1 && ratios[0] !== undefined ? ratios.join(", ") : undefined,
+    "pipeline CPU per million": limit?.nodes && `${limit.nodes.cpuSecondsPerMillion.toFixed(1)} s`,
+    "CPU ratio": times(figures.limitCpuRatio),
+  };
+}
+
+const LEFT_ALIGNED: readonly string[] = ["workload", "ratio per run"];
+
+/** A column is shown only if some report has a value for it. */
 function rateTable(reports: readonly BenchReport[], paint: Paint): string[] {
-  const columns: FigureColumn[] = [
-    { title: "workload", cell: labelOf },
-    { title: "size", ...right, cell: ({ load }) => formatBytes(load.size) },
-    {
-      title: "clients",
-      ...right,
-      cell: ({ load }) =>
-        load.consumers === 0 ? String(load.clients) : `${load.clients} + ${load.consumers}`,
-    },
-    { title: "batch", ...right, cell: ({ load }) => String(load.batch) },
-    {
-      title: "messages/s",
-      ...right,
-      cell: ({ figures }) => paint.bold(formatCount(figures.messagesPerSecond)),
-    },
-    {
-      title: "vs. plaintext",
-      ...right,
-      cell: ({ tlsRatios }) => tlsRatios && percent(median(tlsRatios)) || undefined,
-    },
-    { title: "MB/s", ...right, cell: ({ figures }) => figures.megabytesPerSecond.toFixed(1) },
-    {
-      title: "CPU",
-      ...right,
-      cell: ({ figures: { nodes } }) => nodes && `${nodes.cpuSeconds.toFixed(1)} s`,
-    },
-    {
-      title: "per million",
-      ...right,
-      cell: ({ figures: { nodes } }) => nodes && `${nodes.cpuSecondsPerMillion.toFixed(1)} s`,
-    },
-    {
-      title: "memory",
-      ...right,
-      cell: ({ figures: { nodes } }) => nodes && formatBytes(nodes.memoryBytes),
-    },
-    {
-      title: "peak",
-      ...right,
-      cell: ({ figures: { nodes } }) => nodes && formatBytes(nodes.memoryPeakBytes),
-    },
-    {
-      title: "bare pipeline",
-      ...right,
-      cell: ({ figures: { limit } }) => limit && formatCount(limit.messagesPerSecond),
-    },
-    { title: "ratio", ...right, cell: ({ figures }) => percent(figures.limitRatio) || undefined },
-    {
-      title: "ratio per run",
-      cell: ({ runs }) =>
-        runs.length > 1 && runs[0]!.limitRatio !== undefined
-          ? runs.map((run) => percent(run.limitRatio)).join(", ")
-          : undefined,
-    },
-    {
-      title: "pipeline CPU per million",
-      ...right,
-      cell: ({ figures: { limit } }) =>
-        limit?.nodes && `${limit.nodes.cpuSecondsPerMillion.toFixed(1)} s`,
-    },
-    {
-      title: "CPU ratio",
-      ...right,
-      cell: ({ figures: { limitCpuRatio } }) => times(limitCpuRatio) || undefined,
-    },
-  ];
-  const shown = columns.filter(({ cell }) => reports.some((one) => cell(one) !== undefined));
-  const rows = reports.map((report) => shown.map(({ cell }) => cell(report) ?? ""));
-  return formatTable(shown, rows, paint.dim);
+  const rows = reports.map((report) => rateCells(report, paint));
+  const titles = Object.keys(rows[0] ?? {}).filter((title) => rows.some((row) => row[title]));
+  return formatTable(
+    titles.flatMap((title) => LEFT_ALIGNED.includes(title) ? { title } : right(title)),
+    rows.map((row) => titles.map((title) => row[title] ?? "")),
+    paint.dim,
+  );
 }
 
 function latencyTable(reports: readonly BenchReport[], paint: Paint): string[] {
   const compared = reports.some(({ figures }) => figures.limitP50Ratio !== undefined);
-  const columns: Column[] = [
-    { title: "latency" },
-    { title: "until" },
-    ...["p50", "p90", "p99", "p99.9", "max"].map((title) => ({ title, ...right })),
-    ...(compared ? ["p50 ratio", "p99 ratio"].map((title) => ({ title, ...right })) : []),
+  const ratioTitles = compared ? ["p50 ratio", "p99 ratio"] : [];
+  const columns = [
+    "latency",
+    "until",
+    ...right("p50", "p90", "p99", "p99.9", "max", ...ratioTitles),
   ];
   const rows = reports.flatMap((report) => {
     const { figures } = report;

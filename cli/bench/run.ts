@@ -6,6 +6,7 @@
  * @module
  */
 
+import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientAccess } from "../messages/cluster_client.ts";
 import { waitForLeader } from "../messages/cluster_view.ts";
 import { CommandError } from "../terminal/failures.ts";
@@ -157,13 +158,6 @@ async function measureBaseline(
 ): Promise<PipelineResult> {
   await using pipeline = await Pipeline.start();
   settings.onStage("bare pipeline", () => 0);
-  const { promise: interrupted, reject } = Promise.withResolvers<never>();
-  const onAbort = (): void => reject(settings.signal.reason);
-  settings.signal.addEventListener("abort", onAbort, { once: true });
-  try {
-    await Promise.race([pipeline.measure({ ...load, messages: warmUpMessages }), interrupted]);
-    return await Promise.race([pipeline.measure({ ...load, messages }), interrupted]);
-  } finally {
-    settings.signal.removeEventListener("abort", onAbort);
-  }
+  await untilAborted(pipeline.measure({ ...load, messages: warmUpMessages }), settings.signal);
+  return await untilAborted(pipeline.measure({ ...load, messages }), settings.signal);
 }

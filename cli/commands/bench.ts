@@ -4,7 +4,7 @@
  * @module
  */
 
-import { benchFlags, type BenchFlagValues, loadsOf } from "./bench_flags.ts";
+import { benchFlags, loadsOf } from "./bench_flags.ts";
 import { type BenchLoad, describeLoad } from "../bench/load.ts";
 import {
   benchJson,
@@ -45,27 +45,6 @@ async function measure(
   return settings.secure ? [report, encryptedReport(report, encrypted)] : [report];
 }
 
-function runSettings(
-  values: BenchFlagValues,
-  servers: readonly string[] | undefined,
-  terminal: Terminal,
-): Omit<RunSettings, "onStage"> {
-  const { nodes, shards, threads, check, limit, timeout } = values;
-  return {
-    servers,
-    access: values,
-    secure: values.tls && servers === undefined,
-    nodes,
-    shards,
-    threads,
-    check,
-    limit,
-    faultKinds: values.chaos,
-    timeoutMs: timeout,
-    signal: terminal.interrupted,
-  };
-}
-
 export const bench = defineCommand({
   name: "bench",
   summary: "Benchmark throughput, latency and failover",
@@ -80,7 +59,6 @@ export const bench = defineCommand({
     "(--limit), and take the median of several runs (--runs). docs/operations/performance.md explains " +
     "the results.",
   ],
-  positionals: [],
   flags: benchFlags,
   examples: {
     "flowmq bench": "Run all workloads on three nodes.",
@@ -93,7 +71,16 @@ export const bench = defineCommand({
 
   async run({ flags: values, given }, terminal): Promise<ExitCode> {
     const loads = loadsOf(values, given);
-    const settings = runSettings(values, given.has("server") ? values.server : undefined, terminal);
+    const servers = given.has("server") ? values.server : undefined;
+    const settings = {
+      ...values,
+      servers,
+      access: values,
+      secure: values.tls && servers === undefined,
+      faultKinds: values.chaos,
+      timeoutMs: values.timeout,
+      signal: terminal.interrupted,
+    };
     const reports: BenchReport[] = [];
     try {
       for (const load of loads) {
@@ -107,7 +94,7 @@ export const bench = defineCommand({
       // Print the results so far even after Ctrl-C or a failure.
       if (!values.json && reports.length > 0) {
         terminal.stdout.text(benchTables(reports, terminal.stdout.paint).join("\n") + "\n");
-        const measured = settings.servers === undefined ? "Nodes and clients" : "Clients";
+        const measured = servers === undefined ? "Nodes and clients" : "Clients";
         terminal.stdout.text(`\n${measured} ran on Deno ${Deno.version.deno}.\n`);
       }
     }

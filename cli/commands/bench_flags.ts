@@ -19,7 +19,7 @@ import {
 } from "../flags/flags.ts";
 import { checkedPartitionsMax } from "../bench/checker.ts";
 import { faultKinds, faults } from "../bench/faults.ts";
-import type { BenchLoad, LoadKey } from "../bench/load.ts";
+import { type BenchLoad, commonLoad, type LoadKey } from "../bench/load.ts";
 import { nameBytes, timeBytes } from "../bench/bodies.ts";
 import { suite, workloadNamed, workloads } from "../bench/workloads/mod.ts";
 
@@ -132,25 +132,14 @@ export const benchFlags = {
 export type BenchFlagValues = FlagValues<typeof benchFlags>;
 export type GivenFlags = ReadonlyMap<keyof typeof benchFlags, unknown>;
 
-/** Maps flags to the load parameters that they set. */
-const loadFlags: readonly (readonly [keyof typeof benchFlags, LoadKey])[] = [
-  ["clients", "clients"],
-  ["consumers", "consumers"],
-  ["batch", "batch"],
-  ["window", "window"],
-  ["rate", "rate"],
-  ["messages", "messages"],
-  ["duration", "durationMs"],
-  ["queues", "queues"],
-  ["partitions", "partitions"],
-  ["prefetch", "prefetch"],
-  ["faults", "faults"],
-];
+/** Each load parameter, with the flag that sets it. `--size` applies to every workload. */
+const loadFlags = (Object.keys(commonLoad) as LoadKey[]).filter((key) => key !== "size")
+  .map((key) => [key === "durationMs" ? "duration" : key, key] as const);
 
 /** Returns the loads to measure, in order. Rejects incompatible flags. */
 export function loadsOf(values: BenchFlagValues, given: GivenFlags): BenchLoad[] {
   const isTemporary = !given.has("server");
-  checkChaos(values, isTemporary);
+  if (values.chaos.length > 0) checkFaultTarget("--chaos", values, isTemporary);
   const loads = values.workload === "all"
     ? suiteOf(values, given, isTemporary)
     : [namedLoad(values, given, isTemporary)];
@@ -202,10 +191,6 @@ function withChaosDuration(load: BenchLoad, given: GivenFlags): BenchLoad {
   const hasExplicitLimit = given.has("messages") || given.has("duration");
   if (hasExplicitLimit || !workloadNamed(load.workload).takes.includes("durationMs")) return load;
   return { ...load, messages: 0, durationMs: chaosMs };
-}
-
-function checkChaos(values: BenchFlagValues, isTemporary: boolean): void {
-  if (values.chaos.length > 0) checkFaultTarget("--chaos", values, isTemporary);
 }
 
 /** Fault injection requires a temporary cluster that can lose a node. */

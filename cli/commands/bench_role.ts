@@ -32,10 +32,7 @@ export const benchRole = defineCommand({
       terminal.stdout.line(String(port));
     }
     // End of stdin means that the parent process has exited.
-    void (async () => {
-      for await (const _ of terminal.stdin) { /* dropped */ }
-      Deno.exit(0);
-    })();
+    void terminal.stdin.pipeTo(new WritableStream()).then(() => Deno.exit(0));
     if (role === "follower") return await runFollower(file!, printPort);
     if (role !== "leader") throw new UsageError(`unknown role ${JSON.stringify(role)}`);
     const bounds = { minimum: 1, maximum: 65_535 };

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
@@ -20,19 +21,14 @@ const secondsDefault = 8;
 
 /** Reads a file as one message per line. */
 async function readText(path: string): Promise<Uint8Array[]> {
-  let file;
   try {
-    file = await Deno.open(path);
+    const file = await Deno.open(path);
     const lines = await Array.fromAsync(readLines(file.readable, frameBytesMax));
     if (lines.length === 0) throw new CommandError(`${path} is empty`);
     return lines;
   } catch (error) {
     if (error instanceof CommandError) throw error;
-    const reason = error instanceof Deno.errors.NotFound
-      ? "no such file"
-      : error instanceof Error
-      ? error.message
-      : String(error);
+    const reason = error instanceof Deno.errors.NotFound ? "no such file" : messageOf(error);
     throw new CommandError(`cannot read ${path}: ${reason}`, ExitCode.failed, { cause: error });
   }
 }
@@ -55,7 +51,6 @@ export const demo = defineCommand({
     "The exit code is 0 only if no confirmed message was lost, no acked message was " +
     "redelivered, and nothing failed or stalled.",
   ],
-  positionals: [],
   flags: {
     file: textFlag({
       valueName: "FILE",

@@ -102,31 +102,23 @@ export class DemoNarrator implements DemoListener {
     const { verdict, consumers, failure, directory } = result;
     this.#printStep("Verdict");
     const shares = consumers.map((count, i) => `consumer ${i + 1}: ${formatCount(count)}`);
-    const rows: [string, number, string, boolean?][] = [
-      ["published", verdict.published, `in ${formatMs(result.seconds * 1_000)}`],
-      ["confirmed", verdict.confirmed, "on the disks of a majority"],
-      ["delivered", verdict.delivered, shares.join(", ")],
-      ["redelivered", verdict.redelivered, "before their ack, which is allowed"],
-      ["acked", verdict.acked, ""],
-      ["lost", verdict.lost, "confirmed and never delivered", verdict.lost === 0],
-      [
-        "duplicated",
-        verdict.duplicated,
-        "delivered again after their ack",
-        verdict.duplicated === 0,
-      ],
-      [
-        "corrupted",
-        verdict.corrupted,
-        "body differs from what was published",
-        verdict.corrupted === 0,
-      ],
-    ];
-    const width = Math.max(...rows.map(([, count]) => formatCount(count).length));
-    for (const [name, count, note, good] of rows) {
-      const figure = formatCount(count).padStart(width);
-      const mark = good === undefined ? " " : good ? green("✓") : red("✗");
-      this.#printLine(`${name.padEnd(11)} ${bold(figure)} ${mark} ${dim(note)}`.trimEnd());
+    const notes = {
+      published: `in ${formatMs(result.seconds * 1_000)}`,
+      confirmed: "on the disks of a majority",
+      delivered: shares.join(", "),
+      redelivered: "before their ack, which is allowed",
+      acked: "",
+      lost: "confirmed and never delivered",
+      duplicated: "delivered again after their ack",
+      corrupted: "body differs from what was published",
+    };
+    const names = Object.keys(notes) as (keyof typeof notes)[];
+    const width = Math.max(...names.map((name) => formatCount(verdict[name]).length));
+    for (const name of names) {
+      const figure = formatCount(verdict[name]).padStart(width);
+      const mustBeZero = ["lost", "duplicated", "corrupted"].includes(name);
+      const mark = !mustBeZero ? " " : verdict[name] === 0 ? green("✓") : red("✗");
+      this.#printLine(`${name.padEnd(11)} ${bold(figure)} ${mark} ${dim(notes[name])}`.trimEnd());
     }
     this.#out.line("");
     if (failure !== undefined) this.#printLine(red(failure));
@@ -140,14 +132,12 @@ export class DemoNarrator implements DemoListener {
   }
 
   #printStep(text: string): void {
-    this.#progress.clear();
     this.#step++;
-    this.#out.line("");
+    this.#progress.print("");
     this.#out.line(`  ${this.#out.paint.cyan(String(this.#step))}  ${text}`);
   }
 
   #printLine(text: string): void {
-    this.#progress.clear();
-    this.#out.line(indent + text);
+    this.#progress.print(indent + text);
   }
 }

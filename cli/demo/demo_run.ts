@@ -6,6 +6,7 @@
  */
 
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
+import { messageOf } from "../../lib/runtime/thrown.ts";
 import { repeat } from "../../lib/runtime/waiting.ts";
 import { type Client, connect, type Delivery } from "../../mod.ts";
 import { statusOf, waitForApplied, waitForLeader } from "../messages/cluster_view.ts";
@@ -246,7 +247,7 @@ class Demo {
 
   #fail(what: string, error: unknown): void {
     if (this.#over) return;
-    this.#failure ??= `${what}: ${error instanceof Error ? error.message : String(error)}`;
+    this.#failure ??= `${what}: ${messageOf(error)}`;
   }
 
   /** Waits until `count()` reaches `messages`. Returns early after a stall or a failure. */
