@@ -21,6 +21,18 @@ export type CapturedPiece = ReplyTo<"readCapture">;
 /** A halted shard is left out. */
 type Captured = Omit<ReplyTo<"captureState">, "kind"> & { readonly isHalted?: true };
 
+/** What a backup contains. An optional count is absent if it is 0. */
+export interface CapturedCounts {
+  readonly queues: number;
+  readonly topics?: number;
+  /** Waiting and leased messages. */
+  readonly messages: number;
+  /** It may include a few messages that had just arrived. */
+  readonly inTransit?: number;
+  /** The SQS keys that the backup lacks, because only admins may read them. */
+  readonly omittedKeys?: number;
+}
+
 export interface CaptureOptions {
   /** Queue names and patterns. Empty means all queues. */
   readonly queues: readonly string[];
@@ -202,27 +214,16 @@ export class ClusterCapture {
     return Math.max(...this.#states.map(({ level }) => level));
   }
 
-  get queueCount(): number {
-    return this.#states[0]!.queues!;
-  }
-
-  get topicCount(): number {
-    return this.#states[0]!.topics ?? 0;
-  }
-
-  /** Number of SQS keys that the backup lacks, because only admins may read them. */
-  get omittedKeyCount(): number {
-    return this.#states[0]!.omittedKeys ?? 0;
-  }
-
-  /** Number of waiting and leased messages. */
-  get messageCount(): number {
-    return this.#states.reduce((sum, { messages }) => sum + messages, 0);
-  }
-
-  /** Number of messages in transit. It may include a few that had just arrived. */
-  get inTransitCount(): number {
-    return this.#states.reduce((sum, { inTransit = 0 }) => sum + inTransit, 0);
+  get counts(): CapturedCounts {
+    const { queues, topics = 0, omittedKeys = 0 } = this.#states[0]!;
+    const inTransit = this.#states.reduce((sum, { inTransit = 0 }) => sum + inTransit, 0);
+    return {
+      queues: queues!,
+      ...(topics > 0 && { topics }),
+      messages: this.#states.reduce((sum, { messages }) => sum + messages, 0),
+      ...(inTransit > 0 && { inTransit }),
+      ...(omittedKeys > 0 && { omittedKeys }),
+    };
   }
 
   /**

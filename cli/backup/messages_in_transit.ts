@@ -47,16 +47,12 @@ export async function replacementEffects(
     replacesTopic: replaced.keys().some((name) => topicNameOf(name) !== undefined),
     batchWarnings: [],
   };
-  const add = (
-    effect: "arriving" | "withoutSource" | "withoutPartition",
-    queue: string,
-    count: number,
-  ) => {
-    if (count > 0) effects[effect].set(queue, (effects[effect].get(queue) ?? 0) + count);
+  const add = (effect: Map<string, number>, queue: string, count: number): void => {
+    if (count > 0) effect.set(queue, (effect.get(queue) ?? 0) + count);
   };
   if (!isAtomic || replaced.size === 0) {
     for (const name of replaced.keys()) {
-      add("arriving", name, (await client.queue(name).incoming({ limit: 0 })).count);
+      add(effects.arriving, name, (await client.queue(name).incoming({ limit: 0 })).count);
     }
     return effects;
   }
@@ -65,9 +61,9 @@ export async function replacementEffects(
     const partitions = replaced.get(queue);
     if (source !== undefined && replaced.has(source)) {
       // If both ends are replaced, the copies are among the previous messages of the target.
-      if (partitions === undefined) add("withoutSource", queue, count);
+      if (partitions === undefined) add(effects.withoutSource, queue, count);
     } else if (partitions !== undefined) {
-      add(partition < partitions ? "arriving" : "withoutPartition", queue, count);
+      add(partition < partitions ? effects.arriving : effects.withoutPartition, queue, count);
     }
   }
   return { ...effects, batchWarnings: replacedMembersWarnings(batchLinks, replaced) };

@@ -11,7 +11,7 @@ import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { anySignal } from "../../lib/runtime/abort_signals.ts";
-import { sleep } from "../../lib/runtime/waiting.ts";
+import { forEachConcurrently, sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -183,10 +183,7 @@ async function abort(client: Client, id: string, isAtomic: boolean): Promise<voi
 
 /** Deletes queues, a bounded number at a time. */
 export async function deleteQueues(client: Client, queues: readonly QueueInfo[]): Promise<void> {
-  const rest = queues.values();
-  await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, async () => {
-    for (const { name } of rest) await client.deleteQueue(name);
-  }));
+  await forEachConcurrently(DELETE_CONCURRENCY, queues, ({ name }) => client.deleteQueue(name));
 }
 
 function abortedError(): CommandError {

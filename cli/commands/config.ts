@@ -92,7 +92,6 @@ export const configPrint = defineCommand({
     "The output is a valid --config file. Defaults appear as comments, and secrets are " +
     "omitted.",
   ],
-  positionals: [],
   flags: { ...nodeSettings, config: configFlag, json: jsonFlag },
   settings: nodeSettings,
   examples: {

@@ -251,6 +251,17 @@ function printCluster(
   const amqpUrls = [amqpUrl, amqpPlaintextUrl]
     .map((urlOf) => cluster.nodes.flatMap(({ settings }) => urlOf(settings, cluster) ?? []))
     .filter((urls) => urls.length > 0);
+  const { secureDir } = cluster;
+  const suggestions = [
+    // Listing all nodes keeps commands working when the first node is down.
+    ...(servers === defaultClientAddress ? [] : [`export FLOWMQ_SERVER=${servers}`]),
+    ...(secureDir === undefined ? [] : [`export FLOWMQ_SECURE_DIR=${secureDir}`]),
+    "echo hello | flowmq pub greetings",
+    "flowmq sub greetings",
+    ...(secureDir === undefined ? [] : ["flowmq user add shop --allow publish=orders"]),
+    "flowmq cluster status",
+    `kill -9 ${cluster.nodes.at(-1)!.pid}`,
+  ];
   const lines = [
     `${paint.bold(formatMany(cluster.nodes.length, "node"))} running; Ctrl-C stops ` +
     `${cluster.nodes.length === 1 ? "it" : "them"}${
@@ -262,20 +273,7 @@ function printCluster(
     ...table,
     "",
     paint.dim("Try in another terminal"),
-    // Listing all nodes keeps commands working when the first node is down.
-    ...(servers === defaultClientAddress
-      ? []
-      : [`  ${paint.cyan(`export FLOWMQ_SERVER=${servers}`)}`]),
-    ...(cluster.secureDir === undefined
-      ? []
-      : [`  ${paint.cyan(`export FLOWMQ_SECURE_DIR=${cluster.secureDir}`)}`]),
-    `  ${paint.cyan("echo hello | flowmq pub greetings")}`,
-    `  ${paint.cyan("flowmq sub greetings")}`,
-    ...(cluster.secureDir === undefined
-      ? []
-      : [`  ${paint.cyan("flowmq user add shop --allow publish=orders")}`]),
-    `  ${paint.cyan("flowmq cluster status")}`,
-    `  ${paint.cyan(`kill -9 ${cluster.nodes.at(-1)!.pid}`)}`,
+    ...suggestions.map((command) => `  ${paint.cyan(command)}`),
     "",
   ];
   terminal.stdout.text(lines.join("\n"));
@@ -304,7 +302,6 @@ export const dev = defineCommand({
     "Each node runs in its own process, so you can kill one and watch the cluster fail over. " +
     "Prints the ports, process ids and directories.",
   ],
-  positionals: [],
   flags,
   examples: {
     "flowmq dev": "Run three nodes. Ctrl-C stops them and deletes their data.",

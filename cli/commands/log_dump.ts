@@ -14,11 +14,8 @@ import { textFlag } from "../flags/flags.ts";
 import { formatMany, oneLine, pad } from "../terminal/format.ts";
 import type { LoggedMessage } from "../node/logged_messages.ts";
 import { replayFailureText } from "../node/replay_failure.ts";
-import { safeLine } from "../terminal/safe_text.ts";
-import type { Output, Terminal } from "../terminal/terminal.ts";
-
-/** Size of the output buffer. */
-const writeBytes = 64 * 1024;
+import { LineWriter } from "../terminal/line_writer.ts";
+import type { Terminal } from "../terminal/terminal.ts";
 
 function jsonLine(message: LoggedMessage, shard: number): string {
   const { queue, partition, offset, fate, key, headers, options, body, publishedAtMs } = message;
@@ -57,26 +54,6 @@ function textLine(message: LoggedMessage, columns: number): string {
     shown,
   ].join("  ");
   return oneLine(line, columns);
-}
-
-/** Buffers lines to reduce the number of writes. */
-class LineWriter {
-  readonly #output: Output;
-  #text = "";
-
-  constructor(output: Output) {
-    this.#output = output;
-  }
-
-  async line(text: string): Promise<void> {
-    this.#text += safeLine(text) + "\n";
-    if (this.#text.length >= writeBytes) await this.flush();
-  }
-
-  async flush(): Promise<void> {
-    await this.#output.write(new TextEncoder().encode(this.#text));
-    this.#text = "";
-  }
 }
 
 async function dump(

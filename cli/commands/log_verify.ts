@@ -5,7 +5,7 @@
  */
 
 import type { Finding } from "../../storage/mod.ts";
-import { printOutput } from "../terminal/command_output.ts";
+import type { CommandOutput } from "../terminal/command_output.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { replayFailureText } from "../node/replay_failure.ts";
@@ -46,35 +46,30 @@ export const logVerify = defineCommand({
       "List the affected files in a copy.",
   },
 
-  async run({ flags, positionals }, terminal): Promise<ExitCode> {
+  async run({ positionals }, terminal): Promise<CommandOutput> {
     terminal.exitOnInterrupt();
-    const {
-      decodeMachine,
-      describeOwner,
-      liveSetOf,
-      openDataView,
-      replayFailure,
-      verifyDataDirectory,
-    } = await import("../node/lazy_imports.ts");
-    using view = openDataView(positionals[0]!, { ignoreDamage: true });
+    const parts = await import("../node/lazy_imports.ts");
+    using view = parts.openDataView(positionals[0]!, { ignoreDamage: true });
     const { files, directory, holder } = view;
-    const { meta, shards, records, findings: found } = verifyDataDirectory(
+    const { meta, shards, records, findings: found } = parts.verifyDataDirectory(
       files,
       directory,
-      (shard, state) => liveSetOf(decodeMachine(shard, state)),
+      (shard, state) => parts.liveSetOf(parts.decodeMachine(shard, state)),
     );
     const findings = [...found, ...files.findings];
     const damaged = findings.filter(({ kind }) => kind === "damage").length;
     const failures = damaged > 0
       ? []
-      : shards.flatMap((shard) => replayFailure(files, `${directory}/shard-${shard}`, shard) ?? []);
+      : shards.flatMap((shard) =>
+        parts.replayFailure(files, `${directory}/shard-${shard}`, shard) ?? []
+      );
     const { paint } = terminal.stdout;
     const verdict = failures.length > 0
       ? paint.red(`no damage, but ${formatMany(failures.length, "halted shard")}`)
       : damaged === 0
       ? paint.green("no damage")
       : paint.red(formatMany(damaged, "damaged place"));
-    const answer = {
+    return {
       json: {
         directory,
         node: meta?.nodeId ?? null,
@@ -89,7 +84,7 @@ export const logVerify = defineCommand({
         failures,
       },
       text: [
-        `${directory}: ${describeOwner({ ...view, meta })}: ` +
+        `${directory}: ${parts.describeOwner({ ...view, meta })}: ` +
         `${formatMany(shards.length, "shard")}, ${formatMany(files.fileCount, "file")}, ` +
         `${formatMany(records, "record")}, ${formatBytes(files.bytes)}: ${verdict}`,
         ...findings.map((finding) => findingLine(finding, paint)),
@@ -97,6 +92,5 @@ export const logVerify = defineCommand({
       ],
       exitCode: damaged + failures.length === 0 ? ExitCode.ok : ExitCode.failed,
     };
-    return printOutput(answer, flags.json, terminal);
   },
 });

@@ -54,7 +54,6 @@ export const ping = clusterCommand({
     "0 if the node sends any response, and 3 otherwise. To check that the node is also a " +
     "working member of its cluster, use flowmq cluster status, or /readyz on its HTTP port.",
   ],
-  positionals: [],
   examples: {
     "flowmq ping -s 10.0.0.1:7400": "Check one node.",
   },

@@ -33,7 +33,6 @@ const secureInit = defineCommand({
     "Existing files are kept: a second run with more --nodes creates only the new folders. A " +
     "node that is given additional names gets a new certificate.",
   ],
-  positionals: [],
   flags: {
     nodes: nodeHostsFlag({
       help: "The host name or IP address at which clients and peers reach each node. Join " +
@@ -81,7 +80,6 @@ const secureRenew = defineCommand({
     "are left. Copy the new node.key and node.pem over the old files. Nodes reload them " +
     "without a restart.",
   ],
-  positionals: [],
   flags: { out, json: jsonFlag },
   examples: {
     "flowmq secure renew": "Renew the certificates of all nodes in ./flowmq-secure.",

@@ -31,7 +31,6 @@ export const secureAdmin = defineCommand({
     "All other tokens stay valid. List them with flowmq token ls, and revoke a lost one with " +
     "flowmq token rm.",
   ],
-  positionals: [],
   flags: {
     data: pathFlag({
       valueName: "DIR",

@@ -209,17 +209,9 @@ function shutdownSignal(values: FlagValues<typeof flags>, terminal: Terminal): A
   if (!values.stopWithStdin) return terminal.interrupted;
   const shutdown = new AbortController();
   forwardAborts(shutdown, terminal.interrupted);
-  void drainStdin(terminal.stdin).then(() => shutdown.abort());
+  // A read error counts as the end of stdin.
+  void terminal.stdin.pipeTo(new WritableStream()).catch(() => {}).then(() => shutdown.abort());
   return shutdown.signal;
-}
-
-/** Discards stdin until it ends. */
-async function drainStdin(stdin: ReadableStream<Uint8Array>): Promise<void> {
-  try {
-    for await (const _ of stdin) { /* dropped */ }
-  } catch {
-    // Treat a read error as the end of stdin.
-  }
 }
 
 /** @param nodeId Returns the node ID, or 0 until one is assigned. */
@@ -236,13 +228,9 @@ function loggerFor(
       return node === 0 ? {} : { node };
     },
     now: () => Date.now(),
-    write: (line) => writeLine(terminal.stderr, line),
+    write: (line) => writeLines(terminal.stderr, [line]),
     writeAll: (lines) => writeLines(terminal.stderr, lines),
   });
-}
-
-function writeLine(output: Output, line: string): void {
-  writeLines(output, [line]);
 }
 
 /** Writes lines, ignoring errors, so that a closed pipe does not stop the node. */
@@ -299,7 +287,6 @@ export const serve = defineCommand({
     "replaced or damaged recovers its data from the others automatically. To try a cluster " +
     "on this machine, use flowmq dev.",
   ],
-  positionals: [],
   flags,
   settings: nodeSettings,
   examples: {
@@ -403,7 +390,7 @@ export const serve = defineCommand({
       isInteractive: terminal.stdout.isTerminal,
       ready(text) {
         const lines = text.split("\n");
-        for (const line of lines) writeLine(terminal.stdout, line);
+        for (const line of lines) writeLines(terminal.stdout, [line]);
         notifySystemd("READY", lines[0]);
       },
     });

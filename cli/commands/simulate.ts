@@ -43,7 +43,6 @@ export const simulate = defineCommand({
     "The counts at the end show how often each event occurred. See docs/internals/testing.md for " +
     "details.",
   ],
-  positionals: [],
   flags: {
     seed: integerFlag({ help: "The first seed.", default: 1, minimum: 0 }),
     seeds: integerFlag({

@@ -32,7 +32,6 @@ export const top = clusterCommand({
     "exits. If the queue counts take longer than 5 seconds or --timeout, it prints only " +
     "nodes and shards, and exits with 3.",
   ],
-  positionals: [],
   examples: {
     "flowmq top": "Open the live view.",
     "flowmq top | head -20": "Print one sample as text.",

@@ -17,7 +17,7 @@ import {
 } from "../../format/users.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminLockoutWarning, patternWarnings } from "../messages/access_warnings.ts";
-import type { CommandOutput } from "../terminal/command_output.ts";
+import { type CommandOutput, listOutput } from "../terminal/command_output.ts";
 import { clusterCommand, type WithCluster } from "../messages/cluster_command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
@@ -99,14 +99,10 @@ const userAdd = clusterCommand({
     if (allow === undefined) {
       throw new UsageError("--allow is missing: a user needs at least one permission");
     }
+    const options = omitUndefined({ label, endsAt: ends, sqs, ...limitsOf(omitUndefined(rest)) });
     const [created, before] = await changeUsers(
       withCluster,
-      (users) =>
-        users.add(
-          name!,
-          allow,
-          omitUndefined({ label, endsAt: ends, sqs, ...limitsOf(omitUndefined(rest)) }),
-        ),
+      (users) => users.add(name!, allow, options),
     );
     return showToken(created, [
       ...patternWarnings(allow),
@@ -187,7 +183,6 @@ const userLs = clusterCommand({
   summary: "List users and their permissions",
   synonyms: ["user list", "users"],
   description: ["A cluster without users is open: any client that reaches it has full access."],
-  positionals: [],
   examples: {
     "flowmq user ls": "List all users.",
   },
@@ -213,16 +208,9 @@ const userLs = clusterCommand({
       ...(hasKeys ? ["SQS keys"] : []),
       ...(showsLimits ? ["limits"] : []),
     ];
-    const table = formatTable(titles, rows, stdout.paint.dim);
-    return {
-      json: users.map(userJson),
-      text: users.length === 0 ? [] : table,
-      textNotes: users.length === 0
-        ? [
-          "no users, so all clients have full access. Create one with: flowmq user add NAME --allow admin",
-        ]
-        : [],
-    };
+    const none =
+      "no users, so all clients have full access. Create one with: flowmq user add NAME --allow admin";
+    return listOutput(users.map(userJson), formatTable(titles, rows, stdout.paint.dim), none);
   },
 });
 
@@ -355,13 +343,13 @@ function withUser(users: readonly UserRecord[], user: UserRecord): readonly User
   return [...users.filter(({ name }) => name !== user.name), user];
 }
 
-/** Returns the access key IDs of a user's SQS tokens. */
 function formatLimits(user: UserRecord): string {
   return Object.entries(USER_LIMITS).flatMap(([resource, field]) =>
     user[field] ? `${resource}=${user[field]}` : []
   ).join(",");
 }
 
+/** Returns the access key IDs of a user's SQS tokens. */
 function accessKeyIds({ tokens }: UserRecord): string[] {
   return tokens.flatMap(({ accessKeyId = [] }) => accessKeyId);
 }

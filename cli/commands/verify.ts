@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReplicaHash, ShardComparison } from "../../mod.ts";
+import type { ReplicaHash } from "../../mod.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatCount, formatMany, formatTable, right } from "../terminal/format.ts";
@@ -85,35 +85,27 @@ function summary(verdicts: readonly Verdict[], shards: number, paint: Paint): st
     parts.join(", ");
 }
 
-function jsonOf(comparisons: readonly ShardComparison[]): object[] {
-  return comparisons.flatMap(({ shard, replicas }) => {
-    const verdicts = verdictsOf(replicas);
-    return replicas.map(({ nodeId, address, index, hash, problem }, i) => ({
-      shard,
-      node: nodeId,
-      address,
-      index: index ?? null,
-      hash: hash ?? null,
-      verdict: verdicts[i],
-      problem: problem ?? null,
-    }));
-  });
+interface JudgedReplica extends ReplicaHash {
+  readonly shard: number;
+  readonly verdict: Verdict;
 }
 
-function tableLines(comparisons: readonly ShardComparison[], paint: Paint): string[] {
+function jsonOf({ shard, nodeId: node, address, verdict, ...replica }: JudgedReplica): object {
+  const { index = null, hash = null, problem = null } = replica;
+  return { shard, node, address, index, hash, verdict, problem };
+}
+
+function tableLines(replicas: readonly JudgedReplica[], paint: Paint): string[] {
   return formatTable(
     [...right("shard", "node"), "address", ...right("index"), "hash", "verdict"],
-    comparisons.flatMap(({ shard, replicas }) => {
-      const verdicts = verdictsOf(replicas);
-      return replicas.map(({ nodeId, address, index, hash, problem }, i) => [
-        String(shard),
-        String(nodeId),
-        address ?? "unknown",
-        index === undefined ? "-" : formatCount(index),
-        hash ?? "-",
-        paintVerdict(verdicts[i]!, problem, paint),
-      ]);
-    }),
+    replicas.map(({ shard, nodeId, address, index, hash, verdict, problem }) => [
+      String(shard),
+      String(nodeId),
+      address ?? "unknown",
+      index === undefined ? "-" : formatCount(index),
+      hash ?? "-",
+      paintVerdict(verdict, problem, paint),
+    ]),
     paint.dim,
   );
 }
@@ -133,7 +125,6 @@ export const verify = clusterCommand({
     "if a disk was restored from a snapshot, it may hold the only copy of confirmed " +
     "messages.",
   ],
-  positionals: [],
   examples: {
     "flowmq verify": "Compare all replicas.",
     "flowmq verify --json | jq 'select(.verdict != \"same\")'": "Show only the problems.",
@@ -141,15 +132,14 @@ export const verify = clusterCommand({
 
   async answer(_, withCluster, { interrupted: signal, stdout: { paint } }) {
     const comparisons = await withCluster((client) => client.cluster.compareReplicas({ signal }));
-    const verdicts = comparisons.flatMap(({ replicas }) => verdictsOf(replicas));
+    const judged = comparisons.flatMap(({ shard, replicas }) =>
+      verdictsOf(replicas).map((verdict, i) => ({ ...replicas[i]!, shard, verdict }))
+    );
+    const verdicts = judged.map(({ verdict }) => verdict);
     const allMatch = verdicts.every((verdict) => verdict === "same");
     return {
-      json: jsonOf(comparisons),
-      text: [
-        summary(verdicts, comparisons.length, paint),
-        "",
-        ...tableLines(comparisons, paint),
-      ],
+      json: judged.map(jsonOf),
+      text: [summary(verdicts, comparisons.length, paint), "", ...tableLines(judged, paint)],
       exitCode: allMatch ? ExitCode.ok : ExitCode.failed,
     };
   },

@@ -13,7 +13,6 @@ export const version = defineCommand({
   name: "version",
   summary: "Print the version, commit and runtime",
   description: ["flowmq --version does the same."],
-  positionals: [],
   flags: { json: jsonFlag },
   examples: {
     "flowmq version": "Print the version on one line.",

@@ -8,7 +8,11 @@ import { type Client, FlowMQError } from "../../../mod.ts";
 import { coreOf } from "../../../client/internal.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { isRetryable } from "../../../lib/wire/mod.ts";
-import { ClusterCapture } from "../../backup/cluster_capture.ts";
+import {
+  type CapturedCounts,
+  type CaptureOptions,
+  ClusterCapture,
+} from "../../backup/cluster_capture.ts";
 import { switchFlag, textsFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { printOutput } from "../../terminal/command_output.ts";
@@ -23,24 +27,12 @@ import { hasFeature } from "../../../format/feature_level.ts";
 /** How often a backup to a file is attempted if the node that it reads from fails. */
 const attemptsMax = 3;
 
-interface BackupJob {
-  readonly queues: readonly string[];
-  readonly neededShards?: ReadonlySet<number>;
-  readonly timeoutMs: number;
-}
+type BackupJob = Omit<CaptureOptions, "signal">;
 
-interface BackupSummary {
+interface BackupSummary extends CapturedCounts {
   readonly bytes: number;
   readonly takenAt: string;
   readonly shards: number;
-  readonly queues: number;
-  /** Absent if there are none. */
-  readonly topics?: number;
-  readonly messages: number;
-  /** Absent if there are none. */
-  readonly inTransit?: number;
-  /** The SQS keys that only an admin may back up. Absent if there are none. */
-  readonly omittedKeys?: number;
   readonly heldMs: number;
   /** The feature level of the cluster. */
   readonly level: number;
@@ -220,7 +212,7 @@ async function write(
       `warning: shard ${id} is halted, so the backup lacks any messages in transit from it`,
     );
   }
-  const { takenMs, heldMs, shardCount: shards, messageCount: messages } = capture;
+  const { takenMs, heldMs, shardCount: shards } = capture;
   let bytes = 0;
   const sink = async (piece: Uint8Array) => {
     signal.throwIfAborted();
@@ -234,11 +226,7 @@ async function write(
     bytes,
     takenAt: new Date(takenMs).toISOString(),
     shards,
-    queues: capture.queueCount,
-    ...(capture.topicCount > 0 && { topics: capture.topicCount }),
-    messages,
-    ...(capture.inTransitCount > 0 && { inTransit: capture.inTransitCount }),
-    ...(capture.omittedKeyCount > 0 && { omittedKeys: capture.omittedKeyCount }),
+    ...capture.counts,
     heldMs: Math.round(heldMs),
     level: capture.level,
   };

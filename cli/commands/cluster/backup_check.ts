@@ -47,20 +47,18 @@ export const backupCheck = defineCommand({
 
 function linesOf(contents: BackupContents, name: string, paint: Paint): string[] {
   const { program, takenAt, clusterId, shards, queues, topics = [], onTheirWay, users } = contents;
+  const counts = ["partitions", "ready", "leased", "delayed", "schedules"] as const;
+  const rows = queues.map((queue) => [
+    oneLine(queue.name, 48),
+    ...counts.map((key) => formatCount(queue[key])),
+  ]);
+  const table = formatTable(["queue", ...right(...counts)], rows, paint.dim);
   return [
     `${name} is ${paint.green("intact")}: taken at ${takenAt} by flowmq ${program}`,
     `cluster ${clusterId}, ${formatMany(shards, "shard")}, ${formatMany(users, "user")}` +
     (contents.policies ? `, ${formatMany(contents.policies.length, "policy", "policies")}` : "") +
     (onTheirWay === 0 ? "" : `, ${formatMany(onTheirWay, "message")} in transit between queues`),
-    ...(queues.length === 0 ? ["no queues"] : [""]),
-    ...formatTable(
-      ["queue", ...right("partitions", "ready", "leased", "delayed", "schedules")],
-      queues.map(({ name, partitions, ready, leased, delayed, schedules }) => [
-        oneLine(name, 48),
-        ...[partitions, ready, leased, delayed, schedules].map(formatCount),
-      ]),
-      paint.dim,
-    ).slice(queues.length === 0 ? Infinity : 0),
+    ...(queues.length === 0 ? ["no queues"] : ["", ...table]),
     ...(topics.length === 0
       ? []
       : ["", paint.dim("topic"), ...topics.map((topic) => oneLine(topic, 48))]),

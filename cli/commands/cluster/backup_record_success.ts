@@ -15,7 +15,6 @@ export const backupRecordSuccess = clusterCommand({
     "uploads the output of flowmq backup --no-record runs this last, so that a failed upload " +
     "does not count as a backup. Requires the same permission as flowmq backup.",
   ],
-  positionals: [],
   examples: {
     "flowmq backup record-success": "Record a backup after its upload.",
   },

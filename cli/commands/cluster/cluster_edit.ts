@@ -29,7 +29,6 @@ export const clusterEdit = clusterCommand({
     "New queues, and partitions added with flowmq queue edit, are spread over all shards. " +
     "Existing partitions stay where they are until flowmq queue move --all rebalances them.",
   ],
-  positionals: [],
   flags,
   examples: {
     "flowmq cluster edit --shards 8": "Grow to eight shards.",

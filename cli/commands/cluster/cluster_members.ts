@@ -140,10 +140,8 @@ const clusterRemove = clusterCommand({
         };
       }
       warnIfFinalizing(cluster, nodeId, "restart another node", terminal);
-      const remaining = list.nodes.filter(({ id, change }) => id !== nodeId && change === undefined)
-        .map(
-          ({ id }) => id,
-        );
+      const staying = list.nodes.filter(({ id, change }) => id !== nodeId && change === undefined);
+      const remaining = staying.map(({ id }) => id);
       const notes = [
         remaining.length === 2
           ? "only two nodes remain, so the cluster cannot tolerate a failure"
@@ -156,7 +154,7 @@ const clusterRemove = clusterCommand({
             node: nodeId,
             peerAddress: node.peerAddress,
             removed: false,
-            remaining: remaining,
+            remaining,
             dryRun: true,
           },
           text: `would remove node ${nodeId} at ${node.peerAddress}, leaving ${
@@ -257,12 +255,9 @@ const clusterDrain = clusterCommand({
     const nodeId = readNode(number!);
     return await withCluster(async (client): Promise<CommandResult> => {
       const { changes, list, responding } = await inspect(client, flags, terminal);
-      if (!list.nodes.some(({ id }) => id === nodeId)) {
-        rejectIf(
-          `There is no node ${nodeId} in the cluster. Its nodes are ${
-            list.nodes.map(({ id }) => id).join(", ")
-          }`,
-        );
+      const ids = list.nodes.map(({ id }) => id);
+      if (!ids.includes(nodeId)) {
+        rejectIf(`There is no node ${nodeId} in the cluster. Its nodes are ${ids.join(", ")}`);
       }
       if (flags.dryRun) {
         if (!end) rejectIf(drainBlocker(list, nodeId, responding));

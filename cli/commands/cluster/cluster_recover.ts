@@ -139,16 +139,15 @@ export const clusterRecover = defineCommand({
       }
       if (answering.length > 0) throw new LostNodeReachableError(answering, isFork);
       for (const { directory } of here) checkOwner(directory);
+      const pending = here.filter((one) => isPending(one, plan));
       // Check all directories before changing any.
-      for (const one of here.filter((one) => isPending(one, plan))) {
-        checkStopped(one.directory, holders.get(one.directory));
-      }
+      for (const { directory } of pending) checkStopped(directory, holders.get(directory));
       // Survivors on other machines compute their plan from the `--survivor` texts (encoded log
       // summaries) of the local nodes. If those texts are outdated, the plans would differ.
       const assumed = here.map((one) => given.find(({ node }) => node === one.node) ?? one);
       const assumedPlan = parts.planRecovery([...assumed, ...elsewhere], cluster);
       const isOutdated = assumedPlan.members.uid !== plan.members.uid;
-      if (isOutdated && elsewhere.length > 0 && here.some((one) => isPending(one, plan))) {
+      if (isOutdated && elsewhere.length > 0 && pending.length > 0) {
         throw new CommandError(
           `${
             formatNodeIds(here.map(nodeOf))
@@ -159,7 +158,7 @@ export const clusterRecover = defineCommand({
         );
       }
       if (dryRun) return dryRunResult(recovery);
-      for (const one of here.filter((one) => isPending(one, plan))) {
+      for (const one of pending) {
         const record = () => recordLosses(one.directory, lossLines(survivors, plan, true));
         const recover = () => parts.recoverNode(runtime, one.directory, one, plan, record);
         await audited("clusterRecover", one, {
@@ -218,6 +217,10 @@ function checkStopped(directory: string, holder: number | undefined): void {
   );
 }
 
+function describeReachable(nodes: readonly number[]): string {
+  return `${formatNodeIds(nodes)} ${nodes.length === 1 ? "is" : "are"} reachable`;
+}
+
 /** A node that was declared lost is reachable. */
 class LostNodeReachableError extends CommandError {
   constructor(nodes: readonly number[], isFork: boolean) {
@@ -226,12 +229,7 @@ class LostNodeReachableError extends CommandError {
         "addresses with --cluster"
       : "A node that still has its data is not lost: remove it from --lost. If it restarted with " +
         "an empty data directory, stop it and retry. Without --lost, this command prints all steps";
-    super(
-      `${formatNodeIds(nodes)} ${
-        nodes.length === 1 ? "is" : "are"
-      } reachable, so nothing was changed. ${advice}`,
-      ExitCode.refused,
-    );
+    super(`${describeReachable(nodes)}, so nothing was changed. ${advice}`, ExitCode.refused);
   }
 }
 
@@ -405,9 +403,8 @@ function proposal(recovery: Recovery): CommandOutput {
     "",
   );
   if (answering.length > 0) {
-    const reachable = `${formatNodeIds(answering)} ${answering.length === 1 ? "is" : "are"}`;
     text.push(
-      `Warning: ${reachable} reachable. If a majority of the nodes still have their data,`,
+      `Warning: ${describeReachable(answering)}. If a majority of the nodes still have their data,`,
       "start them all: the cluster resumes, and nothing is lost.",
       "",
       "A node that restarted with an empty data directory cannot vote, so it does not count. Stop such",

@@ -52,15 +52,13 @@ const upStates: ReadonlySet<NodeState> = new Set([
   "starting",
 ]);
 
-/** Returns the highest commit index that any node reports, by shard. Lag is measured against it. */
-function commitIndexes({ nodes }: ClusterHealth): Map<number, number> {
-  const highest = new Map<number, number>();
-  for (const { status } of nodes) {
-    for (const { id, commitIndex } of status?.shards ?? []) {
-      highest.set(id, Math.max(commitIndex, highest.get(id) ?? 0));
-    }
-  }
-  return highest;
+/** The number of entries that a replica has yet to apply, of those that any node has committed. */
+function lagOf(
+  { id, appliedIndex }: NodeStatus["shards"][number],
+  { nodes }: ClusterHealth,
+): number {
+  const replicas = nodes.flatMap(({ status }) => status?.shards.find((one) => one.id === id) ?? []);
+  return Math.max(0, ...replicas.map(({ commitIndex }) => commitIndex - appliedIndex));
 }
 
 function jsonOf(
@@ -69,7 +67,6 @@ function jsonOf(
   members: readonly ClusterNode[],
   { level, delays }: ClusterVersions,
 ): object[] {
-  const commits = commitIndexes(health);
   return health.nodes.map(({ id, address, isReachable, status, state, obstacle, hasVote }) => ({
     clusterId,
     node: id,
@@ -104,10 +101,7 @@ function jsonOf(
       split: status.split,
       featureLevelMax: status.featureLevelMax,
       peers: status.peers,
-      shards: status.shards.map((shard) => ({
-        ...shard,
-        lag: Math.max(0, commits.get(shard.id)! - shard.appliedIndex),
-      })),
+      shards: status.shards.map((shard) => ({ ...shard, lag: lagOf(shard, health) })),
     }),
   }));
 }
@@ -116,7 +110,7 @@ function jsonOf(
 function rowsOf(
   node: NodeHealth,
   member: ClusterNode | undefined,
-  commits: ReadonlyMap<number, number>,
+  health: ClusterHealth,
   paint: Paint,
 ): string[][] {
   const { id, address, status, state } = node;
@@ -124,7 +118,7 @@ function rowsOf(
   const head = [String(id), address ?? "unknown", states];
   if (status === undefined) return [head];
   return status.shards.map((shard, i) => {
-    const lag = Math.max(0, commits.get(shard.id)! - shard.appliedIndex);
+    const lag = lagOf(shard, health);
     const own = i > 0 ? ["", "", "", "", "", ""] : [
       ...head,
       formatMs(status.uptimeMs),
@@ -333,23 +327,21 @@ export const clusterStatus = clusterCommand({
     "The cluster ID is derived from the initial members and shard count, so unrelated clusters " +
     "can have the same one. The uid is random, and tells them apart.",
   ],
-  positionals: [],
   examples: {
     "flowmq cluster status": "Show all nodes and shards.",
     "until flowmq cluster status; do sleep 1; done": "Wait until the cluster is healthy.",
   },
 
   async answer({ flags }, withCluster, { stdout: { paint } }) {
-    const { clusterId, health, members, ends: adminExpiry } = await withCluster(async (client) => {
+    const { clusterId, health, members, adminExpiry } = await withCluster(async (client) => {
       const { clusterId, nodes } = await client.cluster.metadata();
       const health = healthOf(await viewNodes(client, nodes, flags.server));
       const [members, adminExpiry] = await Promise.all([
         membersOf(client, health),
         checkAdminExpiry(client, health),
       ]);
-      return { clusterId, health, members, ends: adminExpiry };
+      return { clusterId, health, members, adminExpiry };
     });
-    const commits = commitIndexes(health);
     const versions = versionsOf(health.nodes);
     const table = formatTable(
       [
@@ -360,7 +352,7 @@ export const clusterStatus = clusterCommand({
       ],
       health.nodes.flatMap((node) => {
         const member = members.find(({ nodeId }) => nodeId === node.id);
-        return rowsOf(node, member, commits, paint);
+        return rowsOf(node, member, health, paint);
       }),
       paint.dim,
     );

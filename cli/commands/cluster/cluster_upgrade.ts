@@ -69,7 +69,6 @@ const clusterUpgradeCheck = clusterCommand({
     "It also warns if the current load is near the new version's limits on memory, disk space, " +
     "connections, consumers, sessions, queues or partitions. Run it under the usual load.",
   ],
-  positionals: [],
   examples: {
     "./flowmq cluster upgrade check -s 10.0.0.1":
       "Run the check with the new executable, before installing it.",
@@ -144,7 +143,6 @@ const clusterUpgradeFinish = clusterCommand({
     "--hold-upgrade has no effect again until the next version adds features. The command is " +
     "idempotent.",
   ],
-  positionals: [],
   flags: {
     lost: integersFlag({
       help: "Do not wait for these unreachable nodes. They can only return with the new version.",

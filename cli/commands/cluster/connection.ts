@@ -32,7 +32,6 @@ const connectionLs = clusterCommand({
     "not respond. Requires the monitor permission. A user who has it on only some queues sees " +
     "only its own connections.",
   ],
-  positionals: [],
   flags: {
     user: textFlag({ valueName: "USER", help: "List only the connections of this user." }),
     node: integerFlag({
@@ -111,7 +110,6 @@ const producerRm = clusterCommand({
     "ends their deduplication: a removed name starts again at sequence 0. Requires the admin " +
     "permission.",
   ],
-  positionals: [],
   safeguards: ["user"],
   flags: {
     user: textFlag({

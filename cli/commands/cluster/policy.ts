@@ -17,6 +17,7 @@ import { flagName } from "../../flags/arguments.ts";
 import { integerFlag, sizeFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { assignmentsFlag, formatAssignments } from "../../messages/queue_settings.ts";
+import { listOutput } from "../../terminal/command_output.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
 
@@ -119,7 +120,6 @@ const policyLs = clusterCommand({
     "tenant's use of its quota. Its publishes wait at the limit, which is the quota plus what it " +
     "can borrow now, up to its maximum.",
   ],
-  positionals: [],
   flags: {
     queue: textFlag({
       valueName: "QUEUE",
@@ -151,11 +151,7 @@ const policyLs = clusterCommand({
       "limits",
     ];
     const none = "no policies: create one with flowmq policy set";
-    return {
-      json: policies,
-      text: policies.length === 0 ? [] : formatTable(titles, rows, stdout.paint.dim),
-      textNotes: [policies.length === 0 ? none : undefined],
-    };
+    return listOutput(policies, formatTable(titles, rows, stdout.paint.dim), none);
   },
 });
 

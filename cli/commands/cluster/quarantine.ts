@@ -29,7 +29,6 @@ const lift = clusterCommand({
     "Run this once all nodes have a version without the bug. Otherwise the shard may halt again. " +
     "A damaged partition stays quarantined until it is dropped. Requires the admin permission.",
   ],
-  positionals: [],
   flags: { shard },
   examples: { "flowmq quarantine lift --shard 1": "Resume normal operation in shard 1." },
 
@@ -56,7 +55,6 @@ const drop = clusterCommand({
     "Save the messages with flowmq export first. The queue keeps its settings and schedules, and " +
     "paused commands stay paused. Requires the admin permission.",
   ],
-  positionals: [],
   safeguards: ["partitionId"],
   flags: {
     shard,

@@ -29,7 +29,7 @@ import {
 } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
-import type { CommandOutput } from "../../terminal/command_output.ts";
+import { type CommandOutput, listOutput } from "../../terminal/command_output.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { formatBytes, formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
@@ -218,11 +218,7 @@ const batchLs = clusterCommand({
       stdout.paint.dim,
     );
     const none = `queue ${queue} has no ${unfinished ? "unfinished " : ""}batches`;
-    return {
-      json: withTimestamps(batches),
-      text: batches.length === 0 ? [] : table,
-      textNotes: [batches.length === 0 ? none : undefined],
-    };
+    return listOutput(withTimestamps(batches), table, none);
   },
 });
 

@@ -11,18 +11,14 @@ import { exportedLine } from "../../messages/exported_message.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatMany } from "../../terminal/format.ts";
+import { LineWriter } from "../../terminal/line_writer.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Client, Queue } from "../../../mod.ts";
 import { JobBatchHeader } from "../../../format/job_batch.ts";
-import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
 
 const pageSize = 1_000;
-/** Size of the output buffer. */
-const chunkLength = 65_536;
-
-const encoder = new TextEncoder();
 
 export const exportQueue = clusterCommand({
   name: "export",
@@ -67,22 +63,15 @@ export const exportQueue = clusterCommand({
       }
       await warnOfTransit(queue, terminal);
       const clockOffsetMs = partition.nowMs - Date.now();
-      if (path === undefined) {
-        return await write(client, name!, clockOffsetMs, terminal, terminal.stdout).catch(
-          (error) => {
-            // The rethrown error is not a failure: `flowmq export orders | head` still exits with 0.
-            if (error instanceof Deno.errors.BrokenPipe) {
-              terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
-            }
-            throw error;
-          },
-        );
-      }
-      return await writeNewFile(
-        path,
-        terminal,
-        (file) => write(client, name!, clockOffsetMs, terminal, file),
-      );
+      const writeTo = (output: Output) => write(client, name!, clockOffsetMs, terminal, output);
+      if (path !== undefined) return await writeNewFile(path, terminal, writeTo);
+      return await writeTo(terminal.stdout).catch((error) => {
+        // The rethrown error is not a failure: `flowmq export orders | head` still exits with 0.
+        if (error instanceof Deno.errors.BrokenPipe) {
+          terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
+        }
+        throw error;
+      });
     });
     const { messages, bytes, corrupt } = written;
     const exitCode = corrupt > 0 ? ExitCode.failed : ExitCode.ok;
@@ -116,16 +105,9 @@ async function write(
 ): Promise<{ readonly messages: number; readonly bytes: number; readonly corrupt: number }> {
   using progress = new ProgressLine(stderr);
   let messages = 0;
-  let bytes = 0;
   let expired = 0;
   let inBatches = 0;
-  let lines = "";
-  const flush = async () => {
-    const chunk = encoder.encode(lines);
-    lines = "";
-    await output.write(chunk);
-    bytes += chunk.length;
-  };
+  const out = new LineWriter(output);
   let corrupt = 0;
   const onCorrupt = (partition: number, offset: number): void => {
     corrupt++;
@@ -140,12 +122,12 @@ async function write(
     }
     messages++;
     if (Object.values(JobBatchHeader).some((name) => name in message.headers)) inBatches++;
-    lines += safeLine(line) + "\n";
-    if (lines.length < chunkLength) continue;
-    await flush();
-    progress.update(() => `${formatMany(messages, "message")}, ${formatBytes(bytes)}`);
+    const { bytes } = out;
+    await out.line(line);
+    if (out.bytes === bytes) continue;
+    progress.update(() => `${formatMany(messages, "message")}, ${formatBytes(out.bytes)}`);
   }
-  await flush();
+  await out.flush();
   if (expired > 0) stderr.line(`skipped ${formatMany(expired, "message")} whose TTL has expired`);
   if (inBatches > 0) {
     stderr.line(
@@ -160,5 +142,5 @@ async function write(
         "flowmq cluster status",
     );
   }
-  return { messages, bytes, corrupt };
+  return { messages, bytes: out.bytes, corrupt };
 }

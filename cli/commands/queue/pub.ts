@@ -4,16 +4,11 @@
  * @module
  */
 
-import { withPermission } from "../../../client/internal.ts";
-import {
-  type NamedProducer,
-  type PublishMessageOptions,
-  type Queue,
-  QueueNotFoundError,
-} from "../../../mod.ts";
+import { type PublishMessageOptions, type Queue, QueueNotFoundError } from "../../../mod.ts";
 import { routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
 import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
+import { flagName } from "../../flags/arguments.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
 import {
   checkMutuallyExclusive,
@@ -45,7 +40,7 @@ import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
 import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "../../flags/id_arguments.ts";
-import { jobIdProblem } from "../../../client/internal.ts";
+import { jobIdProblem, withPermission } from "../../../client/internal.ts";
 
 const flags = {
   key: textFlag({
@@ -140,14 +135,10 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
       throw new UsageError(`--${name} needs --producer`);
     }
   }
-  if (uniqueFor !== undefined && unique === undefined && !values.fromJson) {
-    throw new UsageError("--unique-for needs --unique");
-  }
-  if (uniqueUntil !== undefined && unique === undefined && !values.fromJson) {
-    throw new UsageError("--unique-until needs --unique");
-  }
-  if (debounce !== undefined && unique === undefined && !values.fromJson) {
-    throw new UsageError("--debounce needs --unique");
+  for (const name of ["uniqueFor", "uniqueUntil", "debounce"] as const) {
+    if (values[name] !== undefined && unique === undefined && !values.fromJson) {
+      throw new UsageError(`${flagName(name)} needs --unique`);
+    }
   }
   if (debounceMax !== undefined && !(debounce !== undefined && debounce <= debounceMax)) {
     throw new UsageError("--debounce-max needs a --debounce that is no longer than it");
@@ -181,23 +172,14 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   };
 }
 
-async function openProducer(
+/** Returns a function that publishes to the queue, with `--producer` in sequence. */
+async function publisherOf(
   queue: Queue,
-  { producer, partition = 0, noCreate }: Values,
-): Promise<NamedProducer | undefined> {
-  if (producer === undefined) return undefined;
-  return await queue.producer(producer, { partition, create: !noCreate });
-}
-
-/**
- * Returns a function that publishes through the named producer with consecutive sequence numbers.
- * Without a producer, that function returns `undefined`.
- */
-function sequencedPublisher(
-  producer: NamedProducer | undefined,
-  first: number | undefined,
-): (body: Uint8Array, options: PublishMessageOptions) => Promise<SequencedReceipt> | undefined {
-  if (producer === undefined) return () => undefined;
+  { producer: name, sequence: first, partition = 0, noCreate }: Values,
+): Promise<(body: Uint8Array, options: PublishMessageOptions) => Promise<SequencedReceipt>> {
+  if (name === undefined) return (body, options) => queue.publish(body, options);
+  // The producer needs no cleanup: closing the client closes it.
+  const producer = await queue.producer(name, { partition, create: !noCreate });
   let next = first ?? producer.nextSequence;
   return async (body, options) => {
     const sequence = next++;
@@ -306,9 +288,7 @@ export const pub = clusterCommand({
         Promise.reject(withPermission(error, "publish to", "publish", name!))
       );
       const unmatched = topic && new UnmatchedWarning(topic, terminal);
-      // The producer needs no cleanup here: closing the client closes it.
-      const producer = await openProducer(queue, values);
-      const next = sequencedPublisher(producer, values.sequence);
+      const publish = await publisherOf(queue, values);
       let first: Promise<SequencedReceipt> | undefined;
       const publishing = new PublishRun({
         client,
@@ -318,7 +298,7 @@ export const pub = clusterCommand({
         publish: (message) => {
           const all = withTrace(withProperties(message, options), trace);
           unmatched?.check(all.headers);
-          const receipt = next(message.body, all) ?? queue.publish(message.body, all);
+          const receipt = publish(message.body, all);
           first ??= receipt;
           return receipt;
         },

@@ -34,7 +34,7 @@ import {
 import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { DEATH_REASONS, ErrorCode } from "../../../lib/wire/mod.ts";
-import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -47,7 +47,10 @@ import type { Paint } from "../../terminal/terminal.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import { describeRoute } from "../../../format/rules/dead_letter_route.ts";
 
-const sourceArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;
+export const sourceArgument = {
+  name: "QUEUE",
+  help: "The source queue of the dead letters.",
+} as const;
 
 const queueDlqLs = clusterCommand({
   name: "queue dlq ls",
@@ -170,44 +173,41 @@ const queueDlqRedrive = clusterCommand({
   ) {
     const { limit, reason, to, background, rate } = flags;
     for (const deadLetter of deadLetters) checkDeadLetterId(name!, deadLetter);
-    const optionsIn = ({ queue }: DeadLetterLocation): StartRedriveOptions => {
-      if (to === queue) {
+    if (rate !== undefined && !background) throw new UsageError("--rate needs --background");
+    return await withCluster(async (client) => {
+      const note = await dropOldestWarning(client, name!, to);
+      if (note !== undefined) stderr.line(note);
+      const place = await deadLetterLocationVia(client, name!);
+      if (to === place.queue) {
         stderr.line(
           "warning: --to names the dead-letter queue itself. The messages lose their original queue and reason, " +
             "so a later redrive needs --to",
         );
       }
       const ids = deadLetters.map((deadLetter) =>
-        /^\d+$/.test(deadLetter) ? `${queue}/0/${deadLetter}` : deadLetter
+        /^\d+$/.test(deadLetter) ? `${place.queue}/0/${deadLetter}` : deadLetter
       );
       const selection = { limit, reason, ids: ids.length === 0 ? undefined : ids };
-      return omitUndefined({ ...selection, to, ratePerSecond: rate });
-    };
-    const requestWithWarning: WithCluster = (work) =>
-      withCluster(async (client) => {
-        const note = await dropOldestWarning(client, name!, to);
-        if (note !== undefined) stderr.line(note);
-        return await work(client);
+      const options = omitUndefined({ ...selection, to, ratePerSecond: rate });
+      if (background) return await startRedrive(client, name!, place, options);
+
+      const { moved, left, unlisted } = await client.queue(name!).redriveDeadLetters({
+        ...options,
+        signal,
       });
-    if (background) return await startRedrive(name!, optionsIn, requestWithWarning);
-    if (rate !== undefined) throw new UsageError("--rate needs --background");
-    const { moved, left, unlisted } = await requestWithWarning(async (client) => {
-      const place = await deadLetterLocationVia(client, name!);
-      const report = await client.queue(name!).redriveDeadLetters({ ...optionsIn(place), signal });
-      if (report.moved === 0) await checkSourceQueue(client, name!, place);
-      return report;
+      if (moved === 0) await checkSourceQueue(client, name!, place);
+      const failure = redriveFailure({ moved, left }, deadLetters.length > 0);
+      const reasons = left.map(({ id, error }) => ({ id, reason: describeError(error).line }));
+      return {
+        json: { name, moved, left: left.length === 0 ? undefined : reasons, unlisted },
+        text: `redrove ${formatMany(moved, "message")} of queue ${name}`,
+        notes: [
+          ...describeSkipped(left),
+          unlisted === undefined ? undefined : `${formatMany(unlisted, "more message")} left`,
+        ],
+        exitCode: failure === undefined ? ExitCode.ok : describeError(failure).exitCode,
+      };
     });
-    const failure = redriveFailure({ moved, left }, deadLetters.length > 0);
-    const reasons = left.map(({ id, error }) => ({ id, reason: describeError(error).line }));
-    return {
-      json: { name, moved, left: left.length === 0 ? undefined : reasons, unlisted },
-      text: `redrove ${formatMany(moved, "message")} of queue ${name}`,
-      notes: [
-        ...describeSkipped(left),
-        unlisted === undefined ? undefined : `${formatMany(unlisted, "more message")} left`,
-      ],
-      exitCode: failure === undefined ? ExitCode.ok : describeError(failure).exitCode,
-    };
   },
 });
 
@@ -300,22 +300,18 @@ export function redriveJson(queue: string, redrive: RedriveInfo): object {
 }
 
 async function startRedrive(
+  client: Client,
   name: string,
-  optionsIn: (place: DeadLetterLocation) => StartRedriveOptions,
-  withCluster: WithCluster,
+  place: DeadLetterLocation,
+  options: StartRedriveOptions,
 ): Promise<CommandOutput> {
-  const redrive = await withCluster(async (client) => {
-    const place = await deadLetterLocationVia(client, name);
-    try {
-      return await client.queue(name).startRedrive(optionsIn(place));
-    } catch (error) {
-      // The dead-letter queue is not created until the first message is dead-lettered.
-      if (!(error instanceof QueueNotFoundError) || error.queue !== place.queue) throw error;
-      await checkSourceQueue(client, name, place);
-      return undefined;
-    }
-  });
-  if (redrive === undefined) {
+  let redrive: RedriveInfo;
+  try {
+    redrive = await client.queue(name).startRedrive(options);
+  } catch (error) {
+    // The dead-letter queue is not created until the first message is dead-lettered.
+    if (!(error instanceof QueueNotFoundError) || error.queue !== place.queue) throw error;
+    await checkSourceQueue(client, name, place);
     return { json: { name, total: 0 }, text: `queue ${name} has no dead letters` };
   }
   return {

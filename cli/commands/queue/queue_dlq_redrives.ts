@@ -9,10 +9,9 @@ import type { Client, RedriveInfo } from "../../../mod.ts";
 import { deadLetterLocationVia } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
+import { listOutput } from "../../terminal/command_output.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
-import { checkSourceQueue, redriveJson } from "./queue_dlq.ts";
-
-const queueArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;
+import { checkSourceQueue, redriveJson, sourceArgument } from "./queue_dlq.ts";
 
 const queueDlqRedrives = clusterCommand({
   name: "queue dlq redrives",
@@ -22,7 +21,7 @@ const queueDlqRedrives = clusterCommand({
     "message is skipped if its source queue was deleted or is unknown, or if a consumer had " +
     "leased it.",
   ],
-  positionals: [queueArgument],
+  positionals: [sourceArgument],
   examples: {
     "flowmq queue dlq redrives mail": "List the redrives of queue mail.",
   },
@@ -46,11 +45,7 @@ const queueDlqRedrives = clusterCommand({
     );
     const none =
       `queue ${name} has no redrives. Start one with: flowmq queue dlq redrive ${name} --background`;
-    return {
-      json: redrives.map((one) => redriveJson(name!, one)),
-      text: redrives.length === 0 ? [] : table,
-      textNotes: [redrives.length === 0 ? none : undefined],
-    };
+    return listOutput(redrives.map((one) => redriveJson(name!, one)), table, none);
   },
 });
 
@@ -63,7 +58,7 @@ const queueDlqCancel = clusterCommand({
     "flowmq queue dlq redrive starts a new redrive.",
   ],
   positionals: [
-    queueArgument,
+    sourceArgument,
     {
       name: "ID",
       help: "The redrive id, from flowmq queue dlq redrives. Defaults to the running redrive.",
@@ -77,7 +72,8 @@ const queueDlqCancel = clusterCommand({
 
   async answer({ positionals: [name, id] }, withCluster) {
     const redrive = await withCluster(async (client) => {
-      const running = id ?? (await redrivesOf(client, name!)).find(isRunning)?.id;
+      const running = id ??
+        (await redrivesOf(client, name!)).find(({ state }) => state === "running")?.id;
       return running && await client.queue(name!).cancelRedrive(running);
     });
     if (!redrive) return { json: { queue: name }, text: `queue ${name} has no running redrive` };
@@ -98,10 +94,6 @@ async function redrivesOf(client: Client, name: string): Promise<readonly Redriv
   if (redrives.length > 0) return redrives;
   await checkSourceQueue(client, name, await deadLetterLocationVia(client, name));
   return redrives;
-}
-
-function isRunning({ state }: RedriveInfo): boolean {
-  return state === "running";
 }
 
 export const redriveCommands = [queueDlqRedrives, queueDlqCancel];

@@ -31,7 +31,6 @@ export const queueLs = clusterCommand({
     "acked (in flight). Delayed messages are not due yet. A paused queue delivers nothing. " +
     "Messages in transit, such as the copies of a topic, are listed if they wait for a full or slow queue.",
   ],
-  positionals: [],
   flags: {
     tag: tagsFlag({ help: "List only queues with this tag." }),
   },

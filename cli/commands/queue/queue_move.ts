@@ -167,8 +167,7 @@ async function withProgress(
     const reason = before === undefined ? undefined : blocker?.replaceAll(/\d+/g, "");
     if (reason !== undefined && reason !== reportedReason) {
       reportedReason = reason;
-      progress.clear();
-      output.line(
+      progress.print(
         `flowmq queue move: blocked, retrying: ${blocker} ` +
           `(flowmq queue move ${name ?? "--all"} --cancel stops the move)`,
       );

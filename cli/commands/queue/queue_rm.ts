@@ -5,7 +5,7 @@
  */
 
 import { ifQueueExists } from "../../../client/internal.ts";
-import type { Client, DeleteQueueOptions } from "../../../mod.ts";
+import type { Client } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { switchFlag } from "../../flags/flags.ts";
@@ -52,15 +52,6 @@ async function effectsOf(
   return { messages: info && info.ready + info.delayed + info.leased, notes };
 }
 
-/** Deletes a queue, and returns whether it existed. */
-async function removeQueue(
-  client: Client,
-  name: string,
-  conditions: DeleteQueueOptions,
-): Promise<boolean> {
-  return await ifQueueExists(client.deleteQueue(name, conditions).then(() => true), false);
-}
-
 export const queueRm = clusterCommand({
   name: "queue rm",
   summary: "Delete a queue and all its messages",
@@ -84,7 +75,8 @@ export const queueRm = clusterCommand({
     const conditions = ifEmpty || ifUnused ? { ifEmpty, ifUnused } : {};
     return await withCluster(async (client) => {
       const { messages, notes } = await effectsOf(client, name!);
-      if (!await removeQueue(client, name!, conditions)) {
+      const deletion = client.deleteQueue(name!, conditions).then(() => true);
+      if (!await ifQueueExists(deletion, false)) {
         return { json: { name, removed: false }, text: `queue ${name} does not exist` };
       }
       const contents = messages ? ` and its ${formatMany(messages, "message")}` : "";

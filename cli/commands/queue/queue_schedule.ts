@@ -6,10 +6,10 @@
 
 import { ScheduleTimes } from "../../../server/broker/time/schedule_times.ts";
 import { scheduleJson } from "../../../server/ports/http/common/json_forms.ts";
-import type { Client, Queue, ScheduleInfo } from "../../../mod.ts";
+import type { Queue, ScheduleInfo } from "../../../mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
-import { clusterCommand } from "../../messages/cluster_command.ts";
+import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
 import {
   checkMutuallyExclusive,
   collectHeaders,
@@ -129,14 +129,11 @@ const queueScheduleAdd = clusterCommand({
       headers: collectHeaders(flags.header, terminal),
       body: file === undefined ? body ?? "" : await readBody(file),
     };
-    const [{ schedule, created, sameAs }, owner] = await withCluster(
-      onSchedules(
-        name!,
-        (schedules) =>
-          replace
-            ? schedules.ensure(id!, { ...options, create: false })
-            : schedules.add({ id, ...options }),
-      ),
+    const [{ schedule, created, sameAs }, owner] = await withSchedules(
+      withCluster,
+      name!,
+      (all) =>
+        replace ? all.ensure(id!, { ...options, create: false }) : all.add({ id, ...options }),
     );
     const duplicateNote = `schedule ${sameAs} is identical, so it publishes the same messages. ` +
       `Remove it with flowmq queue schedule rm ${name} ${sameAs}, and use --id to avoid ` +
@@ -182,7 +179,7 @@ const queueScheduleLs = clusterCommand({
   },
 
   async answer({ positionals: [name] }, withCluster, { stdout }) {
-    const [schedules, owner] = await withCluster(onSchedules(name!, (all) => all.list()));
+    const [schedules, owner] = await withSchedules(withCluster, name!, (all) => all.list());
     const none = `${owner} has no schedules. Create one with: flowmq queue schedule add`;
     const nowMs = Date.now();
     const table = formatTable(
@@ -217,10 +214,7 @@ const queueSchedulePause = clusterCommand({
   },
 
   async answer({ positionals: [name, id] }, withCluster) {
-    return nextDueOutput(
-      name!,
-      await withCluster(onSchedules(name!, (all) => all.pause(id!))),
-    );
+    return nextDueOutput(name!, await withSchedules(withCluster, name!, (all) => all.pause(id!)));
   },
 });
 
@@ -235,10 +229,7 @@ const queueScheduleResume = clusterCommand({
   },
 
   async answer({ positionals: [name, id] }, withCluster) {
-    return nextDueOutput(
-      name!,
-      await withCluster(onSchedules(name!, (all) => all.resume(id!))),
-    );
+    return nextDueOutput(name!, await withSchedules(withCluster, name!, (all) => all.resume(id!)));
   },
 });
 
@@ -253,7 +244,7 @@ const queueScheduleRm = clusterCommand({
   },
 
   async answer({ positionals: [name, id] }, withCluster) {
-    const [, owner] = await withCluster(onSchedules(name!, (all) => all.remove(id!)));
+    const [, owner] = await withSchedules(withCluster, name!, (all) => all.remove(id!));
     return {
       json: { queue: name, id, removed: true },
       text: `removed schedule ${id} of ${owner}`,
@@ -261,16 +252,17 @@ const queueScheduleRm = clusterCommand({
   },
 });
 
-/** Wraps a request, so that it also returns the owner of the schedules: "queue NAME" or "topic NAME". */
-function onSchedules<T>(
+/** Returns the result of a request, and the owner of the schedules: "queue NAME" or "topic NAME". */
+function withSchedules<T>(
+  withCluster: WithCluster,
   name: string,
   request: (schedules: Queue["schedules"]) => Promise<T>,
-): (client: Client) => Promise<[T, string]> {
-  return async (client) => {
+): Promise<[T, string]> {
+  return withCluster(async (client) => {
     const result = await request(client.queue(name).schedules);
     const topic = knownTopic(client, name);
     return [result, topic === undefined ? `queue ${name}` : `topic ${topic}`];
-  };
+  });
 }
 
 /** Reports the next due time of a schedule. */

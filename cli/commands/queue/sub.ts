@@ -46,7 +46,7 @@ import { OutageMonitor } from "../../messages/outage_monitor.ts";
 import { waitUntilBlocked } from "../../messages/unacked_drain.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
-import { aborted, type GracePeriod, interruptGrace, sleep } from "../../terminal/waiting.ts";
+import { aborted, interruptGrace, sleep } from "../../terminal/waiting.ts";
 
 const newline = Uint8Array.of(10);
 const prefetchDefault = 256;
@@ -203,13 +203,6 @@ async function noAckPrefetch(
   return { prefetch, share: Math.floor(Math.min(prefetch / count, leasesMax)) };
 }
 
-function partitionsOf({ partitions = [] }: Values): { partitions?: readonly number[] } {
-  if (new Set(partitions).size < partitions.length) {
-    throw new UsageError("--partitions names a partition twice");
-  }
-  return partitions.length === 0 ? {} : { partitions };
-}
-
 const workerOnlyFlags: readonly string[] = [
   "concurrency",
   "jobTimeout",
@@ -318,42 +311,6 @@ function deliveryPrinter(
   });
 }
 
-/**
- * Consumes until the stream ends, `countMax` is reached, or one partition has delivered `share`
- * messages.
- */
-async function consumeUpTo(
-  deliveries: Stoppable<Delivery>,
-  { countMax, share }: { readonly countMax: number; readonly share: number },
-  takenByPartition: Map<number, number>,
-  onDelivery: (delivery: Delivery) => void,
-): Promise<{ taken: number; isFull: boolean }> {
-  let taken = 0;
-  while (taken < countMax) {
-    const { value: delivery } = await deliveries.next();
-    if (delivery === undefined) break;
-    taken++;
-    onDelivery(delivery);
-    const ofPartition = (takenByPartition.get(delivery.partition) ?? 0) + 1;
-    takenByPartition.set(delivery.partition, ofPartition);
-    if (ofPartition >= share) return { taken, isFull: true };
-  }
-  return { taken, isFull: taken === countMax };
-}
-
-/**
- * Resolves after Ctrl-C and a grace period for pending responses, which is skipped during an
- * outage.
- */
-async function afterInterruptGrace(
-  interrupted: AbortSignal,
-  grace: GracePeriod,
-  watch: OutageMonitor,
-): Promise<void> {
-  await aborted(interrupted);
-  if (watch.problem === "") await grace.expired;
-}
-
 async function print(
   client: Client,
   queueName: string,
@@ -362,29 +319,35 @@ async function print(
   outageTimeoutMs: number,
   terminal: Terminal,
 ): Promise<ExitCode> {
+  const { partitions } = values;
   const limits = limitsOf(values);
   const queue = client.queue(queueName);
   const { prefetch, share } = values.noAck
-    ? await noAckPrefetch(queue, limits.prefetch, values.partitions).catch((error) =>
+    ? await noAckPrefetch(queue, limits.prefetch, partitions).catch((error) =>
       Promise.reject(withPermission(error, "consume from", "consume", queueName))
     )
     : { prefetch: limits.prefetch, share: Infinity };
   const unsettled: Unsettled = { late: 0 };
   const printer = deliveryPrinter(values, settle, unsettled, terminal);
+  if (partitions !== undefined && new Set(partitions).size < partitions.length) {
+    throw new UsageError("--partitions names a partition twice");
+  }
   const consumer = queue.consume({
     prefetch,
     exclusive: values.exclusive,
     drain: values.noWait,
-    ...omitUndefined({ leaseMs: values.lease }),
-    ...partitionsOf(values),
+    ...omitUndefined({ leaseMs: values.lease, partitions }),
   });
   const deliveries = new Stoppable(consumer);
   using watch = new OutageMonitor(client.cluster, terminal.stderr, outageTimeoutMs, terminal.clock);
   void Promise.race([aborted(terminal.interrupted), printer.broken, watch.timedOut])
     .then(() => deliveries.stop());
   using gracePeriod = interruptGrace(terminal);
+  // After Ctrl-C, pending responses get a grace period, except during an outage.
   const grace = Promise.race([
-    afterInterruptGrace(terminal.interrupted, gracePeriod, watch),
+    aborted(terminal.interrupted).then(() =>
+      watch.problem === "" ? gracePeriod.expired : undefined
+    ),
     watch.timedOut,
   ]);
   const silence = new AbortController();
@@ -393,29 +356,25 @@ async function print(
   const finished = new AbortController();
   let blocked = 0;
   if (values.noAck && values.noWait) {
-    const unacked = {
-      queue: queueName,
-      partitions: partitionsOf(values).partitions,
-      taken: takenByPartition,
-    };
+    const unacked = { queue: queueName, partitions, taken: takenByPartition };
     void waitUntilBlocked(client, unacked, finished.signal, terminal.clock).then((left = 0) => {
       blocked = left;
       deliveries.stop();
     });
   }
-  let taken: number;
-  let isFull: boolean;
+  let taken = 0;
+  // Set once the total limit is reached, or one partition has delivered its share.
+  let isFull = false;
   try {
-    ({ taken, isFull } = await consumeUpTo(
-      deliveries,
-      { countMax: limits.countMax, share },
-      takenByPartition,
-      (delivery) => {
-        silence.abort();
-        watch.recordTraffic();
-        printer.print(delivery);
-      },
-    ));
+    for await (const delivery of deliveries) {
+      silence.abort();
+      watch.recordTraffic();
+      printer.print(delivery);
+      const ofPartition = (takenByPartition.get(delivery.partition) ?? 0) + 1;
+      takenByPartition.set(delivery.partition, ofPartition);
+      isFull = ++taken === limits.countMax || ofPartition >= share;
+      if (isFull) break;
+    }
   } finally {
     silence.abort();
     finished.abort();

@@ -17,6 +17,7 @@ import {
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { fallbackWarning } from "../../messages/topic_lookup.ts";
 import { describeOptions, subscriptionTable } from "../../messages/topic_report.ts";
+import { listOutput } from "../../terminal/command_output.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { topicArgument, topicName } from "./topic_arguments.ts";
@@ -118,7 +119,6 @@ const topicLs = clusterCommand({
     "Unmatched messages were dropped because they reached no queue. Pending copies wait in the " +
     "topic, because their queues are full or slow.",
   ],
-  positionals: [],
   flags: { tag: tagsFlag({ help: "List only topics with this tag." }) },
   examples: { "flowmq topic ls": "List all topics." },
 
@@ -134,11 +134,7 @@ const topicLs = clusterCommand({
       ...[subscriptions, published, unmatched, pendingCopies].map(formatCount),
     ]);
     const titles = ["topic", ...right("subscriptions", "published", "unmatched", "pending copies")];
-    return {
-      json: topics,
-      text: topics.length === 0 ? [] : formatTable(titles, rows, stdout.paint.dim),
-      textNotes: [topics.length === 0 ? none : undefined],
-    };
+    return listOutput(topics, formatTable(titles, rows, stdout.paint.dim), none);
   },
 });
 
