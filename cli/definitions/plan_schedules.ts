@@ -24,9 +24,8 @@ export function scheduleStep(
   current: StoredSchedule | undefined,
 ): Step | undefined {
   const { queue, id, message, path = [] } = definition;
-  const reject = (key: string, problem: string): undefined => {
+  const reject = (key: string, problem: string): undefined =>
     planner.reject([...path, key], problem);
-  };
   const entry = planner.catalog.find(queue);
   if (entry === undefined) return reject("queue", missingTargetMessage(queue));
   if (current && !current.message) return reject("id", unreadableScheduleMessage(current));

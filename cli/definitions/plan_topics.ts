@@ -72,18 +72,16 @@ export function topicStep(planner: Planner, definition: TopicDefinition): Step |
   const [misplaced] = reservedNamesIn("topic", { tags: wanted.tags });
   if (unknown >= 0) {
     const field = Object.keys(wanted.amqpDeclaration)[unknown]!;
-    planner.reject(
+    return planner.reject(
       [...path, "amqpDeclaration", field],
       `An exchange has no field "${field}": remove it`,
     );
-    return undefined;
   }
   if (misplaced !== undefined) {
-    planner.reject(
+    return planner.reject(
       [...path, "tags", misplaced],
       `Tag "${misplaced}" is reserved: use amqpDeclaration`,
     );
-    return undefined;
   }
   const before = topicSettings(current?.topic ?? {});
   const fields = fieldChanges({ ...before, tags, amqpDeclaration }, wanted);

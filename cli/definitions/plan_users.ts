@@ -122,12 +122,11 @@ function userStep(
   const fields = fieldChanges({ allow: current }, { allow });
   if (fields.length === 0) return undefined;
   if (name === planner.state.operator?.name && !allow.includes("admin")) {
-    planner.reject(
+    return planner.reject(
       [...path, "allow"],
       `You are user ${name}, and would lose the permission admin: add it, or run the command as ` +
         "another admin",
     );
-    return undefined;
   }
   return {
     change: { action: current ? "update" : "create", kind: "user", name, fields },
@@ -165,11 +164,10 @@ function tokenStep(planner: Planner, name: string, token: TokenDefinition): Step
     const request = { kind: "setUserWithKey", ...user, addToken: { ...addToken, secret } } as const;
     return { change, request, path };
   }
-  planner.reject(
+  return planner.reject(
     [...path, "secret"],
     `Cannot create an SQS key from its hash alone: ${secretProblem ?? "add its secret"}`,
   );
-  return undefined;
 }
 
 function removal(name: string, token: TokenRecord, path: Path | undefined): Step {

@@ -49,7 +49,8 @@ export class Planner implements Plan {
     return this.#rehearsal.catalog;
   }
 
-  reject(path: Path | undefined, message: string): void {
+  /** Adds a problem. Returns `undefined`, which stands for "no step". */
+  reject(path: Path | undefined, message: string): undefined {
     this.problems.push({ ...(path && { path }), message });
   }
 

@@ -149,20 +149,16 @@ export class LocalNode {
   }
 
   async #captureLog(stream: ReadableStream<Uint8Array>, path: string): Promise<void> {
-    const file = await Deno.open(path, { create: true, append: true });
-    try {
-      const encoder = new TextEncoder();
-      await readLinesOf(stream, (line) => {
-        if (line.trim() !== "") this.#lastLogLine = line;
-        try {
-          file.writeSync(encoder.encode(line + "\n"));
-        } catch {
-          // The disk is full. Keep reading the log, or the node would block on its next line.
-        }
-      });
-    } finally {
-      file.close();
-    }
+    using file = await Deno.open(path, { create: true, append: true });
+    const encoder = new TextEncoder();
+    await readLinesOf(stream, (line) => {
+      if (line.trim() !== "") this.#lastLogLine = line;
+      try {
+        file.writeSync(encoder.encode(line + "\n"));
+      } catch {
+        // The disk is full. Keep reading the log, or the node would block on its next line.
+      }
+    });
   }
 }
 

@@ -245,25 +245,22 @@ async function move(
 ): Promise<void> {
   const currentText = (): string => progressText(moves.map(({ state }) => state), follow);
   using progress = new ProgressLine(stderr);
-  const print = (line: string): void => {
-    progress.clear();
-    stderr.line(line);
-  };
   let last = "";
   const stopProgress = repeat(clock, stderr.isTerminal ? PROGRESS_MS : PROGRESS_LINE_MS, () => {
     const text = currentText();
     if (stderr.isTerminal) progress.update(() => text);
-    else if (text !== last) print(last = text);
+    else if (text !== last) progress.print(last = text);
   });
-  if (follow) print(last = currentText());
+  if (follow) progress.print(last = currentText());
   try {
     await new Migration(moves, {
       clock,
       follow,
       timeoutMs,
       signal,
-      onWait: ({ queue, state }) => print(`${queue.label} waits: ${state.obstacle?.text}`),
-      onStop: ({ queue, state }) => follow && print(`${queue.label} has stopped: ${state.problem}`),
+      onWait: ({ queue, state }) => progress.print(`${queue.label} waits: ${state.obstacle?.text}`),
+      onStop: ({ queue, state }) =>
+        follow && progress.print(`${queue.label} has stopped: ${state.problem}`),
     }).run();
   } finally {
     stopProgress();

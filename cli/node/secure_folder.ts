@@ -77,10 +77,7 @@ export async function makeNodeFolders(
     }
     const known = await hostsOf(readCertificates(`${own}/${cert}`)[0]!);
     if (hosts.every((host) => known.includes(normalizeHost(host)))) continue;
-    writeCertificate(
-      own,
-      await signWithCa(folder, (authority) => createCertificate(authority, [...hosts, ...known])),
-    );
+    await reissue(folder, own, (authority) => createCertificate(authority, [...hosts, ...known]));
     renewed.push(own);
   }
   return { made, renewed };
@@ -141,19 +138,15 @@ export async function renewCertificates(folder: string): Promise<string[]> {
     .filter((own) => exists(`${own}/${cert}`)).sort();
   for (const own of renewed) {
     const [old] = readCertificates(`${own}/${cert}`);
-    writeCertificate(
-      own,
-      await signWithCa(folder, (authority) => renewCertificate(authority, old!)),
-    );
+    await reissue(folder, own, (authority) => renewCertificate(authority, old!));
   }
   return renewed;
 }
 
+type Signer = (authority: Certificate) => Promise<Certificate>;
+
 /** Signs a certificate with the CA in `folder`. */
-async function signWithCa(
-  folder: string,
-  sign: (authority: Certificate) => Promise<Certificate>,
-): Promise<Certificate> {
+async function signWithCa(folder: string, sign: Signer): Promise<Certificate> {
   const [certPath, keyPath] = [`${folder}/${ca}`, `${folder}/${caKey}`];
   try {
     return await sign({ cert: readCertificates(certPath).join(""), key: readKey(keyPath) });
@@ -163,9 +156,10 @@ async function signWithCa(
   }
 }
 
-function writeCertificate(folder: string, certificate: Certificate): void {
-  writeSecret(`${folder}/${key}`, certificate.key);
-  writeSecret(`${folder}/${cert}`, certificate.cert);
+/** Replaces the certificate in a node's folder, `own`. */
+async function reissue(folder: string, own: string, sign: Signer): Promise<void> {
+  const certificate = await signWithCa(folder, sign);
+  writeFiles(own, { [key]: certificate.key, [cert]: certificate.cert });
 }
 
 /**

@@ -25,6 +25,7 @@ import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
+import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
 import { DivergedNodeError } from "../../server/broker/replication/divergence.ts";
@@ -34,7 +35,7 @@ import type { NodeAddressing } from "./node_addressing.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
-import { AmqpPort, type AmqpSettings } from "../ports/amqp_port.ts";
+import { type AmqpSettings, openAmqpPort } from "../ports/amqp_port.ts";
 import { HttpPort, type HttpSettings } from "../ports/http_port.ts";
 import { hostsOf, isValidForHost } from "./certificates.ts";
 import { listenFailure, type ListenTarget } from "./listen_failure.ts";
@@ -85,12 +86,10 @@ export async function joinNode(
 ): Promise<boolean> {
   const members = join.map(parseAddress);
   const [{ peerAddress }] = cluster as [NodeAddressing["cluster"][number]];
-  const targets = [
-    { flag: "--listen", address: listen },
-    { flag: "--peer", address: peerListen },
-    ...(http === undefined || noHttp ? [] : [{ flag: "--http", address: http }]),
-    ...amqpTargets({ listen: amqp, listenPlaintext: amqpPlaintext }),
-  ];
+  const targets = listenTargets({ listen, peerListen }, noHttp ? undefined : http, {
+    listen: amqp,
+    listenPlaintext: amqpPlaintext,
+  });
   await checkBeforeJoin(targets, peerAddress.hostname, access);
   try {
     await joinCluster({ dataDirectory, members, peerAddress, ...access }, denoNodeRuntime(), ended);
@@ -145,7 +144,7 @@ interface ServeContext {
   readonly ended: AbortSignal;
   readonly log: StderrLogger;
   readonly http: HttpSettings;
-  readonly amqp?: AmqpSettings;
+  readonly amqp: AmqpSettings;
   /**
    * Receives the ready line (`ready_line.ts`) after the start, and after each automatic restart.
    */
@@ -164,15 +163,11 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
   const { log } = context;
   const runtime = denoNodeRuntime();
   for (;;) {
-    const amqp = new AmqpPort(runtime, { ...config, log }, context.amqp ?? {});
-    const http = new HttpPort(runtime, { ...config, log }, {
-      ...context.http,
-      measureAmqp: () => amqp.measure(),
-    });
-    const node = await start(config, runtime, context, http, amqp);
-    if (node === undefined) return ExitCode.ok;
+    const started = await start(config, runtime, context);
+    if (started === undefined) return ExitCode.ok;
+    const { node } = started;
     warnIfHeapLimitLow(config, runtime, log);
-    const failure = await runUntilStopped(node, http, amqp, config, context);
+    const failure = await runUntilStopped(started, config, context);
     if (failure === undefined) {
       log.info("stopped");
       return ExitCode.ok;
@@ -203,11 +198,15 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
   }
 }
 
+interface StartedNode {
+  readonly node: RunningNode;
+  readonly http: HttpPort;
+  readonly amqp: AmqpServer | undefined;
+}
+
 /** Waits for the node to stop. Returns its failure, or `undefined` after a requested stop. */
 async function runUntilStopped(
-  node: RunningNode,
-  http: HttpPort,
-  amqp: AmqpPort,
+  { node, http, amqp }: StartedNode,
   { nodeId, dataDirectory }: NodeConfig,
   { ended, log, ready, isInteractive }: ServeContext,
 ): Promise<Error | undefined> {
@@ -229,7 +228,7 @@ async function runUntilStopped(
   }
   const failure = await stopped;
   if (failure === undefined) log.info("stopping");
-  await Promise.all([http.close(), amqp.close()]);
+  await Promise.all([http.close(), amqp?.close()]);
   if (failure !== undefined) return failure;
   await node.stop();
   // Report a failure that occurred during the stop, such as a disk error.
@@ -240,18 +239,19 @@ async function runUntilStopped(
 async function start(
   config: NodeConfig,
   runtime: NodeRuntime,
-  { ended: interrupted, http: { listen: httpListen }, amqp: amqpSettings = {}, watchdog }:
-    ServeContext,
-  http: HttpPort,
-  amqp: AmqpPort,
-): Promise<RunningNode | undefined> {
+  context: ServeContext,
+): Promise<StartedNode | undefined> {
+  const { ended: interrupted, log, watchdog } = context;
+  let amqp: AmqpServer | undefined;
+  const measureAmqp = () => amqp?.measure();
+  const http = new HttpPort(runtime, { ...config, log }, { ...context.http, measureAmqp });
   try {
     const node = await startNode(config, runtime, interrupted, async (node) => {
       if (watchdog !== undefined) void runWatchdog(node, watchdog, interrupted);
       await http.open(node);
     });
     try {
-      await amqp.open(node);
+      amqp = await openAmqpPort(node, runtime, { ...config, log }, context.amqp);
     } catch (error) {
       await node.stop();
       throw error;
@@ -266,28 +266,28 @@ async function start(
     if (lack !== undefined) config.log?.warn(lack);
     // Compiling the program and replaying the logs leave megabytes of freed memory.
     runtime.giveBackMemory?.();
-    return node;
+    return { node, http, amqp };
   } catch (error) {
     await http.close();
     if (interrupted.aborted) return undefined;
     if (isIdentityConflict(error)) throw identityFailure(error);
     if (!(error instanceof ListenError)) throw error;
-    throw listenFailure(error, [
-      { flag: "--listen", address: config.listen },
-      { flag: "--peer", address: config.peerListen },
-      ...(httpListen === undefined ? [] : [{ flag: "--http", address: httpListen }]),
-      ...amqpTargets(amqpSettings),
-    ]);
+    throw listenFailure(error, listenTargets(config, context.http.listen, context.amqp));
   }
 }
 
-function amqpTargets({ listen, listenPlaintext }: AmqpSettings): ListenTarget[] {
-  return [
-    ...(listen === undefined ? [] : [{ flag: "--amqp", address: listen }]),
-    ...(listenPlaintext === undefined
-      ? []
-      : [{ flag: "--amqp-plaintext", address: listenPlaintext }]),
-  ];
+function listenTargets(
+  { listen, peerListen }: Pick<NodeConfig, "listen" | "peerListen">,
+  http: Address | undefined,
+  amqp: AmqpSettings,
+): ListenTarget[] {
+  return Object.entries({
+    "--listen": listen,
+    "--peer": peerListen,
+    "--http": http,
+    "--amqp": amqp.listen,
+    "--amqp-plaintext": amqp.listenPlaintext,
+  }).flatMap(([flag, address]) => address === undefined ? [] : { flag, address });
 }
 
 function isIdentityConflict(

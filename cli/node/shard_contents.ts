@@ -23,12 +23,12 @@ export interface SegmentContents {
   readonly lastIndex: number;
   /** Whether the segment was compacted to the records that were still needed. */
   readonly sparse: boolean;
-  readonly records: number;
+  records: number;
   /** The Raft terms of the first and last record, or `null` if the segment is empty. */
-  readonly terms: readonly [number, number] | null;
+  terms: readonly [number, number] | null;
   readonly bytes: number;
   /** Bytes of the records that are still needed, such as those with an unacked message. */
-  readonly liveBytes: number;
+  liveBytes: number;
 }
 
 export interface ShardContents extends Omit<ShardSummary, "segments"> {
@@ -41,61 +41,42 @@ export interface ShardContents extends Omit<ShardSummary, "segments"> {
   readonly failure: ApplyError | undefined;
 }
 
-interface Count {
-  records: number;
-  firstTerm: number;
-  lastTerm: number;
-  liveBytes: number;
-}
-
 /** Reads a whole shard. Throws if a file is damaged or missing. */
 export function shardContents(files: FileSystem, directory: string, shard: number): ShardContents {
   const summary = inspectShard(files, directory);
   const replay = new LogReplay(files, directory, shard);
   const machine = replay.finish();
-  const counts = countRecords(files, directory, liveSetOf(machine));
   const stats = machine.readablePartitions().map((partition) => partition.stats());
   return {
     ...summary,
     shard,
     failure: replay.failure,
-    segments: summary.segments.map(({ path, firstIndex, lastIndex, bytes, sparse }) => {
-      const count = counts.get(path);
-      return {
-        path,
-        firstIndex,
-        lastIndex,
-        sparse,
-        records: count?.records ?? 0,
-        terms: count === undefined ? null : [count.firstTerm, count.lastTerm],
-        bytes,
-        liveBytes: count?.liveBytes ?? 0,
-      };
-    }),
+    segments: segmentContents(summary, files, directory, liveSetOf(machine)),
     ready: stats.reduce((sum, { ready }) => sum + ready, 0),
     leased: stats.reduce((sum, { leased }) => sum + leased, 0),
   };
 }
 
 /** Counts the records of each segment. `live` holds the indexes that are still needed. */
-function countRecords(
+function segmentContents(
+  summary: ShardSummary,
   files: FileSystem,
   directory: string,
   live: IndexSet,
-): ReadonlyMap<string, Count> {
-  const counts = new Map<string, Count>();
-  for (const { path, entry } of readShardRecords(files, directory)) {
-    const { index, term, start, end } = entry;
-    let count = counts.get(path);
-    if (count === undefined) {
-      count = { records: 0, firstTerm: term, lastTerm: term, liveBytes: 0 };
-      counts.set(path, count);
-    }
-    count.records++;
-    count.lastTerm = term;
-    if (live.has(index)) count.liveBytes += end - start;
+): SegmentContents[] {
+  const segments = new Map<string, SegmentContents>();
+  for (const { path, firstIndex, lastIndex, sparse, bytes } of summary.segments) {
+    const segment = { path, firstIndex, lastIndex, sparse };
+    segments.set(path, { ...segment, records: 0, terms: null, bytes, liveBytes: 0 });
   }
-  return counts;
+  for (const { path, entry: { index, term, start, end } } of readShardRecords(files, directory)) {
+    const segment = segments.get(path);
+    if (segment === undefined) continue;
+    segment.records++;
+    segment.terms = [segment.terms?.[0] ?? term, term];
+    if (live.has(index)) segment.liveBytes += end - start;
+  }
+  return [...segments.values()];
 }
 
 /** Replays a whole shard, and returns the exception that an entry causes, if any. */

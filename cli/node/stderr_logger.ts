@@ -131,14 +131,11 @@ export class StderrLogger implements Logger {
     this.#timeMs = nowMs;
     const time = this.#time;
     if (this.#options.format === "json") {
-      return JSON.stringify({ time, level, message, ...mapValues(fields, plainValue) });
+      const plain = Object.entries(fields).map(([name, value]) => [name, plainValue(value)]);
+      return JSON.stringify({ time, level, message, ...Object.fromEntries(plain) });
     }
     let line = `${time} ${levelLabels[level]} ${message}`;
     for (const name in fields) line += ` ${name}=${textValue(fields[name])}`;
     return line;
   }
-}
-
-function mapValues(fields: LogFields, change: (value: unknown) => unknown): LogFields {
-  return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, change(value)]));
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AmqpMeasures, AmqpServer } from "../../server/ports/amqp/mod.ts";
+import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import type { Logger, RunningNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
@@ -21,47 +21,31 @@ export interface AmqpSettings {
 type PortRuntime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 type PortConfig = Pick<NodeConfig, "tls" | "messageBytesMax"> & { readonly log: Logger };
 
-/** Opens after the node has started, so that until then clients fail over to other nodes at once. */
-export class AmqpPort {
-  readonly #runtime: PortRuntime;
-  readonly #config: PortConfig;
-  readonly #settings: AmqpSettings;
-  #server: AmqpServer | undefined;
-
-  constructor(
-    runtime: PortRuntime,
-    config: PortConfig,
-    settings: AmqpSettings,
-  ) {
-    this.#runtime = runtime;
-    this.#config = config;
-    this.#settings = settings;
+/**
+ * Opens the AMQP port, if it has an address. Call it after the node has started, so that until then
+ * clients fail over to other nodes at once.
+ *
+ * @throws {ListenError} If an address cannot be bound.
+ */
+export async function openAmqpPort(
+  node: RunningNode,
+  runtime: PortRuntime,
+  { tls, messageBytesMax, log }: PortConfig,
+  settings: AmqpSettings,
+): Promise<AmqpServer | undefined> {
+  const { listen, listenPlaintext } = settings;
+  if (listen === undefined && listenPlaintext === undefined) return undefined;
+  const { serveAmqp } = await import("../../server/ports/amqp/mod.ts");
+  const server = serveAmqp(node, runtime, { ...settings, messageBytesMax, log });
+  const { address, plaintextAddress } = server;
+  const scheme = tls === undefined ? "amqp" : "amqps";
+  if (listen !== undefined) log.info(`AMQP: ${scheme}://${formatAddress(address)}`);
+  if (plaintextAddress === undefined) return server;
+  log.info(`AMQP: amqp://${formatAddress(plaintextAddress)}`);
+  if (tls !== undefined) {
+    log.warn("Passwords and messages on --amqp-plaintext are not encrypted", {
+      address: formatAddress(plaintextAddress),
+    });
   }
-
-  /** @throws {ListenError} If an address cannot be bound. */
-  async open(node: RunningNode): Promise<void> {
-    const { listen, listenPlaintext } = this.#settings;
-    if (listen === undefined && listenPlaintext === undefined) return;
-    const { serveAmqp } = await import("../../server/ports/amqp/mod.ts");
-    const { tls, messageBytesMax, log } = this.#config;
-    this.#server = serveAmqp(node, this.#runtime, { ...this.#settings, messageBytesMax, log });
-    const { address, plaintextAddress } = this.#server;
-    const scheme = tls === undefined ? "amqp" : "amqps";
-    if (listen !== undefined) log.info(`AMQP: ${scheme}://${formatAddress(address)}`);
-    if (plaintextAddress === undefined) return;
-    log.info(`AMQP: amqp://${formatAddress(plaintextAddress)}`);
-    if (tls !== undefined) {
-      log.warn("Passwords and messages on --amqp-plaintext are not encrypted", {
-        address: formatAddress(plaintextAddress),
-      });
-    }
-  }
-
-  measure(): AmqpMeasures | undefined {
-    return this.#server?.measure();
-  }
-
-  async close(): Promise<void> {
-    await this.#server?.close();
-  }
+  return server;
 }

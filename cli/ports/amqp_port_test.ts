@@ -8,7 +8,7 @@ import { until } from "../../tests/waiting.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { createAuthority, createCertificate } from "../node/certificates.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { AmqpPort, type AmqpSettings } from "./amqp_port.ts";
+import { type AmqpSettings, openAmqpPort } from "./amqp_port.ts";
 
 const anyPort = { hostname: "127.0.0.1", port: 0 };
 
@@ -32,8 +32,7 @@ Deno.test("a node with TLS serves plaintext AMQP only at --amqp-plaintext", asyn
       info: (line: string) => void urls.push(line.replace("AMQP: ", "")),
       warn: (line: string) => void warnings.push(line),
     };
-    const port = new AmqpPort(cluster.portRuntime, { tls, log }, settings);
-    await port.open(node);
+    const port = (await openAmqpPort(node, cluster.portRuntime, { tls, log }, settings))!;
     return { urls, warnings, port, [Symbol.asyncDispose]: () => port.close() };
   }
 

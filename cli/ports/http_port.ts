@@ -17,15 +17,11 @@ const CLIENT_PORT = 7400;
 /** The interval for polling the client addresses of other nodes on this machine. */
 const POLL_MS = 1_000;
 
-export interface HttpSettings {
+export interface HttpSettings
+  extends Pick<HttpOptions, "origins" | "bufferBytes" | "hasAccessLog" | "measureAmqp"> {
   /** The listen address, or `undefined` for the default. */
   readonly listen?: Address | undefined;
   readonly isOff: boolean;
-  /** The origins that may send cross-origin browser requests. */
-  readonly origins: readonly string[];
-  readonly bufferBytes?: number | undefined;
-  readonly hasAccessLog?: boolean | undefined;
-  readonly measureAmqp?: HttpOptions["measureAmqp"];
 }
 
 export interface WebUrls {
@@ -124,17 +120,13 @@ export class HttpPort {
     const { serveHttp } = await import("../../server/ports/http/mod.ts");
     if (this.#closed.signal.aborted) return;
     const { tls, messageBytesMax, log, advertise, cluster } = this.#config;
-    const { origins, bufferBytes, hasAccessLog, measureAmqp } = this.#settings;
     const addresses = [listen, ...cluster.map(({ peerAddress }) => peerAddress), advertise];
     this.#server = serveHttp(node, this.#runtime, {
+      ...this.#settings,
       listen,
       tls,
       messageBytesMax,
       log,
-      origins,
-      bufferBytes,
-      hasAccessLog,
-      measureAmqp,
       names: [Deno.hostname(), ...addresses.flatMap((one) => one?.hostname ?? [])],
     });
     const scheme = tls === undefined ? "http" : "https";

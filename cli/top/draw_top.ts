@@ -33,15 +33,15 @@ import { INITIAL_STATE, type TopState } from "./top_state.ts";
 export interface TopView {
   readonly clusterId: string;
   /** Absent until the first statistics arrive. */
-  readonly overview: Overview | undefined;
+  readonly overview?: Overview | undefined;
   /** Node and shard data, if it is newer than `overview`. */
-  readonly cluster: LiveClusterStats | undefined;
+  readonly cluster?: LiveClusterStats | undefined;
   /** Why the last refresh failed. */
-  readonly problem: string | undefined;
+  readonly problem?: string | undefined;
   /**
    * Why the selected queue's messages are waiting, one sentence per partition. Absent until loaded.
    */
-  readonly reasons: readonly string[] | undefined;
+  readonly reasons?: readonly string[] | undefined;
 }
 
 export interface Area {
@@ -134,10 +134,9 @@ export function drawPage(
   columns: number,
   paint: Paint,
 ): string[] {
-  const told = { cluster: undefined, problem: undefined, reasons: undefined };
   const queues = queuesInOrder(overview, INITIAL_STATE);
   return [
-    ...headLines({ clusterId, overview, ...told }, Infinity, paint),
+    ...headLines({ clusterId, overview }, Infinity, paint),
     titleLine(INITIAL_STATE.column, columns, paint),
     ...queues.map((queue) => queueLine(queue, overview.atMs, columns, false, paint)),
     ...(queues.length === 0 ? [emptyLine(INITIAL_STATE)] : []),
@@ -146,8 +145,7 @@ export function drawPage(
 
 /** Renders only the cluster summary, for when queue statistics are unavailable. */
 export function drawCluster(clusterId: string, cluster: LiveClusterStats, paint: Paint): string[] {
-  const view = { clusterId, cluster, overview: undefined, problem: undefined, reasons: undefined };
-  return headLines(view, Infinity, paint).map((line) => line.trimEnd());
+  return headLines({ clusterId, cluster }, Infinity, paint).map((line) => line.trimEnd());
 }
 
 /** Truncates an overlong line, which also drops its colors. */

@@ -35,8 +35,7 @@ export class Top implements ScreenEvents {
   constructor(client: Client, clusterId: string, paint: Paint) {
     this.#client = client;
     this.#paint = paint;
-    const none = { overview: undefined, cluster: undefined, problem: undefined };
-    this.#view = { clusterId, ...none, reasons: undefined };
+    this.#view = { clusterId };
   }
 
   /**

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { Backoff, NO_LONGER_NEEDED, sleep } from "../../lib/runtime/waiting.ts";
 
@@ -37,10 +37,8 @@ export class CircuitBreaker {
         this.#scheduleProbe();
         break;
       }
-      const wake = new AbortController();
-      const stopForwarding = forwardAborts(wake, this.#open.signal, ...signals);
+      using wake = anySignal(this.#open.signal, ...signals);
       await sleep(this.#clock, Math.ceil(waitMs), wake.signal).catch(() => {});
-      stopForwarding();
       if (signals.some(({ aborted }) => aborted)) return false;
     }
     return true;

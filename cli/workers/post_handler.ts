@@ -6,8 +6,7 @@
  */
 
 import { type Client, UnrecoverableError } from "../../mod.ts";
-import { coreOf, reasonOf } from "../../client/internal.ts";
-import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
+import { coreOf, Deadline, reasonOf } from "../../client/internal.ts";
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { writeDuration } from "../../lib/text/times.ts";
@@ -84,9 +83,7 @@ export class PostHandler implements JobHandler, Disposable {
       this.#endpoint,
       (text) => this.#stderr.line(`flowmq: ${job.id}: ${text}`),
     );
-    const request = new AbortController();
-    const stopForwarding = forwardAborts(request, signal);
-    const timer = this.#clock.setTimeout(() => request.abort(), this.#requestTimeoutMs);
+    const request = new Deadline(this.#clock, this.#requestTimeoutMs, undefined, signal);
     try {
       return await this.#post(run, headers, request.signal);
     } catch (error) {
@@ -102,8 +99,7 @@ export class PostHandler implements JobHandler, Disposable {
       }
       throw new Error(reason);
     } finally {
-      this.#clock.clearTimeout(timer);
-      stopForwarding();
+      request.end();
     }
   }
 

@@ -12,6 +12,7 @@ import { withTimeout } from "../../lib/runtime/waiting.ts";
 import { reasonBytesMax } from "../../lib/wire/format/limits.ts";
 import { traceVariables } from "../messages/trace_variables.ts";
 import { formatCount } from "../terminal/format.ts";
+import { concat } from "../terminal/std.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
@@ -117,10 +118,10 @@ export async function runShellJob(
   if (signal.aborted) end();
   else signal.addEventListener("abort", end, { once: true });
   try {
-    const tail = new Tail(reasonTailBytes);
+    let stderrTail = new Uint8Array();
     const stdout = new Relay(child.stdout, (bytes) => terminal.stdout.write(bytes));
     const stderr = new Relay(child.stderr, (bytes) => {
-      tail.add(bytes);
+      stderrTail = concat([stderrTail, bytes]).slice(-reasonTailBytes);
       return terminal.stderr.write(bytes);
     });
     const output = Promise.all([stdout.ended, stderr.ended]);
@@ -148,7 +149,8 @@ export async function runShellJob(
       throw new OutputLostError("its output could not be written", stdout.failure);
     }
     const how = status.signal === null ? `exit code ${status.code}` : `killed by ${status.signal}`;
-    const last = tail.text.trim();
+    // The cut may have split the first character.
+    const last = new TextDecoder().decode(stderrTail).replace(/^\ufffd+/, "").trim();
     const reason = last === "" ? how : `${how}: ${last}`;
     throw status.code === terminatedCode ? new TerminatedError(reason) : new Error(reason);
   } finally {
@@ -249,27 +251,5 @@ class Relay {
       await withTimeout(this.ended, denoClock, flushStepMs, undefined);
       await this.#writing;
     }
-  }
-}
-
-/** Keeps the end of a stream. */
-class Tail {
-  #bytes = new Uint8Array();
-  readonly #size: number;
-
-  constructor(size: number) {
-    this.#size = size;
-  }
-
-  add(bytes: Uint8Array): void {
-    const all = new Uint8Array(this.#bytes.length + bytes.length);
-    all.set(this.#bytes);
-    all.set(bytes, this.#bytes.length);
-    this.#bytes = all.slice(-this.#size);
-  }
-
-  get text(): string {
-    // The cut may have split the first character.
-    return new TextDecoder().decode(this.#bytes).replace(/^\ufffd+/, "");
   }
 }
