@@ -21,12 +21,15 @@ import {
   FrameWriter,
   type Method,
   METHOD_IDS,
+  type MethodKind,
   propertyOf,
+  readFields,
   readMethod,
   skipTable,
   splitTable,
   TABLE_DEPTH_MAX,
   Timestamp,
+  writeFields,
   writeMethod,
 } from "./mod.ts";
 
@@ -216,6 +219,28 @@ Deno.test("every method encodes to the bytes that it was decoded from", () => {
     const writer = new ByteWriter();
     writeMethod(writer, decoded);
     assertEquals([decoded.kind, writer.written()], [kind, reader.copy(0)]);
+  }
+});
+
+Deno.test("the methods with their own code agree with the table of fields", () => {
+  // Small bytes are short ASCII strings, and all combinations of two bits.
+  const payload = fc.uint8Array({ minLength: 40, maxLength: 40, max: 3 });
+  for (const kind of Object.keys(METHOD_IDS) as MethodKind[]) {
+    fc.assert(fc.property(payload, (fields) => {
+      const frame = new ByteWriter();
+      frame.long(METHOD_IDS[kind]);
+      frame.raw(fields);
+      // The length of a table or long string is rarely valid.
+      const code = failureOf(() => readFields(new ByteReader(fields), kind));
+      assertEquals(failureOf(() => readMethod(new ByteReader(frame.written()))), code);
+      if (code !== undefined) return;
+      const decoded = readFields(new ByteReader(fields), kind);
+      assertEquals(readMethod(new ByteReader(frame.written())), decoded);
+      const [own, generic] = [new ByteWriter(), new ByteWriter()];
+      writeMethod(own, decoded);
+      writeFields(generic, decoded);
+      assertEquals(own.written().subarray(4), generic.written());
+    }));
   }
 });
 

@@ -6,8 +6,8 @@
 
 import { AmqpError } from "./amqp_error.ts";
 import { ByteReader, ByteWriter, NO_BYTES, uint32At } from "./bytes.ts";
-import { writeMethod } from "./method_codec.ts";
-import { FRAME_END, FRAME_MIN_SIZE, FrameType, type Method } from "./methods.ts";
+import { type Method, writeMethod } from "./method_codec.ts";
+import { FRAME_END, FRAME_MIN_SIZE, FrameType } from "./methods.ts";
 
 /** The first bytes of a connection: `AMQP`, 0, and the version. */
 export const PROTOCOL_HEADER: Uint8Array = Uint8Array.of(0x41, 0x4d, 0x51, 0x50, 0, 0, 9, 1);

@@ -44,8 +44,6 @@
  * @module
  */
 
-import type { FieldTable } from "./field_table.ts";
-
 export const FrameType = { method: 1, header: 2, body: 3, heartbeat: 8 } as const;
 
 export const FRAME_MIN_SIZE = 4096;
@@ -74,307 +72,249 @@ export const ReplyCode = {
   NO_ROUTE: 312,
 } as const;
 
-/** A method with its arguments, except the reserved ones. */
-export type Method =
-  | {
-    readonly kind: "basic.qos";
-    readonly prefetchSize: number;
-    readonly prefetchCount: number;
-    readonly global: boolean;
-  }
-  | { readonly kind: "basic.qos-ok" }
-  | {
-    readonly kind: "basic.consume";
-    readonly queue: string;
-    readonly consumerTag: string;
-    readonly noLocal: boolean;
-    readonly noAck: boolean;
-    readonly exclusive: boolean;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "basic.consume-ok"; readonly consumerTag: string }
-  | { readonly kind: "basic.cancel"; readonly consumerTag: string; readonly noWait: boolean }
-  | { readonly kind: "basic.cancel-ok"; readonly consumerTag: string }
-  | {
-    readonly kind: "basic.publish";
-    readonly exchange: string;
-    readonly routingKey: string;
-    readonly mandatory: boolean;
-    readonly immediate: boolean;
-  }
-  | {
-    readonly kind: "basic.return";
-    readonly replyCode: number;
-    readonly replyText: string;
-    readonly exchange: string;
-    readonly routingKey: string;
-  }
-  | {
-    readonly kind: "basic.deliver";
-    readonly consumerTag: string;
-    readonly deliveryTag: number;
-    readonly redelivered: boolean;
-    readonly exchange: string;
-    readonly routingKey: string;
-  }
-  | { readonly kind: "basic.get"; readonly queue: string; readonly noAck: boolean }
-  | {
-    readonly kind: "basic.get-ok";
-    readonly deliveryTag: number;
-    readonly redelivered: boolean;
-    readonly exchange: string;
-    readonly routingKey: string;
-    readonly messageCount: number;
-  }
-  | { readonly kind: "basic.get-empty" }
-  | { readonly kind: "basic.ack"; readonly deliveryTag: number; readonly multiple: boolean }
-  | { readonly kind: "basic.reject"; readonly deliveryTag: number; readonly requeue: boolean }
-  | { readonly kind: "basic.recover-async"; readonly requeue: boolean }
-  | { readonly kind: "basic.recover"; readonly requeue: boolean }
-  | { readonly kind: "basic.recover-ok" }
-  | {
-    readonly kind: "basic.nack";
-    readonly deliveryTag: number;
-    readonly multiple: boolean;
-    readonly requeue: boolean;
-  }
-  | {
-    readonly kind: "connection.start";
-    readonly versionMajor: number;
-    readonly versionMinor: number;
-    readonly serverProperties: FieldTable;
-    readonly mechanisms: Uint8Array;
-    readonly locales: Uint8Array;
-  }
-  | {
-    readonly kind: "connection.start-ok";
-    readonly clientProperties: FieldTable;
-    readonly mechanism: string;
-    readonly response: Uint8Array;
-    readonly locale: string;
-  }
-  | { readonly kind: "connection.secure"; readonly challenge: Uint8Array }
-  | { readonly kind: "connection.secure-ok"; readonly response: Uint8Array }
-  | {
-    readonly kind: "connection.tune";
-    readonly channelMax: number;
-    readonly frameMax: number;
-    readonly heartbeat: number;
-  }
-  | {
-    readonly kind: "connection.tune-ok";
-    readonly channelMax: number;
-    readonly frameMax: number;
-    readonly heartbeat: number;
-  }
-  | { readonly kind: "connection.open"; readonly virtualHost: string }
-  | { readonly kind: "connection.open-ok" }
-  | {
-    readonly kind: "connection.close";
-    readonly replyCode: number;
-    readonly replyText: string;
-    readonly classId: number;
-    readonly methodId: number;
-  }
-  | { readonly kind: "connection.close-ok" }
-  | { readonly kind: "channel.open" }
-  | { readonly kind: "channel.open-ok" }
-  | { readonly kind: "channel.flow"; readonly active: boolean }
-  | { readonly kind: "channel.flow-ok"; readonly active: boolean }
-  | {
-    readonly kind: "channel.close";
-    readonly replyCode: number;
-    readonly replyText: string;
-    readonly classId: number;
-    readonly methodId: number;
-  }
-  | { readonly kind: "channel.close-ok" }
-  | {
-    readonly kind: "exchange.declare";
-    readonly exchange: string;
-    readonly type: string;
-    readonly passive: boolean;
-    readonly durable: boolean;
-    readonly autoDelete: boolean;
-    readonly internal: boolean;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "exchange.declare-ok" }
-  | {
-    readonly kind: "exchange.delete";
-    readonly exchange: string;
-    readonly ifUnused: boolean;
-    readonly noWait: boolean;
-  }
-  | { readonly kind: "exchange.delete-ok" }
-  | {
-    readonly kind: "exchange.bind";
-    readonly destination: string;
-    readonly source: string;
-    readonly routingKey: string;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "exchange.bind-ok" }
-  | {
-    readonly kind: "exchange.unbind";
-    readonly destination: string;
-    readonly source: string;
-    readonly routingKey: string;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "exchange.unbind-ok" }
-  | {
-    readonly kind: "queue.declare";
-    readonly queue: string;
-    readonly passive: boolean;
-    readonly durable: boolean;
-    readonly exclusive: boolean;
-    readonly autoDelete: boolean;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | {
-    readonly kind: "queue.declare-ok";
-    readonly queue: string;
-    readonly messageCount: number;
-    readonly consumerCount: number;
-  }
-  | {
-    readonly kind: "queue.bind";
-    readonly queue: string;
-    readonly exchange: string;
-    readonly routingKey: string;
-    readonly noWait: boolean;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "queue.bind-ok" }
-  | {
-    readonly kind: "queue.unbind";
-    readonly queue: string;
-    readonly exchange: string;
-    readonly routingKey: string;
-    readonly arguments: FieldTable;
-  }
-  | { readonly kind: "queue.unbind-ok" }
-  | { readonly kind: "queue.purge"; readonly queue: string; readonly noWait: boolean }
-  | { readonly kind: "queue.purge-ok"; readonly messageCount: number }
-  | {
-    readonly kind: "queue.delete";
-    readonly queue: string;
-    readonly ifUnused: boolean;
-    readonly ifEmpty: boolean;
-    readonly noWait: boolean;
-  }
-  | { readonly kind: "queue.delete-ok"; readonly messageCount: number }
-  | { readonly kind: "tx.select" }
-  | { readonly kind: "tx.select-ok" }
-  | { readonly kind: "tx.commit" }
-  | { readonly kind: "tx.commit-ok" }
-  | { readonly kind: "tx.rollback" }
-  | { readonly kind: "tx.rollback-ok" }
-  | { readonly kind: "confirm.select"; readonly noWait: boolean }
-  | { readonly kind: "confirm.select-ok" }
-  | { readonly kind: "connection.blocked"; readonly reason: string }
-  | { readonly kind: "connection.unblocked" }
-  | {
-    readonly kind: "connection.update-secret";
-    readonly newSecret: Uint8Array;
-    readonly reason: string;
-  }
-  | { readonly kind: "connection.update-secret-ok" };
+/** An id has the class in its high 16 bits, and the method in the low ones. Fields are in wire order. */
+export const METHODS = {
+  "connection.start": {
+    id: 0x000a_000a,
+    fields: {
+      versionMajor: "octet",
+      versionMinor: "octet",
+      serverProperties: "table",
+      mechanisms: "longstr",
+      locales: "longstr",
+    },
+  },
+  "connection.start-ok": {
+    id: 0x000a_000b,
+    fields: {
+      clientProperties: "table",
+      mechanism: "shortstr",
+      response: "longstr",
+      locale: "shortstr",
+    },
+  },
+  "connection.secure": { id: 0x000a_0014, fields: { challenge: "longstr" } },
+  "connection.secure-ok": { id: 0x000a_0015, fields: { response: "longstr" } },
+  "connection.tune": {
+    id: 0x000a_001e,
+    fields: { channelMax: "short", frameMax: "long", heartbeat: "short" },
+  },
+  "connection.tune-ok": {
+    id: 0x000a_001f,
+    fields: { channelMax: "short", frameMax: "long", heartbeat: "short" },
+  },
+  "connection.open": {
+    id: 0x000a_0028,
+    fields: { virtualHost: "shortstr", reserved1: "shortstr", reserved2: "bit" },
+  },
+  "connection.open-ok": { id: 0x000a_0029, fields: { reserved1: "shortstr" } },
+  "connection.close": {
+    id: 0x000a_0032,
+    fields: { replyCode: "short", replyText: "shortstr", classId: "short", methodId: "short" },
+  },
+  "connection.close-ok": { id: 0x000a_0033, fields: {} },
+  "channel.open": { id: 0x0014_000a, fields: { reserved1: "shortstr" } },
+  "channel.open-ok": { id: 0x0014_000b, fields: { reserved1: "longstr" } },
+  "channel.flow": { id: 0x0014_0014, fields: { active: "bit" } },
+  "channel.flow-ok": { id: 0x0014_0015, fields: { active: "bit" } },
+  "channel.close": {
+    id: 0x0014_0028,
+    fields: { replyCode: "short", replyText: "shortstr", classId: "short", methodId: "short" },
+  },
+  "channel.close-ok": { id: 0x0014_0029, fields: {} },
+  "exchange.declare": {
+    id: 0x0028_000a,
+    fields: {
+      reserved1: "short",
+      exchange: "shortstr",
+      type: "shortstr",
+      passive: "bit",
+      durable: "bit",
+      autoDelete: "bit",
+      internal: "bit",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "exchange.declare-ok": { id: 0x0028_000b, fields: {} },
+  "exchange.delete": {
+    id: 0x0028_0014,
+    fields: { reserved1: "short", exchange: "shortstr", ifUnused: "bit", noWait: "bit" },
+  },
+  "exchange.delete-ok": { id: 0x0028_0015, fields: {} },
+  "exchange.bind": {
+    id: 0x0028_001e,
+    fields: {
+      reserved1: "short",
+      destination: "shortstr",
+      source: "shortstr",
+      routingKey: "shortstr",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "exchange.bind-ok": { id: 0x0028_001f, fields: {} },
+  "exchange.unbind": {
+    id: 0x0028_0028,
+    fields: {
+      reserved1: "short",
+      destination: "shortstr",
+      source: "shortstr",
+      routingKey: "shortstr",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "exchange.unbind-ok": { id: 0x0028_0033, fields: {} },
+  "queue.declare": {
+    id: 0x0032_000a,
+    fields: {
+      reserved1: "short",
+      queue: "shortstr",
+      passive: "bit",
+      durable: "bit",
+      exclusive: "bit",
+      autoDelete: "bit",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "queue.declare-ok": {
+    id: 0x0032_000b,
+    fields: { queue: "shortstr", messageCount: "long", consumerCount: "long" },
+  },
+  "queue.bind": {
+    id: 0x0032_0014,
+    fields: {
+      reserved1: "short",
+      queue: "shortstr",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "queue.bind-ok": { id: 0x0032_0015, fields: {} },
+  "queue.unbind": {
+    id: 0x0032_0032,
+    fields: {
+      reserved1: "short",
+      queue: "shortstr",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+      arguments: "table",
+    },
+  },
+  "queue.unbind-ok": { id: 0x0032_0033, fields: {} },
+  "queue.purge": {
+    id: 0x0032_001e,
+    fields: { reserved1: "short", queue: "shortstr", noWait: "bit" },
+  },
+  "queue.purge-ok": { id: 0x0032_001f, fields: { messageCount: "long" } },
+  "queue.delete": {
+    id: 0x0032_0028,
+    fields: {
+      reserved1: "short",
+      queue: "shortstr",
+      ifUnused: "bit",
+      ifEmpty: "bit",
+      noWait: "bit",
+    },
+  },
+  "queue.delete-ok": { id: 0x0032_0029, fields: { messageCount: "long" } },
+  "basic.qos": {
+    id: 0x003c_000a,
+    fields: { prefetchSize: "long", prefetchCount: "short", global: "bit" },
+  },
+  "basic.qos-ok": { id: 0x003c_000b, fields: {} },
+  "basic.consume": {
+    id: 0x003c_0014,
+    fields: {
+      reserved1: "short",
+      queue: "shortstr",
+      consumerTag: "shortstr",
+      noLocal: "bit",
+      noAck: "bit",
+      exclusive: "bit",
+      noWait: "bit",
+      arguments: "table",
+    },
+  },
+  "basic.consume-ok": { id: 0x003c_0015, fields: { consumerTag: "shortstr" } },
+  "basic.cancel": { id: 0x003c_001e, fields: { consumerTag: "shortstr", noWait: "bit" } },
+  "basic.cancel-ok": { id: 0x003c_001f, fields: { consumerTag: "shortstr" } },
+  "basic.publish": {
+    id: 0x003c_0028,
+    fields: {
+      reserved1: "short",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+      mandatory: "bit",
+      immediate: "bit",
+    },
+  },
+  "basic.return": {
+    id: 0x003c_0032,
+    fields: {
+      replyCode: "short",
+      replyText: "shortstr",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+    },
+  },
+  "basic.deliver": {
+    id: 0x003c_003c,
+    fields: {
+      consumerTag: "shortstr",
+      deliveryTag: "longlong",
+      redelivered: "bit",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+    },
+  },
+  "basic.get": { id: 0x003c_0046, fields: { reserved1: "short", queue: "shortstr", noAck: "bit" } },
+  "basic.get-ok": {
+    id: 0x003c_0047,
+    fields: {
+      deliveryTag: "longlong",
+      redelivered: "bit",
+      exchange: "shortstr",
+      routingKey: "shortstr",
+      messageCount: "long",
+    },
+  },
+  "basic.get-empty": { id: 0x003c_0048, fields: { reserved1: "shortstr" } },
+  "basic.ack": { id: 0x003c_0050, fields: { deliveryTag: "longlong", multiple: "bit" } },
+  "basic.reject": { id: 0x003c_005a, fields: { deliveryTag: "longlong", requeue: "bit" } },
+  "basic.recover-async": { id: 0x003c_0064, fields: { requeue: "bit" } },
+  "basic.recover": { id: 0x003c_006e, fields: { requeue: "bit" } },
+  "basic.recover-ok": { id: 0x003c_006f, fields: {} },
+  "basic.nack": {
+    id: 0x003c_0078,
+    fields: { deliveryTag: "longlong", multiple: "bit", requeue: "bit" },
+  },
+  "tx.select": { id: 0x005a_000a, fields: {} },
+  "tx.select-ok": { id: 0x005a_000b, fields: {} },
+  "tx.commit": { id: 0x005a_0014, fields: {} },
+  "tx.commit-ok": { id: 0x005a_0015, fields: {} },
+  "tx.rollback": { id: 0x005a_001e, fields: {} },
+  "tx.rollback-ok": { id: 0x005a_001f, fields: {} },
+  "confirm.select": { id: 0x0055_000a, fields: { noWait: "bit" } },
+  "confirm.select-ok": { id: 0x0055_000b, fields: {} },
+  "connection.blocked": { id: 0x000a_003c, fields: { reason: "shortstr" } },
+  "connection.unblocked": { id: 0x000a_003d, fields: {} },
+  "connection.update-secret": {
+    id: 0x000a_0046,
+    fields: { newSecret: "longstr", reason: "shortstr" },
+  },
+  "connection.update-secret-ok": { id: 0x000a_0047, fields: {} },
+} as const;
 
-export type MethodKind = Method["kind"];
+export type MethodKind = keyof typeof METHODS;
 
-export type MethodOf<Kind extends MethodKind> = Extract<Method, { readonly kind: Kind }>;
-
-/** The class id in the high 16 bits, and the method id in the low ones. */
-export const METHOD_IDS: Readonly<Record<MethodKind, number>> = {
-  "basic.qos": 0x003c_000a,
-  "basic.qos-ok": 0x003c_000b,
-  "basic.consume": 0x003c_0014,
-  "basic.consume-ok": 0x003c_0015,
-  "basic.cancel": 0x003c_001e,
-  "basic.cancel-ok": 0x003c_001f,
-  "basic.publish": 0x003c_0028,
-  "basic.return": 0x003c_0032,
-  "basic.deliver": 0x003c_003c,
-  "basic.get": 0x003c_0046,
-  "basic.get-ok": 0x003c_0047,
-  "basic.get-empty": 0x003c_0048,
-  "basic.ack": 0x003c_0050,
-  "basic.reject": 0x003c_005a,
-  "basic.recover-async": 0x003c_0064,
-  "basic.recover": 0x003c_006e,
-  "basic.recover-ok": 0x003c_006f,
-  "basic.nack": 0x003c_0078,
-  "connection.start": 0x000a_000a,
-  "connection.start-ok": 0x000a_000b,
-  "connection.secure": 0x000a_0014,
-  "connection.secure-ok": 0x000a_0015,
-  "connection.tune": 0x000a_001e,
-  "connection.tune-ok": 0x000a_001f,
-  "connection.open": 0x000a_0028,
-  "connection.open-ok": 0x000a_0029,
-  "connection.close": 0x000a_0032,
-  "connection.close-ok": 0x000a_0033,
-  "channel.open": 0x0014_000a,
-  "channel.open-ok": 0x0014_000b,
-  "channel.flow": 0x0014_0014,
-  "channel.flow-ok": 0x0014_0015,
-  "channel.close": 0x0014_0028,
-  "channel.close-ok": 0x0014_0029,
-  "exchange.declare": 0x0028_000a,
-  "exchange.declare-ok": 0x0028_000b,
-  "exchange.delete": 0x0028_0014,
-  "exchange.delete-ok": 0x0028_0015,
-  "exchange.bind": 0x0028_001e,
-  "exchange.bind-ok": 0x0028_001f,
-  "exchange.unbind": 0x0028_0028,
-  "exchange.unbind-ok": 0x0028_0033,
-  "queue.declare": 0x0032_000a,
-  "queue.declare-ok": 0x0032_000b,
-  "queue.bind": 0x0032_0014,
-  "queue.bind-ok": 0x0032_0015,
-  "queue.unbind": 0x0032_0032,
-  "queue.unbind-ok": 0x0032_0033,
-  "queue.purge": 0x0032_001e,
-  "queue.purge-ok": 0x0032_001f,
-  "queue.delete": 0x0032_0028,
-  "queue.delete-ok": 0x0032_0029,
-  "tx.select": 0x005a_000a,
-  "tx.select-ok": 0x005a_000b,
-  "tx.commit": 0x005a_0014,
-  "tx.commit-ok": 0x005a_0015,
-  "tx.rollback": 0x005a_001e,
-  "tx.rollback-ok": 0x005a_001f,
-  "confirm.select": 0x0055_000a,
-  "confirm.select-ok": 0x0055_000b,
-  "connection.blocked": 0x000a_003c,
-  "connection.unblocked": 0x000a_003d,
-  "connection.update-secret": 0x000a_0046,
-  "connection.update-secret-ok": 0x000a_0047,
-};
-
-export interface BasicProperties {
-  readonly contentType?: string | undefined;
-  readonly contentEncoding?: string | undefined;
-  readonly headers?: FieldTable | undefined;
-  readonly deliveryMode?: number | undefined;
-  readonly priority?: number | undefined;
-  readonly correlationId?: string | undefined;
-  readonly replyTo?: string | undefined;
-  readonly expiration?: string | undefined;
-  readonly messageId?: string | undefined;
-  readonly timestamp?: number | undefined;
-  readonly type?: string | undefined;
-  readonly userId?: string | undefined;
-  readonly appId?: string | undefined;
-  readonly clusterId?: string | undefined;
-}
+export const METHOD_IDS = Object.fromEntries(
+  Object.entries(METHODS).map(([kind, { id }]) => [kind, id]),
+) as Readonly<Record<MethodKind, number>>;
 
 /** The properties in the order of their flags. */
 export const PROPERTY_FIELDS = [

@@ -7,9 +7,12 @@
 
 import { ByteReader, ByteWriter, NO_BYTES, syntaxError } from "./bytes.ts";
 import { type FieldTable, readTable, skipTable, writeTable } from "./field_table.ts";
-import { type BasicProperties, PROPERTY_FIELDS } from "./methods.ts";
+import type { FieldValues } from "./method_codec.ts";
+import { PROPERTY_FIELDS } from "./methods.ts";
 
-export type { BasicProperties };
+export type BasicProperties = {
+  readonly [Field in typeof PROPERTY_FIELDS[number] as Field[0]]?: FieldValues[Field[1]] | undefined;
+};
 
 export type PropertyName = keyof BasicProperties;
 
