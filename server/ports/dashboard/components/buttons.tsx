@@ -41,19 +41,9 @@ interface ConfirmButtonProps extends ActionProps {
 }
 
 /** Asks for confirmation before an irreversible action. */
-export function ConfirmButton(
-  {
-    question: asks,
-    consequences: loses,
-    confirmLabel: yes,
-    no = "Cancel",
-    isLong,
-    run,
-    kind,
-    title,
-    children,
-  }: ConfirmButtonProps,
-) {
+export function ConfirmButton(props: ConfirmButtonProps) {
+  const { question, consequences, confirmLabel, no = "Cancel", isLong } = props;
+  const { run, kind, title, children } = props;
   const [isConfirming, setConfirming] = useState(false);
   const runAndClose = async () => {
     if (isLong) setConfirming(false);
@@ -67,13 +57,13 @@ export function ConfirmButton(
         {children}
       </button>
       {isConfirming && (
-        <Dialog title={asks} onClose={() => setConfirming(false)}>
-          <div class="loses">{loses}</div>
+        <Dialog title={question} onClose={() => setConfirming(false)}>
+          <div class="loses">{consequences}</div>
           <p class="choices">
             {/* Cancel comes first and gets the focus, so Enter is harmless. */}
             <button type="button" onClick={() => setConfirming(false)}>{no}</button>
             <ActionButton kind={kind === "main" ? kind : "risky"} run={runAndClose}>
-              {yes}
+              {confirmLabel}
             </ActionButton>
           </p>
         </Dialog>
@@ -99,8 +89,10 @@ export function ConfirmDelete({ what, run, children }: ActionProps & { readonly 
 }
 
 interface FormButtonProps {
-  /** The label of the button, and the title of the dialog. */
   readonly label: string;
+  readonly kind?: string | undefined;
+  /** The title of the dialog. Defaults to the label. */
+  readonly title?: string;
   readonly submitLabel: string;
   /** Gets the value of each field by name, and returns the success message. */
   readonly run: (field: (name: string) => string) => Promise<string | void>;
@@ -109,7 +101,9 @@ interface FormButtonProps {
 }
 
 /** Opens a form in a dialog, which stays open if the action fails. */
-export function FormButton({ label, submitLabel, run, children }: FormButtonProps) {
+export function FormButton(
+  { label, kind, title = label, submitLabel, run, children }: FormButtonProps,
+) {
   const [isOpen, setOpen] = useState(false);
   const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const form = new FormData(event.currentTarget as HTMLFormElement);
@@ -119,9 +113,9 @@ export function FormButton({ label, submitLabel, run, children }: FormButtonProp
   });
   return (
     <>
-      <button type="button" onClick={() => setOpen(true)}>{label}</button>
+      <button type="button" class={kind} onClick={() => setOpen(true)}>{label}</button>
       {isOpen && (
-        <Dialog title={label} onClose={() => setOpen(false)}>
+        <Dialog title={title} onClose={() => setOpen(false)}>
           <form onSubmit={submit}>
             {children}
             <p class="choices">

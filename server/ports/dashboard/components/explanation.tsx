@@ -6,6 +6,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { shellWord } from "../../../../lib/text/shell.ts";
 import type { Explanation } from "../../http/common/shapes.ts";
 import { serverFlag } from "../state/nodes.ts";
 import { resume } from "../state/queue_actions.ts";
@@ -111,11 +112,6 @@ for await (const message of client.queue(${JSON.stringify(queue)}).consume()) {
 /** After `--`, a name that begins with a dash is not taken for a flag. */
 function subCommand(queue: string): string {
   return queue.startsWith("-")
-    ? `flowmq sub${serverFlag()} -- ${quoted(queue)}`
-    : `flowmq sub ${quoted(queue)}${serverFlag()}`;
-}
-
-/** Quotes a shell argument. */
-function quoted(text: string): string {
-  return /^[\w.:/@%+=,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+    ? `flowmq sub${serverFlag()} -- ${shellWord(queue)}`
+    : `flowmq sub ${shellWord(queue)}${serverFlag()}`;
 }

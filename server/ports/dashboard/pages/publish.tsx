@@ -4,13 +4,11 @@
  * @module
  */
 
-import { useState } from "preact/hooks";
 import { endpoint, fetchJson } from "../api/request.ts";
-import { Dialog } from "../components/dialog.tsx";
+import { FormButton } from "../components/buttons.tsx";
 import { pluralize } from "../format/numbers.ts";
 import { notify } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
-import { useRequest } from "../state/use_request.ts";
 
 interface PublishProps {
   /** The target queue. If it and `topic` are omitted, the form has a field for it. */
@@ -46,10 +44,7 @@ export function headerLines(text: string): string[] {
 export function Publish({ queue, topic, kind, onPublished }: PublishProps) {
   const destination = queue ?? topic;
   const fields = topic === undefined ? OPTIONS : TOPIC_OPTIONS;
-  const [isOpen, setOpen] = useState(false);
-  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
-    const formData = new FormData(event.currentTarget as HTMLFormElement);
-    const text = (name: string) => String(formData.get(name) ?? "");
+  const publish = async (text: (name: string) => string) => {
     const target = queue ?? text("queue").trim();
     const header = headerLines(text("headers"));
     const options = Object.fromEntries(fields.map(([name]) => [name, text(name).trim()]));
@@ -73,61 +68,53 @@ export function Publish({ queue, topic, kind, onPublished }: PublishProps) {
     if (queues === 0) notify("Published, but no subscription matches", true);
     else if (queues) notify(`Published to ${pluralize(queues, "queue")}`);
     else notify(duplicate ? `Not stored: it is a duplicate of ${id}` : `Published ${id}`);
-    setOpen(false);
     onPublished?.();
     if (destination === undefined) goTo(queueLink(target));
-  });
+  };
+  const title = destination === undefined ? "Publish a message" : `Publish to ${destination}`;
   return (
-    <>
-      <button type="button" class={kind} onClick={() => setOpen(true)}>Publish a message</button>
-      {isOpen && (
-        <Dialog
-          title={destination === undefined ? "Publish a message" : `Publish to ${destination}`}
-          onClose={() => setOpen(false)}
-        >
-          <form onSubmit={submit}>
-            {topic !== undefined && (
-              <label>
-                Routing key
-                <input name="routing-key" autocomplete="off" />
-              </label>
-            )}
-            {destination === undefined && (
-              <label>
-                Queue
-                <input name="queue" required autocomplete="off" />
-              </label>
-            )}
-            <label>
-              Body
-              <textarea name="body" rows={6} spellcheck={false} />
-              <small>Stored as entered. For JSON, the content type is set automatically.</small>
-            </label>
-            <details>
-              <summary>Key, delay, priority, {topic === undefined && "debounce, "}headers</summary>
-              <div class="fields">
-                {fields.map(([name, label, help]) => (
-                  <label key={name}>
-                    {label}
-                    <input name={name} autocomplete="off" />
-                    <small>{help}</small>
-                  </label>
-                ))}
-                <label class="full">
-                  Headers
-                  <textarea name="headers" rows={2} spellcheck={false} />
-                  <small>NAME: VALUE, one per line</small>
-                </label>
-              </div>
-            </details>
-            <p class="choices">
-              <button type="button" onClick={() => setOpen(false)}>Cancel</button>
-              <button type="submit" class="main" disabled={isBusy}>Publish</button>
-            </p>
-          </form>
-        </Dialog>
+    <FormButton
+      label="Publish a message"
+      kind={kind}
+      title={title}
+      submitLabel="Publish"
+      run={publish}
+    >
+      {topic !== undefined && (
+        <label>
+          Routing key
+          <input name="routing-key" autocomplete="off" />
+        </label>
       )}
-    </>
+      {destination === undefined && (
+        <label>
+          Queue
+          <input name="queue" required autocomplete="off" />
+        </label>
+      )}
+      <label>
+        Body
+        <textarea name="body" rows={6} spellcheck={false} />
+        <small>Stored as entered. For JSON, the content type is set automatically.</small>
+      </label>
+      <details>
+        <summary>Key, delay, priority, {topic === undefined && "debounce, "}headers</summary>
+        <div class="fields">
+          {fields.map(([name, label, help]) => (
+            <label key={name}>
+              {label}
+              <input name={name} autocomplete="off" />
+              <small>{help}</small>
+            </label>
+          ))}
+          <label class="full">
+            Headers
+            <textarea name="headers" rows={2} spellcheck={false} />
+            <small>NAME: VALUE, one per line</small>
+          </label>
+        </div>
+      </details>
+    </FormButton>
   );
 }
 

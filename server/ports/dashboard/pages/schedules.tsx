@@ -4,17 +4,13 @@
  * @module
  */
 
-import { useState } from "preact/hooks";
 import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import type { Schedule } from "../../http/common/shapes.ts";
-import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
-import { Dialog } from "../components/dialog.tsx";
+import { ActionButton, ConfirmButton, FormButton } from "../components/buttons.tsx";
 import { Badge, ErrorMessage, RelativeTime, WideTable } from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";
-import { notify } from "../state/notices.ts";
 import { hasPermission } from "../state/session.ts";
-import { useRequest } from "../state/use_request.ts";
 import { bytes, count, formatTime } from "../format/numbers.ts";
 import type { QueueProps } from "./queue.tsx";
 
@@ -80,11 +76,16 @@ interface RowProps {
 
 function Row({ queue, schedule, reload }: RowProps) {
   const { id, cron, timeZone, everyMs, paused, nextAt, lastAt, fired, bodyBytes } = schedule;
+  const path = "/v1/queues/{queue}/schedules/{schedule}";
+  const place = { queue, schedule: id };
   const change = async (request: Endpoint<unknown>, done: string) => {
     await fetchJson(request);
     await reload();
     return `${done} schedule ${id}`;
   };
+  const pause = () => change(endpoint(`POST ${path}:pause`, place), "Paused");
+  const resume = () => change(endpoint(`POST ${path}:resume`, place), "Resumed");
+  const remove = () => change(endpoint(`DELETE ${path}`, place), "Removed");
   return (
     <tr>
       <th scope="row">{id}</th>
@@ -108,25 +109,7 @@ function Row({ queue, schedule, reload }: RowProps) {
       <td class="choices">
         {(hasPermission("manage", queue) || hasPermission("publish", queue)) && (
           <>
-            <ActionButton
-              kind="small"
-              run={() =>
-                paused
-                  ? change(
-                    endpoint("POST /v1/queues/{queue}/schedules/{schedule}:resume", {
-                      queue,
-                      schedule: id,
-                    }),
-                    "Resumed",
-                  )
-                  : change(
-                    endpoint("POST /v1/queues/{queue}/schedules/{schedule}:pause", {
-                      queue,
-                      schedule: id,
-                    }),
-                    "Paused",
-                  )}
-            >
+            <ActionButton kind="small" run={paused ? resume : pause}>
               {paused ? "Resume" : "Pause"}
             </ActionButton>
             <ConfirmButton
@@ -138,14 +121,7 @@ function Row({ queue, schedule, reload }: RowProps) {
                 </p>
               }
               confirmLabel="Remove schedule"
-              run={() =>
-                change(
-                  endpoint("DELETE /v1/queues/{queue}/schedules/{schedule}", {
-                    queue,
-                    schedule: id,
-                  }),
-                  "Removed",
-                )}
+              run={remove}
             >
               Remove
             </ConfirmButton>
@@ -171,10 +147,8 @@ function timingOf(when: string, timeZone: string): object {
 function NewSchedule(
   { queue, isTopic, onAdded }: { queue: string; isTopic: boolean; onAdded: () => Promise<void> },
 ) {
-  const [isOpen, setOpen] = useState(false);
-  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
-    const formData = new FormData(event.currentTarget as HTMLFormElement);
-    const text = (name: string) => String(formData.get(name) ?? "").trim();
+  const add = async (field: (name: string) => string) => {
+    const text = (name: string) => field(name).trim();
     const { id, nextAt } = await fetchJson(
       endpoint("POST /v1/queues/{queue}/schedules", { queue }),
       {
@@ -182,60 +156,46 @@ function NewSchedule(
           ...timingOf(text("when"), text("zone")),
           ...(text("id") === "" ? {} : { id: text("id") }),
           ...(text("routing-key") === "" ? {} : { routingKey: text("routing-key") }),
-          body: String(formData.get("body") ?? ""),
+          body: field("body"),
         },
       },
     );
-    notify(`Added schedule ${id}${nextAt === null ? "" : `. Next run: ${formatTime(nextAt)}`}`);
-    setOpen(false);
-    await onAdded();
-  });
+    void onAdded();
+    return `Added schedule ${id}${nextAt === null ? "" : `. Next run: ${formatTime(nextAt)}`}`;
+  };
   const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const title = `New schedule for ${queue}`;
   return (
-    <>
-      <button type="button" onClick={() => setOpen(true)}>New schedule</button>
-      {isOpen && (
-        <Dialog
-          title={`New schedule for ${queue}`}
-          onClose={() => setOpen(false)}
-        >
-          <form onSubmit={submit}>
-            <div class="fields">
-              <label>
-                When
-                <input name="when" required autocomplete="off" />
-                <small>An interval (10m) or a cron expression (30 6 * * MON-FRI)</small>
-              </label>
-              <label>
-                Cron time zone
-                <input name="zone" value={zone} autocomplete="off" />
-                <small>Such as Europe/Berlin</small>
-              </label>
-              {isTopic && (
-                <label class="full">
-                  Routing key
-                  <input name="routing-key" autocomplete="off" />
-                </label>
-              )}
-              <label class="full">
-                Name
-                <input name="id" autocomplete="off" />
-                <small>
-                  Optional. Adding a schedule with the same name again creates no duplicate.
-                </small>
-              </label>
-            </div>
-            <label>
-              Body
-              <textarea name="body" rows={4} spellcheck={false} />
-            </label>
-            <p class="choices">
-              <button type="button" onClick={() => setOpen(false)}>Cancel</button>
-              <button type="submit" class="main" disabled={isBusy}>Add schedule</button>
-            </p>
-          </form>
-        </Dialog>
-      )}
-    </>
+    <FormButton label="New schedule" title={title} submitLabel="Add schedule" run={add}>
+      <div class="fields">
+        <label>
+          When
+          <input name="when" required autocomplete="off" />
+          <small>An interval (10m) or a cron expression (30 6 * * MON-FRI)</small>
+        </label>
+        <label>
+          Cron time zone
+          <input name="zone" value={zone} autocomplete="off" />
+          <small>Such as Europe/Berlin</small>
+        </label>
+        {isTopic && (
+          <label class="full">
+            Routing key
+            <input name="routing-key" autocomplete="off" />
+          </label>
+        )}
+        <label class="full">
+          Name
+          <input name="id" autocomplete="off" />
+          <small>
+            Optional. Adding a schedule with the same name again creates no duplicate.
+          </small>
+        </label>
+      </div>
+      <label>
+        Body
+        <textarea name="body" rows={4} spellcheck={false} />
+      </label>
+    </FormButton>
   );
 }
