@@ -25,24 +25,16 @@ export { PROPERTIES_HEADER };
 export const CACHED_BYTES_MAX = 4_096;
 
 /** The properties that have a view, by header name. HTTP uses the same names for the first two. */
-export const VIEWED_PROPERTIES = new Map(
-  [
-    ["content-type", "contentType"],
-    ["content-encoding", "contentEncoding"],
-    ["amqp.message-id", "messageId"],
-    ["amqp.correlation-id", "correlationId"],
-    ["amqp.reply-to", "replyTo"],
-    ["amqp.type", "type"],
-  ] as const,
-) as ReadonlyMap<string, ViewedProperty>;
+const VIEWS = [
+  ["content-type", "contentType"],
+  ["content-encoding", "contentEncoding"],
+  ["amqp.message-id", "messageId"],
+  ["amqp.correlation-id", "correlationId"],
+  ["amqp.reply-to", "replyTo"],
+  ["amqp.type", "type"],
+] as const;
 
-export type ViewedProperty =
-  | "contentType"
-  | "contentEncoding"
-  | "messageId"
-  | "correlationId"
-  | "replyTo"
-  | "type";
+export const VIEWED_PROPERTIES: ReadonlyMap<string, typeof VIEWS[number][1]> = new Map(VIEWS);
 
 const ESCAPE = "amqp.header.";
 

@@ -284,7 +284,7 @@ export const deadLetterOperations = [
         "The number moved, and the dead letters that were skipped",
         {
           moved: uint,
-          left: [{ id: text, error: shapes.problem }],
+          left: skippedDeadLetters,
           "unlisted?": annotate(uint, "The number of skipped dead letters beyond those in left."),
         },
       ),

@@ -11,6 +11,7 @@ import type { Client, WaitOptions } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
+import { anyJson } from "../common/job_json.ts";
 import {
   annotate,
   isList,
@@ -20,7 +21,6 @@ import {
   type Serializable,
   type Shape,
   text as string,
-  typed,
   type TypeOf,
 } from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -387,14 +387,12 @@ export function problemResponseSpec(description: string): ResponseSpec {
   return { description, content: { "application/problem+json": problem } };
 }
 
-export const anyValue: Shape = typed({}, (value) => value);
-
 /**
  * The media types of a message body. OpenAPI code generators need concrete types besides the
  * wildcard.
  */
 export const anyContent: Content = {
   "application/octet-stream": annotate(string, { format: "binary" }),
-  "application/json": anyValue,
-  "*/*": anyValue,
+  "application/json": anyJson,
+  "*/*": anyJson,
 };

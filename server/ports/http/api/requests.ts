@@ -9,8 +9,9 @@ import { ReplyHeader, RequestHeader } from "../../../../lib/wire/commands/reques
 import { priorityMax } from "../../../../lib/wire/format/limits.ts";
 import { rejectionResponse } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
+import { anyJson } from "../common/job_json.ts";
 import { headersFrom, headersTo } from "./message_headers.ts";
-import { anyContent, anyValue, operation, problemResponseSpec } from "./operation.ts";
+import { anyContent, operation, problemResponseSpec } from "./operation.ts";
 import { batchWithOtherRequests } from "../common/request_batching.ts";
 import { booleanParameter, headers, integerParameter, text } from "./parameters.ts";
 
@@ -34,7 +35,7 @@ export const makeRequest = operation({
   },
   requestBody: anyContent,
   answers: {
-    200: { description: "The worker's reply, unchanged", content: { "*/*": anyValue } },
+    200: { description: "The worker's reply, unchanged", content: { "*/*": anyJson } },
     502: problemResponseSpec("No worker could process the request"),
     504: problemResponseSpec("No reply arrived before the timeout"),
   },

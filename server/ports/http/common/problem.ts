@@ -256,6 +256,12 @@ export function rejectionResponse(
   return problemResponse(problem(status, name, detail), headers);
 }
 
+/** Builds a 405 response for a path that can only be read. */
+export function onlyGetAllowed(path = "this path"): Response {
+  const detail = `Only GET and HEAD are allowed for ${path}`;
+  return rejectionResponse(405, "unknownRequest", detail, { allow: "GET, HEAD" });
+}
+
 /** Builds a 404 response for a path. */
 export function notFound(path: string): Response {
   const detail = `Path ${path} not found. /openapi.json lists all endpoints`;

@@ -6,7 +6,7 @@
  */
 
 import { type Handler, type HttpHost, pathOf, type RequestHeaders } from "../common/host.ts";
-import { notFound, rejectionResponse } from "../common/problem.ts";
+import { notFound, onlyGetAllowed, rejectionResponse } from "../common/problem.ts";
 import { dashboardFiles, type ServedFile } from "./files.ts";
 
 /**
@@ -41,15 +41,7 @@ export function dashboardHandler({ log }: HttpHost): Handler {
   return async (request) => {
     const { method, headers } = request;
     const path = pathOf(request);
-    if (method !== "GET" && method !== "HEAD") {
-      const allow = { allow: "GET, HEAD" };
-      return rejectionResponse(
-        405,
-        "unknownRequest",
-        "Only GET and HEAD are allowed for this path",
-        allow,
-      );
-    }
+    if (method !== "GET" && method !== "HEAD") return onlyGetAllowed();
     if (path === "/" && headers.get("accept")?.includes("text/html") !== true) {
       return new Response(HINT, {
         headers: { "content-type": "text/plain; charset=utf-8", vary: "accept" },

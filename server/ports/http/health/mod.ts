@@ -24,7 +24,7 @@ import {
   pathOf,
 } from "../common/host.ts";
 import { collectInTurn } from "../common/list_turns.ts";
-import { rejectionResponse, RequestError } from "../common/problem.ts";
+import { onlyGetAllowed, rejectionResponse, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { portMetrics } from "./port_metrics.ts";
@@ -156,11 +156,7 @@ export function healthHandler(host: HttpHost): Handler {
     if (serve === undefined) {
       return rejectionResponse(404, "unknownRequest", `Path ${path} not found`);
     }
-    if (request.method !== "GET" && request.method !== "HEAD") {
-      return rejectionResponse(405, "unknownRequest", `Only GET and HEAD are allowed for ${path}`, {
-        allow: "GET, HEAD",
-      });
-    }
+    if (request.method !== "GET" && request.method !== "HEAD") return onlyGetAllowed(path);
     return await serve(host, request, new URL(request.url).searchParams);
   };
 }

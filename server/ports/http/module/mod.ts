@@ -6,7 +6,7 @@
  */
 
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
-import { rejectionResponse } from "../common/problem.ts";
+import { onlyGetAllowed, rejectionResponse } from "../common/problem.ts";
 import { clientModules } from "./versions.ts";
 import type { ClientModules, ServedModule } from "../../../../format/release/embedded_files.ts";
 
@@ -14,15 +14,7 @@ import type { ClientModules, ServedModule } from "../../../../format/release/emb
 export function moduleHandler({ log }: HttpHost): Handler {
   return async (request) => {
     const { method } = request;
-    if (method !== "GET" && method !== "HEAD") {
-      const allow = { allow: "GET, HEAD" };
-      return rejectionResponse(
-        405,
-        "unknownRequest",
-        "Only GET and HEAD are allowed for this path",
-        allow,
-      );
-    }
+    if (method !== "GET" && method !== "HEAD") return onlyGetAllowed();
     const path = pathOf(request);
     const isTestBroker = path.startsWith("/testing.");
     try {

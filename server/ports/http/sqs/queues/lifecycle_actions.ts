@@ -4,8 +4,8 @@
  * @module
  */
 
-import { coreOf } from "../../../../../client/internal.ts";
-import { ErrorCode, FlowMQError, type QueueInfo } from "../../../../../client/mod.ts";
+import { coreOf, hasCode } from "../../../../../client/internal.ts";
+import { ErrorCode, type QueueInfo } from "../../../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../../../format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
@@ -76,7 +76,7 @@ export const lifecycleActions = {
       } catch (error) {
         // Another caller created the queue concurrently. The next iteration compares its
         // attributes.
-        if (!(error instanceof FlowMQError && error.code === ErrorCode.queueExists)) throw error;
+        if (!hasCode(error, ErrorCode.queueExists)) throw error;
       }
     }
   },
@@ -139,7 +139,7 @@ async function suppliedSettings(call: Call, queue: QueueInfo): Promise<string[]>
     return policies.flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }));
   } catch (error) {
     // Below feature level 4, there are no policies.
-    if (error instanceof FlowMQError && error.code === ErrorCode.unknownRequest) return [];
+    if (hasCode(error, ErrorCode.unknownRequest)) return [];
     throw error;
   }
 }
