@@ -19,6 +19,7 @@ export const PROGRAMS = {
     ...["--parallel", "tests/process", "tests/released", "tests/faults"],
   ),
   "install": tests("Installing in an empty home directory", "--parallel", "tests/install"),
+  "guide": tests("The examples of the manual, with real processes", "--parallel", "tests/guide"),
   "browser": tests("The dashboard in Chromium", "--parallel", "tests/browser"),
   "runtimes": tests("The client in Node.js, Bun and bundlers", "--parallel", "tests/runtimes"),
   "sqs": tests("Unmodified Amazon SQS clients, with node failures", "--parallel", "tests/sqs"),

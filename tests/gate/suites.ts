@@ -135,6 +135,7 @@ export function ciSuites(commit: string): Suite[] {
     seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
     ...processSuites(true).map(seeded),
     on("bundle", { name: "steady:short", command: commandOf("steady") }),
+    on("bundle", { name: "guide", command: `DENO_JOBS=3 ${commandOf("guide")}` }),
     { name: "install", command: commandOf("install") },
     { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
   ];

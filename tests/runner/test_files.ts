@@ -11,6 +11,7 @@ export const SEPARATE_SUITES: readonly string[] = [
   "tests/amqp",
   "tests/browser",
   "tests/faults",
+  "tests/guide",
   "tests/install",
   "tests/outbox",
   "tests/process",
