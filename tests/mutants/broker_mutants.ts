@@ -126,7 +126,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "entries in a deposed leader's log may have been applied",
     edits: [{
       file: "server/broker/clients/responses.ts",
-      find: 'rejectRequest(link, frame, "leadershipLost", message, true);',
+      find: 'rejectRequest(link, frame, "leadershipLost", message, { maybeApplied: true });',
       replace: 'rejectRequest(link, frame, "internal", message);',
     }],
     foundBy: "cluster",

@@ -15,6 +15,7 @@ import {
   frameBytesMax,
   legacyLimits,
   MalformedFrameError,
+  type ReplyOf,
   type ServerReply,
   type WireLimits,
 } from "../../../lib/wire/mod.ts";
@@ -56,19 +57,14 @@ export function encodeResponse(link: ClientLink, frame: Frame, reply: ServerRepl
   return encodeError(error, frame.shard, frame.correlationId);
 }
 
-/** Responds that the request's command was applied. */
-export function respondDone(link: ClientLink, frame: Frame, { term, index }: Applied): void {
-  respond(link, frame, { kind: "done", term, index });
-}
-
 export function rejectRequest(
   link: ClientLink,
   frame: Frame,
   name: ErrorName,
   message: string,
-  maybeApplied = false,
+  details?: Partial<Omit<ReplyOf<"error">, "kind" | "name" | "code" | "message">>,
 ): void {
-  const error = { code: ErrorCode[name], message, maybeApplied };
+  const error = { code: ErrorCode[name], message, maybeApplied: false, ...details };
   link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
@@ -119,11 +115,6 @@ export function rejectHalted(link: ClientLink, frame: Frame): void {
   rejectRequest(link, frame, "shardHalted", message);
 }
 
-export function rejectTooMany(link: ClientLink, frame: Frame, count: number): void {
-  const message = `Too many partitions in one request: ${count} (the limit is ${STATS_COUNT_MAX})`;
-  rejectRequest(link, frame, "invalidArgument", message);
-}
-
 /** Rejects a batch with an oversized message. The client can resend the others. */
 export function rejectTooLarge(
   link: ClientLink,
@@ -132,8 +123,7 @@ export function rejectTooLarge(
   { messageBytesMax: bytesMax }: Pick<WireLimits, "messageBytesMax">,
 ): void {
   const message = `Message ${position} of the batch is over the limit of ${bytesMax} bytes`;
-  const error = { code: ErrorCode.messageTooLarge, message, maybeApplied: false, bytesMax };
-  link.send(encodeError(error, frame.shard, frame.correlationId));
+  rejectRequest(link, frame, "messageTooLarge", message, { bytesMax });
 }
 
 /** Rejects a request because the shard's proposal backlog is full. */
@@ -149,8 +139,7 @@ export function rejectOverloaded(link: ClientLink, frame: Frame): void {
 /** Rejects a request that admission has refused. */
 export function rejectRefused(link: ClientLink, frame: Frame, refusal: Refusal): void {
   const { code, resource } = refusal;
-  const error = { code: ErrorCode[code], message: refusalMessage(refusal), maybeApplied: false };
-  link.send(encodeError({ ...error, resource }, frame.shard, frame.correlationId));
+  rejectRequest(link, frame, code, refusalMessage(refusal), { resource });
 }
 
 /** Rejects a request whose session is not attached over this connection. */
@@ -159,31 +148,12 @@ export function rejectConflict(link: ClientLink, frame: Frame, sessionId: number
   rejectRequest(link, frame, "sessionConflict", message);
 }
 
-/**
- * Fails a request because this node lost the leadership of shard 0. The request may have been
- * applied.
- */
-export function rejectCatalogMoved(link: ClientLink, frame: Frame): void {
-  rejectRequest(
-    link,
-    frame,
-    "leadershipLost",
-    "The catalog leader changed during the request",
-    true,
-  );
-}
-
 export function rejectNotLeader(link: ClientLink, frame: Frame, leader: NodeId): void {
   if (leader === 0) {
     return rejectRequest(link, frame, "noLeader", `Shard ${frame.shard} currently has no leader`);
   }
-  const error = {
-    code: ErrorCode.notLeader,
-    message: `Shard ${frame.shard} is led by node ${leader}`,
-    maybeApplied: false,
-    leader,
-  };
-  link.send(encodeError(error, frame.shard, frame.correlationId));
+  const message = `Shard ${frame.shard} is led by node ${leader}`;
+  rejectRequest(link, frame, "notLeader", message, { leader });
 }
 
 /** Reports a command that was not applied, or whose outcome is unknown. */
@@ -195,7 +165,7 @@ export function rejectOutcome(
   if (outcome.kind === "notLeader") return rejectNotLeader(link, frame, outcome.leader);
   if (outcome.kind === "diskFull") return rejectRefused(link, frame, outcome.refusal);
   const message = `Shard ${frame.shard} lost its leader during the request`;
-  rejectRequest(link, frame, "leadershipLost", message, true);
+  rejectRequest(link, frame, "leadershipLost", message, { maybeApplied: true });
 }
 
 /** Reports a command that the state machine rejected. */

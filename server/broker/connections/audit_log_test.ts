@@ -85,7 +85,7 @@ Deno.test("a transient error is logged only if the action may have taken effect"
   const { send, outcomes } = setUp();
   for (const name of ["overloaded", "shuttingDown"] as const) {
     rejectRequest(...send(DELETE), name, "");
-    rejectRequest(...send(DELETE), name, "", true);
+    rejectRequest(...send(DELETE), name, "", { maybeApplied: true });
   }
   assertEquals(outcomes(), ["unknown", "unknown"]);
 });
@@ -106,7 +106,7 @@ Deno.test("an action is logged after its client has disconnected, and at shutdow
   respond(...answered, DONE);
   await clock.advance(ORPHAN_MS_MAX);
   respond(...late, DONE);
-  rejectRequest(...send(DELETE), "leadershipLost", "", true);
+  rejectRequest(...send(DELETE), "leadershipLost", "", { maybeApplied: true });
   send(DELETE);
   audit.close();
   assertEquals(outcomes(), ["success", "unknown", "unknown", "unknown"]);
@@ -161,7 +161,7 @@ Deno.test("deletions, administration and unknown outcomes get a line each, howev
       DONE,
     );
     respond(...send({ kind: "removeMessage", partitionId: 7, offset: 1 }), DONE);
-    rejectRequest(...send(cancel), "leadershipLost", "", true);
+    rejectRequest(...send(cancel), "leadershipLost", "", { maybeApplied: true });
   }
   assertEquals(lines.length, 100);
 });

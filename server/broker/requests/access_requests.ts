@@ -7,7 +7,6 @@
 import { expiredTokenToEvict, newerFieldsProblem } from "../../queue/tables/access.ts";
 import { hashToken, type RequestOf } from "../../../lib/wire/mod.ts";
 import type { accessRequests } from "../../../lib/wire/messages/access_messages.ts";
-import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 
@@ -44,9 +43,9 @@ function setUser(
   // The leader makes this choice, so replicas of every version apply the same command.
   const user = request.addToken && call.shard.machine.access.find(request.name);
   const removeToken = user && expiredTokenToEvict(user, call.shard.calendarMs);
-  call.propose({ ...removeToken && { removeToken }, ...request, kind: "setUser" }, ({ reply }) => {
-    if (reply.kind !== "user") return call.rejectWithReply(reply);
-    whenCopied(call, () => call.respond({ kind: "userReply", user: reply.user }));
+  const command = { ...removeToken && { removeToken }, ...request, kind: "setUser" } as const;
+  call.proposeFor("user", command, ({ user }) => {
+    whenCopied(call, () => call.respond({ kind: "userReply", user }));
   });
 }
 
@@ -90,8 +89,5 @@ function rejectUntilAdmin(call: ShardCall): void {
 /** Continues once every shard has the current users. */
 function whenCopied(call: ShardCall, next: () => void): void {
   // User changes are accepted only in shard 0, so this reconciler exists.
-  call.shard.reconcilers.userCopies!.whenCopied((isCopied) => {
-    if (isCopied) next();
-    else rejectCatalogMoved(call.link, call.frame);
-  });
+  call.shard.reconcilers.userCopies!.whenCopied(call.ifStillLeading(next));
 }

@@ -7,7 +7,7 @@
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import type { Frame, RequestOf } from "../../../lib/wire/mod.ts";
 import type { clusterRequests } from "../../../lib/wire/messages/cluster_messages.ts";
-import { rejectCatalogMoved, rejectOutcome, rejectRequest, respond } from "../clients/responses.ts";
+import { rejectOutcome, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { SHARDS_MAX } from "../common/config.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -68,10 +68,8 @@ function editCluster(call: ShardCall, { shards }: RequestOf<"editCluster">): voi
     return call.reject("invalidArgument", message);
   }
   call.propose({ kind: "addShards", from: call.host.shardCount(), to: shards }, (done) => {
-    call.shard.reconcilers.addShards!.whenAdded(shards, (areAdded) => {
-      if (areAdded) call.respondDone(done);
-      else rejectCatalogMoved(call.link, call.frame);
-    });
+    const respond = call.ifStillLeading(() => call.respondDone(done));
+    call.shard.reconcilers.addShards!.whenAdded(shards, respond);
   });
 }
 

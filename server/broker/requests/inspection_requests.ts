@@ -9,7 +9,7 @@ import type { incomingRequests } from "../../../lib/wire/messages/incoming_messa
 import type { inspectRequests } from "../../../lib/wire/messages/inspect_messages.ts";
 import type { trendRequests } from "../../../lib/wire/messages/trend_messages.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
-import { rejectOutcome, rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
+import { rejectOutcome } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { listIncoming } from "../inspection/incoming.ts";
 import {
@@ -64,9 +64,7 @@ export const inspectionDeclarations: Declarations<Kind> = {
 };
 
 function inspect(call: ShardCall, request: RequestOf<"inspect">): void {
-  const { length } = request.partitionIds;
-  if (length > STATS_COUNT_MAX) return rejectTooMany(call.link, call.frame, length);
-  serveInspection(call, request);
+  if (!call.rejectTooMany(request.partitionIds)) serveInspection(call, request);
 }
 
 function incoming(call: ShardCall, request: RequestOf<"incoming">): void {
@@ -90,10 +88,7 @@ function transit(call: ShardCall, { source, target }: RequestOf<"transit">): voi
 async function purgeIncoming(call: ShardCall, request: RequestOf<"purgeIncoming">): Promise<void> {
   const resume = await call.shard.reconcilers.outbox.suspend(request.queue);
   if (call.shard.isClosed || call.link.closed) return resume();
-  call.propose(request, ({ reply, term, index }) => {
-    if (reply.kind !== "purged") return call.rejectWithReply(reply);
-    call.respond({ ...reply, term, index });
-  }, resume);
+  call.proposePurge(request, resume);
 }
 
 /** Removing transfers admits waiting copies, which may be in the same entry, so this repeats. */
@@ -178,8 +173,7 @@ function inLogTime(query: PeekQuery, calendarAheadMs: number): PeekQuery {
 
 /** Responds with this node's history of the requested partitions, or of all. */
 function serveTrend(call: ShardCall, { partitions }: RequestOf<"trend">): void {
-  const { length } = partitions ?? [];
-  if (length > STATS_COUNT_MAX) return rejectTooMany(call.link, call.frame, length);
+  if (call.rejectTooMany(partitions ?? [])) return;
   call.read(async () => {
     const { shard: { flow: { flows, trend }, machine }, host: { clock } } = call;
     // Reply queues and topics are omitted, as in the queue list.

@@ -225,7 +225,7 @@ function readPartition(
     }
     const identity = machine.identity(partitionId);
     if (identity !== undefined) return serve(identity);
-    call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`);
+    call.rejectNoPartition(partitionId);
   });
 }
 

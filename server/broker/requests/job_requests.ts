@@ -25,7 +25,6 @@ import { demandOf } from "../admission/commands.ts";
 import type { Demand } from "../common/demand.ts";
 import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
-import type { Applied } from "../clients/responses.ts";
 import { jobDetails } from "../inspection/job_details.ts";
 import { listJobs } from "../inspection/job_list.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -53,7 +52,7 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
     serve: (call, request) =>
       call.read(async () => {
         const page = await listJobs(call.shard, request, call.host.clock, call.link);
-        if (page === undefined) rejectAbsent(call, request.partitionId);
+        if (page === undefined) call.rejectNoPartition(request.partitionId);
         else call.respond({ kind: "jobsListed", ...page });
       }),
   },
@@ -81,10 +80,7 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
     isAudited: true,
     belowLevel: "unknown",
     serve: (call, request) =>
-      call.propose(request, ({ reply }) => {
-        if (reply.kind === "cooldownsLifted") call.respond(reply);
-        else call.rejectWithReply(reply);
-      }),
+      call.proposeFor("cooldownsLifted", request, (reply) => call.respond(reply)),
   },
   findJobInTransit: {
     permission: ["queue", "publish", "consume"],
@@ -159,7 +155,7 @@ function respond(
   job: LocatedJob | undefined,
   withDetails = false,
 ): void {
-  if (job === undefined) return rejectAbsent(call, partitionId);
+  if (job === undefined) return call.rejectNoPartition(partitionId);
   const { shard, link } = call;
   const queue = withDetails && shard.machine.partition(partitionId)?.identity.queueName;
   // A publisher may read the status, but the details need the same permission as bodies.
@@ -168,10 +164,6 @@ function respond(
       ? jobDetails(shard, partitionId, job)
       : {};
   call.respond({ kind: "jobFound", ...details, ...new JobReader(shard, partitionId).read(job) });
-}
-
-function rejectAbsent(call: ShardCall, partitionId: number): void {
-  call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`);
 }
 
 /** A response reads about this much of the log at most, because reads block the shard. */
@@ -244,7 +236,9 @@ function proposeStep(
   const { refusedAcks } = call.shard;
   if (!call.admit(demand)) return refusedAcks.addCommand(step);
   refusedAcks.deleteCommand(step);
-  call.propose(step, (applied) => respondWithStatuses(call, applied));
+  call.proposeFor("settled", step, ({ statuses }, { term, index }) => {
+    call.respond({ kind: "progressReported", statuses, term, index });
+  });
 }
 
 /** Rejects a request whose checkpoint is invalid, and returns whether it did. */
@@ -255,17 +249,11 @@ export function rejectCheckpoint(call: ShardCall, value: Uint8Array): boolean {
   return true;
 }
 
-function respondWithStatuses(call: ShardCall, { reply, term, index }: Applied): void {
-  if (reply.kind !== "settled") return call.rejectWithReply(reply);
-  call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });
-}
-
 function setCooldown(call: ShardCall, request: RequestOf<"setCooldown">): void {
   if (utf8Length(request.key ?? "") > keyBytesMax) {
     return call.reject("invalidArgument", `A key can have at most ${keyBytesMax} bytes`);
   }
-  call.propose(request, ({ reply }) => {
-    if (reply.kind !== "cooldown") return call.rejectWithReply(reply);
+  call.proposeFor("cooldown", request, (reply) => {
     call.respond({ kind: "cooldownSet", untilMs: call.shard.dateOf(reply.untilMs) });
   });
 }

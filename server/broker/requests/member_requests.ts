@@ -81,10 +81,7 @@ function joinCluster(
     const lost = members && lostNodeAt(members, peerAddress, incarnation, reachableNodes(call));
     if (lost !== undefined && (!isCounted || access.joinsLeft(user))) return admit(lost);
     if (!mayAdd) return rejectNewPeer(call, peerAddress);
-    call.propose(command, ({ reply }) => {
-      if (reply.kind === "nodeAdded") admit(reply.node.id);
-      else call.rejectWithReply(reply);
-    });
+    call.proposeFor("nodeAdded", command, ({ node }) => admit(node.id));
   });
 }
 

@@ -13,7 +13,6 @@ import {
   uniqueBytesMax,
 } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
-import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { partitionStorage } from "../inspection/partition_storage.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -85,10 +84,8 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
 };
 
 function queueStorage(call: ShardCall, { partitionIds }: RequestOf<"queueStorage">): void {
-  const { link, frame, shard, host: { nodeId, clock } } = call;
-  if (partitionIds.length > STATS_COUNT_MAX) {
-    return rejectTooMany(link, frame, partitionIds.length);
-  }
+  const { link, shard, host: { nodeId, clock } } = call;
+  if (call.rejectTooMany(partitionIds)) return;
   call.read(async () => {
     const partitions = await partitionStorage(shard, call.visible(partitionIds), clock, link);
     call.respond({ kind: "queueStorageReply", nodeId, partitions });
@@ -97,15 +94,11 @@ function queueStorage(call: ShardCall, { partitionIds }: RequestOf<"queueStorage
 
 function purge(call: ShardCall, command: CommandOf<"purgePartition">): void {
   const ended = call.shard.reconcilers.throttles.beforePurge(command.partitionId);
-  call.propose(command, ({ reply, term, index }) => {
-    if (reply.kind !== "purged") return call.rejectWithReply(reply);
-    call.respond({ ...reply, term, index });
-  }, ended);
+  call.proposePurge(command, ended);
 }
 
 function retirePartition(call: ShardCall, request: RequestOf<"retirePartition">): void {
-  call.propose(request, ({ reply, term, index }) => {
-    if (reply.kind !== "purged") return call.rejectWithReply(reply);
+  call.proposeFor("purged", request, (reply, { term, index }) => {
     const { retirements } = call.shard.reconcilers;
     retirements.whenInCatalog(request.partitionId, () => call.respond({ ...reply, term, index }));
   });
@@ -127,8 +120,7 @@ function replay(
       ...range,
       ...earlier !== undefined && { continues: true },
     };
-    call.propose(command, ({ reply, term, index }) => {
-      if (reply.kind !== "replayed") return call.rejectWithReply(reply);
+    call.proposeFor("replayed", command, (reply, { term, index }) => {
       const count = (earlier ?? 0) + reply.count;
       if (beforeMs === undefined) call.respond({ ...reply, count, term, index });
       else slice(beforeMs, count);
@@ -143,10 +135,7 @@ function cancelJob(call: ShardCall, request: RequestOf<"cancelJob">): void {
     const { kind, partitionId, offset, token } = request;
     const replyTo = replyQueueOf(shard, partitionId, offset);
     const command = { kind, partitionId, offset, token, ...(replyTo && { replyTo }) };
-    call.propose(command, ({ reply }) => {
-      if (reply.kind !== "cancellation") return call.rejectWithReply(reply);
-      call.respond(reply);
-    });
+    call.proposeFor("cancellation", command, (reply) => call.respond(reply));
   };
   // A new leader may not have applied the message's publish yet.
   if (shard.hasBegunTerm) call.readLog(propose);

@@ -11,12 +11,10 @@ import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { policyRequests } from "../../../lib/wire/messages/policy_messages.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
-import { rejectOutsideCatalog } from "./topic_requests.ts";
+import { inCatalog } from "./topic_requests.ts";
 
 /** The most exceeding queues that a response names. */
 const NAMES_MAX = 100;
-
-const inCatalog = { precheck: rejectOutsideCatalog, belowLevel: "unknown" } as const;
 
 const change = { permission: ["cluster", "admin"], isAudited: true, ...inCatalog } as const;
 
@@ -34,8 +32,7 @@ function setPolicy(call: ShardCall, request: RequestOf<"setPolicy" | "setPolicyW
   }
   const problem = policyProblem(request.policy);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  call.propose({ ...request, kind: "setPolicy" }, ({ reply }) => {
-    if (reply.kind !== "policy") return call.rejectWithReply(reply);
+  call.proposeFor("policy", { ...request, kind: "setPolicy" }, (reply) => {
     // A later command may have deleted it already.
     const policy = describe(call, request.policy.name) ??
       { ...request.policy, queues: 0, exceeding: 0 };
@@ -44,8 +41,7 @@ function setPolicy(call: ShardCall, request: RequestOf<"setPolicy" | "setPolicyW
 }
 
 function deletePolicy(call: ShardCall, request: RequestOf<"deletePolicy">): void {
-  call.propose(request, ({ reply }) => {
-    if (reply.kind !== "policy") return call.rejectWithReply(reply);
+  call.proposeFor("policy", request, (reply) => {
     call.respond({ kind: "policyReply", changed: reply.changed });
   });
 }

@@ -18,7 +18,6 @@ import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
-import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";
 import { queuePage, reportedQueue } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
@@ -112,10 +111,8 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
   protectReservedTags(call, { kind: "queue", name }, request.settings, (settings) => {
     call.propose({ ...request, settings, ...placementOf(call) }, () => {
-      call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
-        if (isUpToDate) respondWithQueue(call, name, false);
-        else rejectCatalogMoved(call.link, call.frame);
-      });
+      const respond = call.ifStillLeading(() => respondWithQueue(call, name, false));
+      call.shard.reconcilers.catalog!.whenUpToDate(name, respond);
     });
   });
 }
@@ -204,10 +201,7 @@ function whenReady(call: ShardCall, name: string, next: () => void): void {
     const message = `Queue ${JSON.stringify(name)} is being restored from a backup`;
     return call.reject("overloaded", message);
   }
-  catalog.whenReady(name, (isReady) => {
-    if (isReady) next();
-    else rejectCatalogMoved(call.link, call.frame);
-  });
+  catalog.whenReady(name, call.ifStillLeading(next));
 }
 
 function respondWithQueue(call: ShardCall, name: string, created: boolean): void {

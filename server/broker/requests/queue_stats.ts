@@ -6,7 +6,6 @@
 
 import type { MessageLocation, PartitionIdentity } from "../../queue/mod.ts";
 import type { PartitionCounts, RequestOf } from "../../../lib/wire/mod.ts";
-import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { Slices } from "../common/slices.ts";
 import type { Shard } from "../shard/shard.ts";
 import { publishedAtMs } from "../time/published_at.ts";
@@ -17,10 +16,8 @@ export function serveQueueStats(
   request: RequestOf<"queueStats">,
 ): void {
   const { partitionIds, brief = false, oldest = false, changedAfter, exact = false } = request;
-  const { link, frame, shard, host: { clock } } = call;
-  if (partitionIds.length > STATS_COUNT_MAX) {
-    return rejectTooMany(link, frame, partitionIds.length);
-  }
+  const { link, shard, host: { clock } } = call;
+  if (call.rejectTooMany(partitionIds)) return;
   if (exact && shard.machine.nextDeadlineMs(shard.nowMs) !== undefined) {
     // The leader's own tick may be a Raft tick away.
     return call.propose(

@@ -62,8 +62,7 @@ function listRedrives(
   call.read(() => {
     const { shard } = call;
     if (shard.machine.identity(partitionId) === undefined) {
-      const message = `Partition ${partitionId} not found in this shard`;
-      return call.reject("partitionNotFound", message);
+      return call.rejectNoPartition(partitionId);
     }
     const redrives = shard.machine.redrives.list(partitionId).filter((one) =>
       id === undefined ? !one.awaited || one.state === "running" : one.id === id
@@ -77,8 +76,7 @@ function listRedrives(
 }
 
 function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRedrive">): void {
-  call.propose(command, ({ reply }) => {
-    if (reply.kind !== "redrive") return call.rejectWithReply(reply);
+  call.proposeFor("redrive", command, (reply) => {
     call.respond({ kind: "redriveReply", redrive: infoOf(reply.redrive, call.shard) });
   });
 }

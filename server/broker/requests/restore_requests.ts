@@ -169,8 +169,7 @@ function restoreQueue(
 ): void {
   const { shard } = call;
   const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
-  call.propose({ ...request, ...ids, ...placementOf(call) }, ({ reply }) => {
-    if (reply.kind !== "queue") return call.rejectWithReply(reply);
+  call.proposeFor("queue", { ...request, ...ids, ...placementOf(call) }, (reply) => {
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });
 }

@@ -136,10 +136,7 @@ function listSchedules(
 ): void {
   call.read(() => {
     const { machine } = call.shard;
-    if (machine.identity(partitionId) === undefined) {
-      const message = `Partition ${partitionId} not found in this shard`;
-      return call.reject("partitionNotFound", message);
-    }
+    if (machine.identity(partitionId) === undefined) return call.rejectNoPartition(partitionId);
     call.respond({
       kind: "scheduleList",
       schedules: machine.schedulesOf(partitionId).map(infoOf),

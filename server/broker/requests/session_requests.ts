@@ -22,7 +22,7 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
     permission: ["cluster", "admin"],
     isAudited: true,
     belowLevel: "unknown",
-    serve: removeProducers,
+    serve: (call, request) => call.proposePurge(request),
   },
   attachConsumer: {
     permission: ["partition", "consume"],
@@ -72,9 +72,8 @@ function openSession(call: ShardCall, { confirmed, ...request }: RequestOf<"open
   // `undefined` if the cluster has no users.
   const user = permits.userOf(link);
   const owner = user === undefined ? {} : { user };
-  call.propose({ ...request, ...owner }, (done) => {
-    const { reply, term, index } = done;
-    if (reply.kind !== "sessionOpened") return call.rejectWithReply(reply);
+  call.proposeFor("sessionOpened", { ...request, ...owner }, (reply, done) => {
+    const { term, index } = done;
     if (clients.moved.hasProducerMoved(request)) {
       return void openInNewShard(call, request.producer!, reply.sessionId, done);
     }
@@ -104,13 +103,6 @@ async function openInNewShard(
     shard.proposeCommand({ kind: "closeSession", sessionId });
     call.reject("overloaded", messageOf(error));
   }
-}
-
-function removeProducers(call: ShardCall, request: RequestOf<"removeProducers">): void {
-  call.propose(request, ({ reply, term, index }) => {
-    if (reply.kind !== "purged") return call.rejectWithReply(reply);
-    call.respond({ ...reply, term, index });
-  });
 }
 
 function attachSession(

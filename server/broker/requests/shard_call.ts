@@ -19,8 +19,6 @@ import type { NodeId } from "../../../raft/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import {
   type ClientRequest,
-  encodeError,
-  ErrorCode,
   type ErrorName,
   type Frame,
   isReadOnly,
@@ -39,7 +37,8 @@ import {
   rejectRefused,
   rejectRequest,
   rejectWithReply,
-  respondDone,
+  respond,
+  STATS_COUNT_MAX,
 } from "../clients/responses.ts";
 import { rejectMoving } from "../clients/moved_partitions.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -50,6 +49,7 @@ import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import type { Shard } from "../shard/shard.ts";
+import type { Waiter } from "../reconcilers/reconciler.ts";
 
 /** The node services that request handlers need. */
 export interface ServingHost {
@@ -95,13 +95,8 @@ export function rejectUnsupported(
   const { hasBegunTerm, clusterFacts: agreements } = shard;
   const name = hasBegunTerm && !agreements.includes(level) ? "unknownRequest" : "overloaded";
   const isDeferred = name === "unknownRequest" && agreements.isUpgradeDeferred;
-  const error = {
-    code: ErrorCode[name],
-    message: featureLevelMessage(level, shard),
-    maybeApplied: false,
-    ...(isDeferred && { isDeferred }),
-  };
-  link.send(encodeError(error, frame.shard, frame.correlationId));
+  const details = isDeferred ? { isDeferred } : {};
+  rejectRequest(link, frame, name, featureLevelMessage(level, shard), details);
 }
 
 /** Sends a refusal, with the largest owners that the client may see. */
@@ -173,8 +168,8 @@ export class ShardCall {
   }
 
   /** Responds that the command was applied. */
-  respondDone(applied: Applied): void {
-    respondDone(this.link, this.frame, applied);
+  respondDone({ term, index }: Applied): void {
+    respond(this.link, this.frame, { kind: "done", term, index });
   }
 
   reject(name: ErrorName, message: string): void {
@@ -193,6 +188,31 @@ export class ShardCall {
 
   rejectNotLeader(): void {
     rejectNotLeader(this.link, this.frame, this.shard.leader);
+  }
+
+  rejectNoPartition(partitionId: number): void {
+    this.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`);
+  }
+
+  /**
+   * Returns the callback for a wait on a reconciler of shard 0. It runs `next`, unless this node
+   * lost the leadership meanwhile, in which case the request may have been applied.
+   */
+  ifStillLeading(next: () => void): Waiter {
+    return (isDone) => {
+      if (isDone) return next();
+      const message = "The catalog leader changed during the request";
+      rejectRequest(this.link, this.frame, "leadershipLost", message, { maybeApplied: true });
+    };
+  }
+
+  /** Rejects the request if it names too many partitions, and returns whether it did. */
+  rejectTooMany({ length }: readonly number[]): boolean {
+    if (length <= STATS_COUNT_MAX) return false;
+    const message =
+      `Too many partitions in one request: ${length} (the limit is ${STATS_COUNT_MAX})`;
+    this.reject("invalidArgument", message);
+    return true;
   }
 
   /** Responds with the state machine's rejection. */
@@ -230,6 +250,26 @@ export class ShardCall {
       if (reason === "limitReached") this.#warnOfLimit(message);
       this.rejectWithReply(outcome.reply);
     });
+  }
+
+  /** Like `propose`, for a command whose reply is of the given kind unless it is rejected. */
+  proposeFor<Kind extends Reply["kind"]>(
+    kind: Kind,
+    command: CommandFrom<"client">,
+    applied: (reply: Reply & { kind: Kind }, done: Applied) => void,
+    ended?: () => void,
+  ): void {
+    this.propose(command, (done) => {
+      if (done.reply.kind === kind) applied(done.reply as Reply & { kind: Kind }, done);
+      else this.rejectWithReply(done.reply);
+    }, ended);
+  }
+
+  /** Proposes a command that removes something, and responds with the count. */
+  proposePurge(command: CommandFrom<"client">, ended?: () => void): void {
+    this.proposeFor("purged", command, (reply, { term, index }) => {
+      this.respond({ ...reply, term, index });
+    }, ended);
   }
 
   /** Returns whether a demand is admitted, and otherwise rejects the request. */

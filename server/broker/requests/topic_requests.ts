@@ -25,7 +25,6 @@ import { hasFeature } from "../../../format/feature_level.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
-import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
@@ -41,60 +40,39 @@ const PAGE_ITEMS = 1_000;
 const BLOCKED_QUEUES_MAX = 10;
 const UNSUBSCRIBED = "The queue is no longer subscribed, and misses new messages.";
 
+/** The part of a declaration that all requests about topics and policies share. */
+export const inCatalog = { precheck: rejectOutsideCatalog, belowLevel: "unknown" } as const;
+
 export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   createTopic: {
     permission: ["topic", "manage"],
     isAudited: true,
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
+    ...inCatalog,
     serve: createTopic,
   },
-  findTopic: {
-    permission: ["topic", ...VERBS],
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
-    serve: findTopic,
-  },
+  findTopic: { permission: ["topic", ...VERBS], ...inCatalog, serve: findTopic },
   deleteTopic: {
     permission: ["topic", "manage"],
     isAudited: true,
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
+    ...inCatalog,
     changes: ({ topic }) => [topicTarget(topic)],
     serve: (call, request) => call.propose(request),
   },
-  listTopics: {
-    permission: ["login"],
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
-    serve: listTopics,
-  },
+  listTopics: { permission: ["login"], ...inCatalog, serve: listTopics },
   subscribe: {
     permission: ["topic", "consume"],
     isAudited: true,
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
+    ...inCatalog,
     serve: changeSubscription,
   },
   unsubscribe: {
     permission: ["topic", "consume", "manage"],
     isAudited: true,
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
+    ...inCatalog,
     serve: changeSubscription,
   },
-  listSubscriptions: {
-    permission: ["login"],
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
-    serve: listSubscriptions,
-  },
-  route: {
-    permission: ["topic", "publish"],
-    precheck: rejectOutsideCatalog,
-    belowLevel: "unknown",
-    serve: route,
-  },
+  listSubscriptions: { permission: ["login"], ...inCatalog, serve: listSubscriptions },
+  route: { permission: ["topic", "publish"], ...inCatalog, serve: route },
 };
 
 function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
@@ -119,16 +97,13 @@ function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
 
 function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const before = call.shard.machine.catalog!.topics.find(request.topic);
-  call.propose(request, ({ reply }) => {
-    if (reply.kind !== "queue") return call.rejectWithReply(reply);
+  call.proposeFor("queue", request, (reply) => {
     const { queue, created } = reply;
     // A concurrent update also sets this, which costs only a line in the audit log.
     const changed = !created && request.ifExists === "update" && queue.revision > 0 &&
       (queue.id !== before?.id || queue.revision !== before.revision);
-    call.shard.reconcilers.catalog!.whenReady(queue.name, (isReady) => {
-      if (isReady) respondWithTopic(call, queue, created, changed);
-      else rejectCatalogMoved(call.link, call.frame);
-    });
+    const respond = call.ifStillLeading(() => respondWithTopic(call, queue, created, changed));
+    call.shard.reconcilers.catalog!.whenReady(queue.name, respond);
   });
 }
 
@@ -203,8 +178,7 @@ function changeSubscription(
   call: ShardCall,
   request: RequestOf<"subscribe" | "unsubscribe">,
 ): void {
-  call.propose(request, ({ reply }) => {
-    if (reply.kind !== "subscription") return call.rejectWithReply(reply);
+  call.proposeFor("subscription", request, (reply) => {
     call.respond({ kind: "subscriptionReply", changed: reply.changed });
   });
 }
@@ -303,7 +277,7 @@ function respondWithTopic(
 }
 
 /** Rejects a request that was sent to a shard without the catalog. Returns whether it did. */
-export function rejectOutsideCatalog(call: ShardCall): boolean {
+function rejectOutsideCatalog(call: ShardCall): boolean {
   const { id, machine } = call.shard;
   if (machine.catalog !== undefined) return false;
   call.reject("invalidArgument", `Wrong shard ${id}: the catalog is in shard 0`);

@@ -16,7 +16,6 @@ import {
   settingsConflict,
 } from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../../lib/wire/mod.ts";
-import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { reportedQueue } from "../inspection/queue_page.ts";
 import type { ShardCall } from "./shard_call.ts";
@@ -71,26 +70,24 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
   if (reconciler === undefined) return deny();
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  call.read(() => {
-    reconciler.whenUpToDate(name, (isUpToDate) => {
-      if (!isUpToDate) return rejectCatalogMoved(call.link, call.frame);
-      const { catalog, level } = call.shard.machine;
-      const queue = catalog!.find(name);
-      if (queue === undefined) {
-        if (isCreation) return deny();
-        return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
-      }
-      const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
-      const wanted = isCreation
-        ? catalog!.policies.tolerated(queue, queueSettings(given), chosenSettings(request))
-        : { ...queue.settings, ...given };
-      const difference = isCreation && request.acceptExisting
-        ? undefined
-        : settingsConflict(queue, wanted);
-      if (difference === undefined) {
-        call.respond({ kind: "queueReply", queue: reportedQueue(queue), created: false });
-      } else if (isCreation) call.reject("queueExists", difference);
-      else deny();
-    });
-  });
+  const compare = (): void => {
+    const { catalog, level } = call.shard.machine;
+    const queue = catalog!.find(name);
+    if (queue === undefined) {
+      if (isCreation) return deny();
+      return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
+    }
+    const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
+    const wanted = isCreation
+      ? catalog!.policies.tolerated(queue, queueSettings(given), chosenSettings(request))
+      : { ...queue.settings, ...given };
+    const difference = isCreation && request.acceptExisting
+      ? undefined
+      : settingsConflict(queue, wanted);
+    if (difference === undefined) {
+      call.respond({ kind: "queueReply", queue: reportedQueue(queue), created: false });
+    } else if (isCreation) call.reject("queueExists", difference);
+    else deny();
+  };
+  call.read(() => reconciler.whenUpToDate(name, call.ifStillLeading(compare)));
 }
