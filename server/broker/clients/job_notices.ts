@@ -14,8 +14,7 @@ import {
 import { encodePush } from "../../../lib/wire/mod.ts";
 import type { SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-
-type ConsumerRef = Effects["jobSettingsChanged"][number];
+import type { ConsumerRef } from "../../queue/messages/effects.ts";
 
 export class JobNotices {
   readonly #shard: RunningShard;

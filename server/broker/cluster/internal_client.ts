@@ -111,55 +111,12 @@ interface Waiting {
 }
 
 /** Sends cluster-internal requests to shard leaders. */
-export interface ClusterClient {
-  /** Also routes the requests that shards forward for their clients. */
-  readonly router: RequestRouter;
-  /**
-   * Proposes a command, and waits until it is applied.
-   *
-   * @throws {Error} If it was rejected or its outcome is unknown. The same applies to the methods
-   *   below; all can be retried.
-   */
-  submit(shardId: number, command: CommandFrom<"node">): Promise<void>;
-  /** Performs a task of the catalog, and returns what `partitionDone` must report. */
-  perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">>;
-  /** Proposes a transfer in the shard of its partition. */
-  transfer(shardId: number, command: Uint8Array): Promise<TransferResponse>;
-  /** Copies part of a moving partition to its new shard. Returns the progress. */
-  arrive(shardId: number, command: Uint8Array): Promise<ArrivalProgress>;
-  /**
-   * Registers another shard's session in a shard. For a named producer, returns its position in
-   * each partition.
-   */
-  openSession(
-    shardId: number,
-    session: Omit<CommandOf<"openSession">, "kind">,
-  ): Promise<readonly ProducerPosition[] | undefined>;
-  /** Reports the counts of a partition's members to their job batch. */
-  reportBatch(
-    shardId: number,
-    report: Omit<CommandOf<"reportBatch">, "kind">,
-  ): Promise<MemberVerdict>;
-  /** Updates a shard's copy of the users. Returns its new revision. */
-  copyUsers(shardId: number, changes: UserChanges): Promise<number>;
-  /** Returns whether a node may bootstrap the new shards. */
-  bootstrapShards(query: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean>;
-  /** Returns the last use of some partitions of a shard. */
-  lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]>;
-  /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
-  findQueue(name: string): Promise<QueueInfo | undefined>;
-  /** Returns the policies that cover a queue. */
-  policiesOf(queue: string): Promise<readonly Policy[]>;
-  /** Returns whether a shard may have a job with a custom id in transit to one of the targets. */
-  searchTransit(shardId: number, targets: readonly string[], customId: string): Promise<boolean>;
-  /** Returns the counts of all partitions of a queue. */
-  queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
-}
+export type ClusterClient = Omit<InternalClient, keyof ClientLink | "setUser" | "closeSession">;
 
 /** The timeout of a request, after which the caller retries. */
 const TIMEOUT_MS = 5_000;
 
-export class InternalClient implements ClientLink, ClusterClient {
+export class InternalClient implements ClientLink {
   readonly name = "this node";
   readonly relayed = false;
   readonly isNode = true;
@@ -169,6 +126,7 @@ export class InternalClient implements ClientLink, ClusterClient {
   readonly #waiting = new Map<number, Waiting>();
   #correlationId = 0;
 
+  /** Also routes the requests that shards forward for their clients. */
   readonly router: RequestRouter;
 
   constructor(router: RequestRouter, clock: Clock) {
@@ -176,15 +134,23 @@ export class InternalClient implements ClientLink, ClusterClient {
     this.#clock = clock;
   }
 
+  /**
+   * Proposes a command, and waits until it is applied.
+   *
+   * @throws {Error} If it was rejected or its outcome is unknown. The same applies to the methods
+   *   below; all can be retried.
+   */
   async submit(shardId: number, command: CommandFrom<"node">): Promise<void> {
     await this.#propose(shardId, encodeCommand(command));
   }
 
+  /** Performs a task of the catalog, and returns what `partitionDone` must report. */
   async perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">> {
     const { endOffset } = await this.#propose(task.shard, encodeCommand(taskCommand(task)));
     return endOffset === undefined ? {} : { endOffset };
   }
 
+  /** Proposes a transfer in the shard of its partition. */
   async transfer(shardId: number, command: Uint8Array): Promise<TransferResponse> {
     const { takenId, grownTo, capacity } = await this.#propose(shardId, command);
     if (takenId === undefined) {
@@ -194,6 +160,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return grownTo === undefined ? { takenId } : { takenId, grownTo };
   }
 
+  /** Copies part of a moving partition to its new shard. Returns the progress. */
   async arrive(shardId: number, command: Uint8Array): Promise<ArrivalProgress> {
     const { arriving } = await this.#propose(shardId, command);
     if (arriving === undefined) {
@@ -202,6 +169,10 @@ export class InternalClient implements ClientLink, ClusterClient {
     return arriving;
   }
 
+  /**
+   * Registers another shard's session in a shard. For a named producer, returns its position in
+   * each partition.
+   */
   async openSession(
     shardId: number,
     session: Omit<CommandOf<"openSession">, "kind">,
@@ -210,6 +181,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return (await this.#propose(shardId, command)).producers;
   }
 
+  /** Reports the counts of a partition's members to their job batch. */
   async reportBatch(
     shardId: number,
     report: Omit<CommandOf<"reportBatch">, "kind">,
@@ -222,6 +194,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return verdict;
   }
 
+  /** Updates a shard's copy of the users. Returns its new revision. */
   async copyUsers(shardId: number, changes: UserChanges): Promise<number> {
     const command = encodeCommand({ kind: "copyUsers", ...changes });
     const { revision } = await this.#propose(shardId, command);
@@ -231,6 +204,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return revision;
   }
 
+  /** Returns whether a node may bootstrap the new shards. */
   async bootstrapShards(query: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean> {
     const command = encodeCommand({ kind: "foundShards", ...query });
     const { isFounder } = await this.#propose(0, command);
@@ -238,6 +212,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return isFounder;
   }
 
+  /** Returns the last use of some partitions of a shard. */
   async lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]> {
     const query = encodeCbor({ partitionIds });
     const { lastUses, lastUsesReply } = InternalFrameType;
@@ -246,6 +221,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return decodeCborMap(frame.payload).lastUses as readonly LastUse[];
   }
 
+  /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
   async findQueue(name: string): Promise<QueueInfo | undefined> {
     const frame = await this.#request(0, (id) => encodeRequest({ kind: "findQueue", name }, 0, id));
     const reply = decodeReply(frame.type, frame.payload);
@@ -258,6 +234,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     );
   }
 
+  /** Returns the policies that cover a queue. */
   async policiesOf(queue: string): Promise<readonly Policy[]> {
     const request = { kind: "listPolicies", queue } as const;
     const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
@@ -266,6 +243,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     throw new Error(`The policies of queue ${JSON.stringify(queue)} are not available`);
   }
 
+  /** Returns whether a shard may have a job with a custom id in transit to one of the targets. */
   async searchTransit(
     shard: number,
     targets: readonly string[],
@@ -278,6 +256,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     throw new Error(`Shard ${shard} is not available`);
   }
 
+  /** Returns the counts of all partitions of a queue. */
   async queueStats({ name, partitions }: QueueInfo): Promise<readonly PartitionCounts[]> {
     const counts: PartitionCounts[] = [];
     for (const [shard, own] of Map.groupBy(partitions, ({ shard }) => shard)) {

@@ -16,22 +16,12 @@ import { parseAddress } from "../../../lib/runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
 
 /** A read-only view of the membership. */
-export interface KnownMembers {
-  /** The list of shard 0; `undefined` until there is one. */
-  readonly list: MemberList | undefined;
-  /** All nodes with their peer addresses, including those that are joining or leaving. */
-  readonly nodes: readonly ClusterMember[];
-  /** The IDs of all nodes but this one. */
-  readonly others: readonly NodeId[];
-  /** Whether other nodes replicate this node's data. If not, no replica may be discarded. */
-  readonly hasCopies: boolean;
-  /** Whether a node was removed. Node IDs are never reused. */
-  isRemoved(node: NodeId): boolean;
-  /** Calls back after each change. */
-  watch(changed: () => void): void;
-}
+export type KnownMembers = Pick<
+  Members,
+  "list" | "nodes" | "others" | "hasCopies" | "isRemoved" | "watch"
+>;
 
-export class Members implements KnownMembers {
+export class Members {
   readonly #nodeId: NodeId;
   #nodes: readonly ClusterMember[];
   #list: MemberList | undefined;
@@ -49,10 +39,12 @@ export class Members implements KnownMembers {
     if (list !== undefined) this.#adopt(list);
   }
 
+  /** The list of shard 0; `undefined` until there is one. */
   get list(): MemberList | undefined {
     return this.#list;
   }
 
+  /** All nodes with their peer addresses, including those that are joining or leaving. */
   get nodes(): readonly ClusterMember[] {
     return this.#nodes;
   }
@@ -61,6 +53,7 @@ export class Members implements KnownMembers {
     return this.#nodes.map(({ id }) => id);
   }
 
+  /** The IDs of all nodes but this one. */
   get others(): readonly NodeId[] {
     return this.ids.filter((id) => id !== this.#nodeId);
   }
@@ -70,6 +63,7 @@ export class Members implements KnownMembers {
     return this.#settled.length;
   }
 
+  /** Whether other nodes replicate this node's data. If not, no replica may be discarded. */
   get hasCopies(): boolean {
     return this.#settled.some((id) => id !== this.#nodeId);
   }
@@ -79,6 +73,7 @@ export class Members implements KnownMembers {
     return this.ids.filter((id) => !joining.some((node) => node.id === id));
   }
 
+  /** Whether a node was removed. Node IDs are never reused. */
   isRemoved(node: NodeId): boolean {
     return this.#list !== undefined && node <= this.#list.lastId && !this.ids.includes(node);
   }
@@ -105,6 +100,7 @@ export class Members implements KnownMembers {
     if (list !== undefined && compareLists(list, this.#list) > 0) this.#adopt(list);
   }
 
+  /** Calls back after each change. */
   watch(changed: () => void): void {
     this.#watchers.push(changed);
   }

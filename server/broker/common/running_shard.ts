@@ -106,7 +106,7 @@ export interface RunningShard extends ReplicaName, LogDates {
 
   // Commands.
 
-  readonly admission: { admit(demand: Demand): Refusal | undefined };
+  readonly admission: Record<"admit" | "preview", (demand: Demand) => Refusal | undefined>;
   /**
    * Proposes a command.
    *

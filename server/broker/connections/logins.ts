@@ -88,23 +88,9 @@ interface LoginDetails {
   readonly reason: string;
 }
 
-export interface ClientLogins {
-  /** The hash that identifies a token, including one that `authenticate` returned. */
-  hashOf(token: string): string;
-  /** Whether a client with this token is currently accepted. */
-  accepts(tokenHash: string | undefined): boolean;
-  /** The token's user; `undefined` if there is none, as in an open cluster. */
-  userOf(tokenHash: string | undefined): string | undefined;
-  /**
-   * Returns why a client is rejected; `undefined` if it is accepted. An unknown token is retried
-   * for a while, because it may not have replicated here yet. The delay also slows down guessing.
-   *
-   * @param address The client's address, as `host:port`.
-   */
-  denial(tokenHash: string | undefined, address: string): Promise<Denial | undefined>;
-}
+export type ClientLogins = Pick<Logins, "hashOf" | "accepts" | "userOf" | "denial">;
 
-export class Logins implements ClientLogins {
+export class Logins {
   /** Failed logins since the node started. */
   failed = 0;
   readonly #host: LoginsHost;
@@ -123,6 +109,7 @@ export class Logins implements ClientLogins {
     return this.#passwords.limited;
   }
 
+  /** The hash that identifies a token, including one that `authenticate` returned. */
   hashOf(token: string): string {
     return this.#passwords.hashOf(token);
   }
@@ -132,6 +119,7 @@ export class Logins implements ClientLogins {
     return !isLoopback(this.#host.address) && this.accepts(undefined);
   }
 
+  /** Whether a client with this token is currently accepted. */
   accepts(tokenHash: string | undefined): boolean {
     const { adminTokenHash } = this.#host;
     const first = this.#host.userShard();
@@ -165,6 +153,7 @@ export class Logins implements ClientLogins {
     return first !== undefined && first.machine.appliedIndex > 0 && isServed(first);
   }
 
+  /** The token's user; `undefined` if there is none, as in an open cluster. */
   userOf(tokenHash: string | undefined): string | undefined {
     if (tokenHash === undefined) return undefined;
     const { clusterClock } = this.#host;
@@ -187,6 +176,12 @@ export class Logins implements ClientLogins {
     return { kind: "whoAmIReply", ...(user === undefined ? {} : { user }), allow, isOpen };
   }
 
+  /**
+   * Returns why a client is rejected; `undefined` if it is accepted. An unknown token is retried
+   * for a while, because it may not have replicated here yet. The delay also slows down guessing.
+   *
+   * @param address The client's address, as `host:port`.
+   */
   async denial(tokenHash: string | undefined, address: string): Promise<Denial | undefined> {
     if (tokenHash !== undefined) {
       if (await this.#awaitReplication(() => this.accepts(tokenHash))) return undefined;

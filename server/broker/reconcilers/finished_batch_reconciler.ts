@@ -6,13 +6,9 @@
  */
 
 import { type CommandOf, hasFeature } from "../../queue/mod.ts";
-import type { ShardHost } from "../cluster/shard_host.ts";
-import type { Demand, Refusal } from "../common/demand.ts";
-import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
 
 type Drop = CommandOf<"dropFinishedBatches">;
-type Preview = { preview(demand: Demand): Refusal | undefined };
 
 /** A check visits every partition that has batches, so a busy shard pauses between checks. */
 const PAUSE_MS = 250;
@@ -29,13 +25,7 @@ const DROPPED_FRACTION = 1 / 8;
 export class FinishedBatchReconciler extends Reconciler<Drop> {
   protected override readonly failureMessage = "Failed to drop finished job batches; retrying";
   protected override readonly tasksMax = 256;
-  readonly #admission: Preview;
   #pausedUntilMs = 0;
-
-  constructor(shard: RunningShard, host: ShardHost, admission: Preview) {
-    super(shard, host);
-    this.#admission = admission;
-  }
 
   protected override *tasks(): Generator<Drop> {
     const { jobBatches, level, quarantine } = this.shard.machine;
@@ -80,7 +70,7 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
 
   /** Whether the owner of a partition could add this much memory without waiting. */
   #fitsAgain(partitionId: number, memoryBytes: number): boolean {
-    const refusal = this.#admission.preview({ source: "record", partitionId, memoryBytes });
+    const refusal = this.shard.admission.preview({ source: "record", partitionId, memoryBytes });
     return refusal?.resource !== "memory";
   }
 }

@@ -16,6 +16,7 @@ const NO_MEMORY = { resource: "memory", owner: { kind: "queue", name: "q1" } } a
 
 /** An idle shard whose memory is full. */
 class Rig {
+  readonly admission = { preview: () => NO_MEMORY };
   readonly machine = new ShardMachine({ shard: 0 });
   readonly clock = new ManualClock();
   proposals = 0;
@@ -50,8 +51,7 @@ class Rig {
   lead(): void {
     const memory = { tenants: { of: () => undefined } };
     const host = shardHost({ clock: this.clock, memory, shardCount: () => 1 });
-    const admission = { preview: () => NO_MEMORY };
-    new FinishedBatchReconciler(runningShard(this), host, admission).setLeading(true);
+    new FinishedBatchReconciler(runningShard(this), host).setLeading(true);
   }
 
   kept(partitionId: number): number {

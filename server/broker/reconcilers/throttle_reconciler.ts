@@ -10,13 +10,10 @@
 
 import { type CommandOf, hasFeature, type PartitionView } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
-import type { ShardHost } from "../cluster/shard_host.ts";
-import type { Demand, Refusal } from "../common/demand.ts";
-import type { RunningShard } from "../common/running_shard.ts";
+import type { Demand } from "../common/demand.ts";
 import { Reconciler } from "./reconciler.ts";
 
 type Change = CommandOf<"throttlePartition">;
-type Decisions = Record<"admit" | "preview", (demand: Demand) => Refusal | undefined>;
 
 /** The state of a partition whose deliveries admission refuses. */
 interface Pace {
@@ -50,7 +47,6 @@ const SLACK_BYTES_MAX = 256 << 10;
 export class ThrottleReconciler extends Reconciler<Change> {
   protected override readonly failureMessage = "Failed to throttle a partition; retrying";
   protected override readonly tasksMax = 256;
-  readonly #admission: Decisions;
   readonly #paces = new Map<number, Pace>();
   /** The partitions that consist mostly of history. Their share can fall while they are idle. */
   readonly #histories = new Set<number>();
@@ -63,11 +59,6 @@ export class ThrottleReconciler extends Reconciler<Change> {
   #purgeBytes = 0;
   /** By partition: the pending purges whose records do not fit. */
   readonly #unrecordedPurges = new Counts<number>();
-
-  constructor(shard: RunningShard, host: ShardHost, admission: Decisions) {
-    super(shard, host);
-    this.#admission = admission;
-  }
 
   override setLeading(leading: boolean): void {
     this.#paces.clear();
@@ -87,7 +78,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
     // The queue's other partitions are purged at the same time, possibly in other shards.
     const { partitions } = machine.identity(partitionId)!.settings;
     const memoryBytes = Math.max(bytes * partitions, bytes + this.#purgeBytes);
-    if (!this.#admission.preview({ source: "record", partitionId, memoryBytes })) {
+    if (!this.shard.admission.preview({ source: "record", partitionId, memoryBytes })) {
       this.#purgeBytes += bytes;
       return () => void (this.#purgeBytes -= bytes);
     }
@@ -164,7 +155,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   #mayRecord(partitionId: number): boolean {
     const demand = this.recordDemand(partitionId);
     if (demand === undefined) this.#histories.delete(partitionId);
-    return demand === undefined || !this.#admission.preview(demand);
+    return demand === undefined || !this.shard.admission.preview(demand);
   }
 
   /** The size to cut a history to, if it is about to make publishers wait. */
@@ -178,7 +169,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
     }
     this.#histories.add(partitionId);
     this.checkIn(RECHECK_MS);
-    const refusal = this.#admission.preview({
+    const refusal = this.shard.admission.preview({
       source: "record",
       partitionId,
       memoryBytes: historyBytes / 8,
@@ -195,7 +186,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
     const table = activity?.leaseReserveBytes
       ? () => machine.memory.rows.checkpoints(partitionId)
       : undefined;
-    const refusal = activity && this.#admission.admit({ source: "delivery", partitionId, table });
+    const refusal = activity &&
+      this.shard.admission.admit({ source: "delivery", partitionId, table });
     if (activity === undefined || refusal === undefined) {
       this.#paces.delete(partitionId);
       return Infinity;

@@ -6,12 +6,10 @@
  */
 
 import type { NodeId } from "../../../raft/mod.ts";
-import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { encodeReplicaFrame } from "../../../lib/wire/mod.ts";
-import type { KnownMembers } from "../cluster/members.ts";
-import type { Logger } from "../common/logger.ts";
 import { isSettled } from "../replication/replacement.ts";
 import type { Shard } from "./shard.ts";
+import type { ShardHost } from "../cluster/shard_host.ts";
 
 /** How often a new replica sends a join request. */
 export const JOIN_MS = 250;
@@ -36,18 +34,13 @@ export class AllReplicasLostError extends Error {
   }
 }
 
-export interface JoiningHost {
-  readonly clock: Clock;
-  readonly log: Logger;
-  readonly members: KnownMembers;
-  send(to: NodeId, parts: readonly Uint8Array[]): void;
+export interface JoiningHost
+  extends Pick<ShardHost, "clock" | "log" | "members" | "send" | "fail"> {
   /**
    * Called once the replica has been admitted, so that the files of the replica that it replaces
    * can be deleted.
    */
   joined(shard: Shard): void;
-  /** Reports a fatal error. */
-  fail(error: Error, shard: Shard): void;
 }
 
 /** The replicas of one node that are waiting to be admitted. */

@@ -21,7 +21,7 @@ function newJoining() {
     },
     log: silentLogger,
     members: membersOf(1, 2, 3),
-    send: (to) => joinRequests.push(to),
+    send: (to) => joinRequests.push(to) > 0,
     joined: ({ id }) => joined.push(id),
     fail: (error) => failures.push(error.message),
   });

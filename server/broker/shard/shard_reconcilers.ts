@@ -58,7 +58,7 @@ export class ShardReconcilers {
     this.outbox = new OutboxReconciler(shard, host);
     this.copyLimits = new CopyLimitReconciler(shard, host, this.outbox);
     this.diskShares = new DiskShareReconciler(shard, host);
-    this.throttles = new ThrottleReconciler(shard, host, shard.admission);
+    this.throttles = new ThrottleReconciler(shard, host);
     this.transit = new TransitReports(shard, this.outbox, host.clock);
     this.jobsInTransit = new JobsInTransit(shard, host);
     this.moves = new MoveReconciler(shard, host);
@@ -78,7 +78,7 @@ export class ShardReconcilers {
       this.diskShares,
       this.throttles,
       new JobBatchReconciler(shard, host),
-      new FinishedBatchReconciler(shard, host, shard.admission),
+      new FinishedBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
       this.retirements,
       this.moves,

@@ -74,15 +74,11 @@ export class ShardRunner {
     this.#opener = new ReplicaOpener(config, runtime, directory, shardHost);
     this.#reminders = new Reminders((to, parts) => host.send(to, parts));
     this.#joining = new Joining({
-      clock: host.clock,
-      log: host.log,
-      members: host.members,
-      send: (to, parts) => host.send(to, parts),
+      ...host,
       joined: (shard) => {
         shard.replicaRepair = undefined;
         host.directory.deleteDiscarded(shard.id).catch((error) => host.fail(error, shard));
       },
-      fail: (error, shard) => host.fail(error, shard),
     });
   }
 

@@ -47,6 +47,7 @@ import type {
   MessageToShards,
   ShardUpdate,
   ThreadKeys,
+  ThreadPorts,
 } from "./thread_messages.ts";
 import { ThreadPeers } from "./thread_peers.ts";
 
@@ -65,7 +66,6 @@ const UPDATE_MS = 20;
 /** Measuring job memory can visit every partition, which is too slow for every update. */
 const JOB_MEMORY_MS = 500;
 
-type Ports = Omit<MessageFromShards & { readonly kind: "ports" }, "kind">;
 type OpenMessage = MessageToShards & { readonly kind: "open" };
 type NextMessage = Exclude<MessageToShards, OpenMessage>;
 
@@ -123,7 +123,7 @@ class ShardThread {
   readonly #metaWaiters: (() => void)[] = [];
   /** By shard: the last reported state. */
   readonly #reported = new Map<number, string>();
-  #reportedPorts: Ports = { clientPort: 0, peerPort: 0, failedLogins: 0, blocked: [] };
+  #reportedPorts: ThreadPorts = { clientPort: 0, peerPort: 0, failedLogins: 0, blocked: [] };
 
   constructor(
     port: ThreadPort,
@@ -353,7 +353,7 @@ class ShardThread {
     const ports = { clientPort: this.#clientPort, peerPort: this.#peerPort, failedLogins, blocked };
     if (JSON.stringify(ports) === JSON.stringify(this.#reportedPorts)) return;
     this.#reportedPorts = ports;
-    this.#post({ kind: "ports", ...ports });
+    this.#post({ kind: "ports", ports });
   }
 
   #jobMemoryOf(shard: Shard): JobMemory | undefined {

@@ -28,6 +28,7 @@ import type {
   ShardUpdate,
   ThreadConfig,
   ThreadKeys,
+  ThreadPorts,
 } from "./thread_messages.ts";
 import { ThreadError } from "../common/thread_error.ts";
 import { ThreadConnection } from "./thread_connection.ts";
@@ -140,10 +141,7 @@ class Thread {
   readonly #measuring: ((measures: ThreadMeasures) => void)[] = [];
   readonly #closed = Promise.withResolvers<void>();
   #isOpen = false;
-  clientPort = 0;
-  peerPort = 0;
-  failedLogins = 0;
-  blocked: readonly Verdict[] = [];
+  ports: ThreadPorts = { clientPort: 0, peerPort: 0, failedLogins: 0, blocked: [] };
   /** The shard count in the last `serve` message. */
   #servedShards = 0;
 
@@ -234,12 +232,9 @@ class Thread {
       case "measured":
         return this.#measuring.shift()!(message.measures);
       case "ports": {
-        const { clientPort, peerPort } = this;
-        this.clientPort = message.clientPort;
-        this.peerPort = message.peerPort;
-        this.failedLogins = message.failedLogins;
-        this.blocked = message.blocked;
-        if (clientPort !== this.clientPort || peerPort !== this.peerPort) host.portsChanged();
+        const { clientPort, peerPort } = this.ports;
+        const ports = this.ports = message.ports;
+        if (clientPort !== ports.clientPort || peerPort !== ports.peerPort) host.portsChanged();
         return;
       }
       case "newestReplica":
@@ -338,19 +333,19 @@ export class ShardThreads {
   get ports(): Pick<PeerState, "clientPorts" | "peerPorts"> {
     const threads = Array.from({ length: this.#config.threads! }, (_, i) => this.#threads.get(i));
     return {
-      clientPorts: threads.map((thread) => thread?.clientPort ?? 0),
-      peerPorts: threads.map((thread) => thread?.peerPort ?? 0),
+      clientPorts: threads.map((thread) => thread?.ports.clientPort ?? 0),
+      peerPorts: threads.map((thread) => thread?.ports.peerPort ?? 0),
     };
   }
 
   /** The users that these threads refuse. */
   get blocked(): Verdict[] {
-    return [...this.#threads.values()].flatMap(({ blocked }) => blocked);
+    return [...this.#threads.values()].flatMap(({ ports }) => ports.blocked);
   }
 
   /** Failed logins across these threads. */
   get failedLogins(): number {
-    return this.#threads.values().reduce((sum, thread) => sum + thread.failedLogins, 0);
+    return this.#threads.values().reduce((sum, thread) => sum + thread.ports.failedLogins, 0);
   }
 
   /** Lets all threads serve clients for the first `shardCount` shards. */
@@ -525,7 +520,6 @@ function shiftOffsets({ clockMs, calendarMs }: ClockDifference, ms: number): Clo
   };
 }
 
-/** The configuration without the fields that cannot cross threads. */
 function threadConfig(config: NodeConfig): ThreadConfig {
   const { log: _, waitsFor: _1, adminRequest: _2, tls: _3, peerTls: _4, observer: _5, ...plain } =
     config;

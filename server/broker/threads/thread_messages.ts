@@ -25,25 +25,10 @@ import type { PeerEvent } from "../shard/shard_runner.ts";
 import type { ThreadMeasures } from "./node_thread.ts";
 import type { FramesMessage } from "./thread_connection.ts";
 
-/** The node settings that shard threads need. */
-export type ThreadConfig = Pick<
+/** The configuration without the fields that cannot cross threads. */
+export type ThreadConfig = Omit<
   NodeConfig,
-  | "nodeId"
-  | "cluster"
-  | "dataDirectory"
-  | "listen"
-  | "peerListen"
-  | "autoCreate"
-  | "messageBytesMax"
-  | "storage"
-  | "diskReserveBytes"
-  | "hasBallast"
-  | "memoryLimitBytes"
-  | "raft"
-  | "limits"
-  | "threads"
-  | "adminTokenHash"
-  | "peerSecret"
+  "log" | "waitsFor" | "adminRequest" | "tls" | "peerTls" | "observer"
 >;
 
 /** The node's TLS keys and certificates. */
@@ -60,6 +45,14 @@ export interface ShardUpdate {
   /** Whether reading from clients should pause. */
   readonly isCongested: boolean;
   readonly isQuiesced: boolean;
+}
+
+/** A thread's ports, and the clients that it has rejected. */
+export interface ThreadPorts {
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly failedLogins: number;
+  readonly blocked: readonly Verdict[];
 }
 
 /** From thread 0 to another one. */
@@ -118,14 +111,7 @@ export type MessageFromShards =
   | { readonly kind: "opened"; readonly replicas: ReadonlyMap<number, ReplicaTerm> }
   | { readonly kind: "shardUpdates"; readonly shards: readonly ShardUpdate[] }
   | { readonly kind: "measured"; readonly measures: ThreadMeasures }
-  /** This thread's ports, and its total of failed logins. */
-  | {
-    readonly kind: "ports";
-    readonly clientPort: number;
-    readonly peerPort: number;
-    readonly failedLogins: number;
-    readonly blocked: readonly Verdict[];
-  }
+  | { readonly kind: "ports"; readonly ports: ThreadPorts }
   /** Requests an update of the data directory's meta file; answered by `noted`. */
   | { readonly kind: "newestReplica"; readonly replica: ReplicaId }
   | { readonly kind: "replaced"; readonly shard: ReplicaName; readonly later: ReplicaId }
