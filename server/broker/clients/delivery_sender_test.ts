@@ -109,7 +109,7 @@ class Rig {
     const { sessionId, consumerId, partitionId } = consumer;
     this.apply(
       { kind: "attachConsumer", ...consumer, prefetch, drain: false },
-      () => this.#clients.deliverMissing(sessionId, consumerId, partitionId, held),
+      () => this.#clients.deliverMissing({ sessionId, consumerId, partitionId }, held),
     );
   }
 

@@ -79,13 +79,12 @@ export class FeatureLevels {
     );
   }
 
-  /** The reason why some node may not support the newest level; `undefined` if all do. */
-  get blocker(): string | undefined {
-    return this.blockerIgnoring([]);
-  }
-
-  /** Like `blocker`, but ignores the `lost` nodes unless they are connected. */
-  blockerIgnoring(lost: readonly NodeId[]): string | undefined {
+  /**
+   * The reason why some node may not support the newest level; `undefined` if all do.
+   *
+   * @param lost Nodes that are ignored unless they are connected.
+   */
+  blocker(lost: readonly NodeId[] = []): string | undefined {
     const others = this.#counted.filter((node) =>
       this.#peerLevels.has(node) || !lost.includes(node)
     );

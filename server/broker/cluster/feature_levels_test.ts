@@ -10,14 +10,14 @@ Deno.test("a cluster has the level of its oldest node, and 0 while a node is dis
   assertEquals(levels.common, 0);
   levels.record(2, newest);
   assertEquals(levels.common, 0);
-  assertMatch(levels.blocker!, /^Node 3 is unreachable/);
+  assertMatch(levels.blocker()!, /^Node 3 is unreachable/);
   levels.record(3, { level: FEATURE_LEVEL + 1 });
-  assertEquals([levels.common, levels.blocker], [FEATURE_LEVEL, undefined]);
+  assertEquals([levels.common, levels.blocker()], [FEATURE_LEVEL, undefined]);
   levels.lost(2);
   assertEquals(levels.common, 0);
   levels.record(2, { level: 0 });
   assertEquals(levels.common, 0);
-  assertMatch(levels.blocker!, /^Node 2 runs a version older/);
+  assertMatch(levels.blocker()!, /^Node 2 runs a version older/);
 });
 
 Deno.test("only a connected node can hold back a level that a shard has reached", () => {
@@ -42,7 +42,7 @@ Deno.test("any node can defer the newest level, until a log has it", () => {
   const others = new FeatureLevels(membersOf(1, 2), () => FEATURE_LEVEL);
   others.record(2, held);
   assertEquals([others.common, others.of(2)], [FEATURE_LEVEL - 1, FEATURE_LEVEL]);
-  assertEquals(others.blocker, undefined);
+  assertEquals(others.blocker(), undefined);
   const own = new FeatureLevels(membersOf(1, 2), () => held.level);
   own.record(2, newest);
   assertEquals(own.common, FEATURE_LEVEL - 1);

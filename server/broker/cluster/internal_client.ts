@@ -14,6 +14,7 @@ import type {
   UserChanges,
 } from "../../queue/mod.ts";
 import {
+  type ClientRequest,
   decodeCborMap,
   decodeFrame,
   decodeReply,
@@ -25,6 +26,7 @@ import {
   type Frame,
   type PartitionCounts,
   type RequestOf,
+  type ServerReply,
 } from "../../../lib/wire/mod.ts";
 import type { Policy } from "../../../format/queue_info.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
@@ -153,9 +155,7 @@ export class InternalClient implements ClientLink {
   /** Proposes a transfer in the shard of its partition. */
   async transfer(shardId: number, command: Uint8Array): Promise<TransferResponse> {
     const { takenId, grownTo, capacity } = await this.#propose(shardId, command);
-    if (takenId === undefined) {
-      throw new Error(`Unexpected response from shard ${shardId} to a transfer`);
-    }
+    if (takenId === undefined) throw unexpectedResponse(shardId, "a transfer");
     if (capacity !== undefined) return { takenId, capacity };
     return grownTo === undefined ? { takenId } : { takenId, grownTo };
   }
@@ -163,9 +163,7 @@ export class InternalClient implements ClientLink {
   /** Copies part of a moving partition to its new shard. Returns the progress. */
   async arrive(shardId: number, command: Uint8Array): Promise<ArrivalProgress> {
     const { arriving } = await this.#propose(shardId, command);
-    if (arriving === undefined) {
-      throw new Error(`Unexpected response from shard ${shardId} to a move`);
-    }
+    if (arriving === undefined) throw unexpectedResponse(shardId, "a move");
     return arriving;
   }
 
@@ -188,9 +186,7 @@ export class InternalClient implements ClientLink {
   ): Promise<MemberVerdict> {
     const command = encodeCommand({ kind: "reportBatch", ...report });
     const { verdict } = await this.#propose(shardId, command);
-    if (verdict === undefined) {
-      throw new Error(`Unexpected response from shard ${shardId} to reportBatch`);
-    }
+    if (verdict === undefined) throw unexpectedResponse(shardId, "reportBatch");
     return verdict;
   }
 
@@ -198,9 +194,7 @@ export class InternalClient implements ClientLink {
   async copyUsers(shardId: number, changes: UserChanges): Promise<number> {
     const command = encodeCommand({ kind: "copyUsers", ...changes });
     const { revision } = await this.#propose(shardId, command);
-    if (revision === undefined) {
-      throw new Error(`Unexpected response from shard ${shardId} to copyUsers`);
-    }
+    if (revision === undefined) throw unexpectedResponse(shardId, "copyUsers");
     return revision;
   }
 
@@ -208,7 +202,7 @@ export class InternalClient implements ClientLink {
   async bootstrapShards(query: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean> {
     const command = encodeCommand({ kind: "foundShards", ...query });
     const { isFounder } = await this.#propose(0, command);
-    if (isFounder === undefined) throw new Error("Unexpected response from shard 0 to foundShards");
+    if (isFounder === undefined) throw unexpectedResponse(0, "foundShards");
     return isFounder;
   }
 
@@ -223,8 +217,7 @@ export class InternalClient implements ClientLink {
 
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
   async findQueue(name: string): Promise<QueueInfo | undefined> {
-    const frame = await this.#request(0, (id) => encodeRequest({ kind: "findQueue", name }, 0, id));
-    const reply = decodeReply(frame.type, frame.payload);
+    const reply = await this.#call(0, { kind: "findQueue", name });
     if (reply.kind === "queueReply") return reply.queue;
     if (reply.kind === "error" && reply.code === ErrorCode.queueNotFound) return undefined;
     throw new Error(
@@ -236,9 +229,7 @@ export class InternalClient implements ClientLink {
 
   /** Returns the policies that cover a queue. */
   async policiesOf(queue: string): Promise<readonly Policy[]> {
-    const request = { kind: "listPolicies", queue } as const;
-    const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
-    const reply = decodeReply(frame.type, frame.payload);
+    const reply = await this.#call(0, { kind: "listPolicies", queue });
     if (reply.kind === "policyList") return reply.policies;
     throw new Error(`The policies of queue ${JSON.stringify(queue)} are not available`);
   }
@@ -249,9 +240,7 @@ export class InternalClient implements ClientLink {
     targets: readonly string[],
     customId: string,
   ): Promise<boolean> {
-    const request = { kind: "searchTransit", targets, customId } as const;
-    const frame = await this.#request(shard, (id) => encodeRequest(request, shard, id));
-    const reply = decodeReply(frame.type, frame.payload);
+    const reply = await this.#call(shard, { kind: "searchTransit", targets, customId });
     if (reply.kind === "jobInTransit") return reply.mayBeInTransit;
     throw new Error(`Shard ${shard} is not available`);
   }
@@ -261,9 +250,7 @@ export class InternalClient implements ClientLink {
     const counts: PartitionCounts[] = [];
     for (const [shard, own] of Map.groupBy(partitions, ({ shard }) => shard)) {
       const partitionIds = own.map(({ id }) => id);
-      const request = { kind: "queueStats", partitionIds } as const;
-      const frame = await this.#request(shard, (id) => encodeRequest(request, shard, id));
-      const reply = decodeReply(frame.type, frame.payload);
+      const reply = await this.#call(shard, { kind: "queueStats", partitionIds });
       if (reply.kind === "queueStatsReply") counts.push(...reply.partitions);
     }
     if (counts.length === partitions.length) return counts;
@@ -276,8 +263,7 @@ export class InternalClient implements ClientLink {
    * @throws {Error} If the request was rejected or its outcome is unknown.
    */
   async setUser(request: RequestOf<"setUser">): Promise<void> {
-    const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
-    const reply = decodeReply(frame.type, frame.payload);
+    const reply = await this.#call(0, request);
     if (reply.kind === "userReply") return;
     throw new Error(
       reply.kind === "error" ? reply.message : `Unexpected response from shard 0: ${reply.kind}`,
@@ -290,10 +276,14 @@ export class InternalClient implements ClientLink {
    * @throws {Error} If the request was rejected or its outcome is unknown.
    */
   async closeSession(shardId: number, sessionId: number): Promise<void> {
-    const request = { kind: "closeSession", sessionId } as const;
-    const frame = await this.#request(shardId, (id) => encodeRequest(request, shardId, id));
-    const reply = decodeReply(frame.type, frame.payload);
+    const reply = await this.#call(shardId, { kind: "closeSession", sessionId });
     if (reply.kind === "error") throw new Error(reply.message);
+  }
+
+  /** Sends a client request. The reply may be an error. */
+  async #call(shardId: number, request: ClientRequest): Promise<ServerReply> {
+    const frame = await this.#request(shardId, (id) => encodeRequest(request, shardId, id));
+    return decodeReply(frame.type, frame.payload);
   }
 
   async #propose(shardId: number, command: Uint8Array): Promise<CommandResponse> {
@@ -329,11 +319,7 @@ export class InternalClient implements ClientLink {
   /** Receives the response to one of this client's requests. */
   send(head: Uint8Array): void {
     const frame = decodeFrame(head);
-    const waiting = this.#waiting.get(frame.correlationId);
-    if (waiting === undefined) return;
-    this.#waiting.delete(frame.correlationId);
-    this.#clock.clearTimeout(waiting.timer);
-    waiting.resolve(frame);
+    this.#take(frame.correlationId)?.resolve(frame);
   }
 
   /** Fails all pending requests, because a relay broke or the node is stopping. */
@@ -341,11 +327,19 @@ export class InternalClient implements ClientLink {
     for (const id of [...this.#waiting.keys()]) this.#fail(id, "The connection was lost");
   }
 
-  #fail(id: number, message: string): void {
+  /** Removes a request that is still pending, so that the caller can settle it. */
+  #take(id: number): Waiting | undefined {
     const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
     this.#waiting.delete(id);
-    this.#clock.clearTimeout(waiting.timer);
-    waiting.reject(new Error(message));
+    if (waiting !== undefined) this.#clock.clearTimeout(waiting.timer);
+    return waiting;
   }
+
+  #fail(id: number, message: string): void {
+    this.#take(id)?.reject(new Error(message));
+  }
+}
+
+function unexpectedResponse(shardId: number, request: string): Error {
+  return new Error(`Unexpected response from shard ${shardId} to ${request}`);
 }

@@ -78,7 +78,7 @@ function editCluster(call: ShardCall, { shards }: RequestOf<"editCluster">): voi
  * they see it there, and the other shards are then raised too.
  */
 function finishUpgrade(call: ShardCall, { lost = [] }: RequestOf<"finishUpgrade">): void {
-  const blocker = call.shard.clusterFacts.upgradeBlockerIgnoring(lost);
+  const blocker = call.shard.clusterFacts.upgradeBlocker(lost);
   if (blocker !== undefined) return call.reject("overloaded", blocker);
   call.shard.proposeOwn({ kind: "raiseLevel", level: FEATURE_LEVEL }, (outcome) => {
     if (outcome.kind === "applied") call.respondDone(outcome);

@@ -155,7 +155,7 @@ function proposeAttach(
   respond: (done: Applied) => void,
 ): void {
   const { link, frame, shard: { clients } } = call;
-  const { sessionId, consumerId, partitionId } = command;
+  const { sessionId, partitionId } = command;
   const { held, partitionCount, jobSettings, leaseNotices } = request;
   // Another connection may be attaching the session. This command would then lease new messages to
   // the consumer before the client has reported its leases over that connection.
@@ -178,9 +178,9 @@ function proposeAttach(
     if (leaseNotices && clients.deliveries.leaseNotices.isAvailable) clients.silent.watch(link);
     clients.deliveries.leaseNotices.sendDuration(link, command, request.leaseMs);
     clients.uses.record(partitionId);
-    clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);
+    clients.notifyIfGrown(command, partitionCount);
     if (jobSettings !== undefined) clients.jobNotices.sendSettings(command, jobSettings);
-    if (held !== undefined) clients.deliverMissing(sessionId, consumerId, partitionId, held);
+    if (held !== undefined) clients.deliverMissing(command, held);
   });
 }
 

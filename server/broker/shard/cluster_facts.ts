@@ -63,20 +63,17 @@ export class ClusterFacts {
 
   /** Whether all nodes support the newest level, but one of them defers finalization. */
   get isUpgradeDeferred(): boolean {
-    return this.upgradeBlocker === undefined && !this.includes(FEATURE_LEVEL);
+    return this.upgradeBlocker() === undefined && !this.includes(FEATURE_LEVEL);
   }
 
   /**
    * The reason why the newest level cannot be used, other than deferred finalization; `undefined`
    * if there is none.
+   *
+   * @param lost Unreachable nodes that the operator has declared lost.
    */
-  get upgradeBlocker(): string | undefined {
-    return this.#host.levels.blocker;
-  }
-
-  /** Like `upgradeBlocker`, ignoring unreachable nodes that the operator has declared lost. */
-  upgradeBlockerIgnoring(lost: readonly number[]): string | undefined {
-    return this.#host.levels.blockerIgnoring(lost);
+  upgradeBlocker(lost?: readonly number[]): string | undefined {
+    return this.#host.levels.blocker(lost);
   }
 
   /** Whether the first admin has yet to be created from the configured token. */

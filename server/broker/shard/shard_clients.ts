@@ -20,6 +20,7 @@ import { SilentConsumers } from "../clients/silent_consumers.ts";
 import type { Shard } from "./shard.ts";
 import { JobNotices } from "../clients/job_notices.ts";
 import { JobWaiters } from "../clients/job_waiters.ts";
+import type { ConsumerRef } from "../../queue/messages/effects.ts";
 
 export class ShardClients {
   readonly bindings = new SessionBindings();
@@ -74,23 +75,18 @@ export class ShardClients {
     for (const { sessionId } of effects.sessionsMoved) {
       // A partition of this session has moved. The session stays valid: the notice makes its client
       // reattach it with all of its consumers.
-      const moved = { kind: "sessionEnded", sessionId, reason: "partitionMoved" } as const;
-      this.bindings.link(sessionId)?.send(encodePush(moved, this.#shard.id));
+      this.#notifyEnded(this.bindings.link(sessionId), sessionId, "partitionMoved");
     }
     for (const { sessionId, consumerId, partitionId } of effects.consumersEnded) {
       const reason = "queueDeleted";
       const ended = { kind: "consumerEnded", consumerId, partitionId, reason } as const;
       this.bindings.link(sessionId)?.send(encodePush(ended, this.#shard.id));
     }
-    for (const { sessionId, consumerId, partitionId } of effects.queuesGrown) {
-      this.notifyIfGrown(sessionId, consumerId, partitionId, 0);
-    }
+    for (const consumer of effects.queuesGrown) this.notifyIfGrown(consumer, 0);
     for (const { sessionId } of effects.sessionsEnded) {
       const link = this.bindings.link(sessionId);
       this.bindings.release(sessionId);
-      link?.send(
-        encodePush({ kind: "sessionEnded", sessionId, reason: "timedOut" }, this.#shard.id),
-      );
+      this.#notifyEnded(link, sessionId, "timedOut");
     }
   }
 
@@ -112,12 +108,8 @@ export class ShardClients {
   /**
    * Sends `queueGrown` to a consumer whose client knows of fewer partitions than the queue now has.
    */
-  notifyIfGrown(
-    sessionId: number,
-    consumerId: number,
-    partitionId: number,
-    known: number | undefined,
-  ): void {
+  notifyIfGrown(consumer: ConsumerRef, known: number | undefined): void {
+    const { sessionId, consumerId, partitionId } = consumer;
     const partition = this.#shard.machine.partition(partitionId);
     const partitionCount = partition?.identity.settings.partitions;
     if (known === undefined || partitionCount === undefined || known >= partitionCount) return;
@@ -131,11 +123,10 @@ export class ShardClients {
    * @param held The deliveries that the consumer reports having.
    */
   deliverMissing(
-    sessionId: number,
-    consumerId: number,
-    partitionId: number,
+    consumer: ConsumerRef,
     held: Iterable<readonly [offset: number, deliveryCount: number]>,
   ): void {
+    const { sessionId, consumerId, partitionId } = consumer;
     const known = [...held];
     // The attach itself may have leased messages. Those are sent as effects of the same command.
     const { deliveries } = this.#shard.machine.effects;
@@ -147,11 +138,9 @@ export class ShardClients {
     }
     const partition = this.#shard.machine.partition(partitionId);
     for (const [offset] of known) {
-      if (!partition?.isCanceled(offset)) continue;
-      this.deliveries.canceled({ sessionId, consumerId, partitionId }, offset);
+      if (partition?.isCanceled(offset)) this.deliveries.canceled(consumer, offset);
     }
     for (const lease of partition?.leases(sessionId, consumerId, known) ?? []) {
-      const consumer = { sessionId, consumerId, partitionId };
       this.jobNotices.sendReleases(consumer, lease.offset, lease.deliveryCount);
       this.deliveries.addOne(sessionId, consumerId, partitionId, lease);
     }
@@ -167,9 +156,7 @@ export class ShardClients {
     this.jobWaiters.leadershipLost();
     this.#toDetach = [];
     for (const [sessionId, link] of this.bindings.clear()) {
-      link.send(
-        encodePush({ kind: "sessionEnded", sessionId, reason: "leaderChanged" }, this.#shard.id),
-      );
+      this.#notifyEnded(link, sessionId, "leaderChanged");
     }
   }
 
@@ -185,8 +172,11 @@ export class ShardClients {
       ? this.bindings.link(sessionId)
       : this.bindings.bind(sessionId, link, attachIndex);
     if (link.closed) this.#detach({ sessionId, attachIndex });
-    const reason = "attachedElsewhere";
-    previous?.send(encodePush({ kind: "sessionEnded", sessionId, reason }, this.#shard.id));
+    this.#notifyEnded(previous, sessionId, "attachedElsewhere");
+  }
+
+  #notifyEnded(link: ClientLink | undefined, sessionId: number, reason: string): void {
+    link?.send(encodePush({ kind: "sessionEnded", sessionId, reason }, this.#shard.id));
   }
 
   /** Starts the session timeouts of a disconnected client. */
