@@ -18,8 +18,8 @@ import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import type { Resource, Verdict } from "../../format/resources.ts";
-import { topicNameOf } from "../../format/topic.ts";
 import { LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
+import { describeName } from "../../lib/health/transit.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -177,10 +177,7 @@ function describeParked(
   { count, queue, obstacle }: NonNullable<PartitionInspection["parked"]>,
 ): string {
   const waiting = count === 1 ? "1 dead letter is waiting" : `${count} dead letters are waiting`;
-  const topic = topicNameOf(queue);
-  const target = `dead-letter ${topic === undefined ? "queue" : "topic"} ${
-    JSON.stringify(topic ?? queue)
-  }`;
+  const target = `dead-letter ${describeName(queue)}`;
   return obstacle === undefined
     ? `${waiting} behind earlier transfers to ${target}`
     : `${waiting} because ${target} accepts no messages: ${obstacle}`;

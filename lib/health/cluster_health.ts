@@ -184,16 +184,15 @@ function stateOf({ id, status, isConnected }: NodeView, leaders: readonly Leader
 /** The state of a node within one shard. */
 function stateInShard(
   { status: leader, shard: { id, followers } }: Leader,
-  { nodeId, peers, shards }: NodeStatus,
+  status: NodeStatus,
 ): "up" | "catching up" | "cut off" {
+  const { nodeId, shards } = status;
   const own = shards.find((shard) => shard.id === id);
   if (own === undefined) return "catching up";
   const isReady = own.commitIndex - own.appliedIndex < lagMax;
   if (nodeId === leader.nodeId) return isReady ? "up" : "catching up";
   if (followers === undefined) {
-    const isLeaderConnected = !peers?.some((peer) =>
-      peer.nodeId === leader.nodeId && !peer.isConnected
-    );
+    const isLeaderConnected = !isDisconnectedFrom(status, leader.nodeId);
     if (own.role === "learner") return "catching up";
     if (!isLeaderConnected || own.leader !== leader.nodeId) return "cut off";
     return isReady ? "up" : "catching up";

@@ -7,7 +7,7 @@
 import type { Verdict } from "../../format/resources.ts";
 import { formatMany, formatNodeIds } from "../text/counts.ts";
 import { writeDuration } from "../text/times.ts";
-import type { NodeInfo, ShardStatus } from "../wire/mod.ts";
+import type { NodeInfo, NodeStatus, ShardStatus } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { corruptionProblems, describeSetAside } from "./corruption.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
@@ -96,13 +96,13 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
     ...diskProblems(statuses)
       .map(({ kind, message }) => (kind === "diskFull" ? critical : warning)(kind, message)),
-    ...memoryProblems(nodes.flatMap(({ status }) => status ?? []))
+    ...memoryProblems(statuses)
       .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
     ...blockedOwners(statuses).map(blockedFinding),
     ...scaledQuotaProblems(statuses.flatMap(({ quotas = [] }) => quotas))
       .map((message) => warning("quotasScaled", message)),
-    ...jobMemoryFindings(nodes),
-    ...transitFindings(nodes),
+    ...jobMemoryFindings(statuses),
+    ...transitFindings(statuses),
     ...statuses.flatMap(({ shards }) => shards.flatMap(scheduleFindings)),
   ];
   return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
@@ -275,8 +275,7 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
 }
 
 /** Uses only the leaders' reports, because a follower's may be out of date. */
-function jobMemoryFindings(nodes: readonly NodeHealth[]): Finding[] {
-  const statuses = nodes.flatMap(({ status }) => status ?? []);
+function jobMemoryFindings(statuses: readonly NodeStatus[]): Finding[] {
   const shardIds = new Set(statuses.flatMap(({ shards }) => shards.map(({ id }) => id)));
   return [...shardIds]
     .flatMap((id) => jobMemoryProblems(id, leaderOf(id, statuses)?.shard.jobMemory))
@@ -284,8 +283,8 @@ function jobMemoryFindings(nodes: readonly NodeHealth[]): Finding[] {
 }
 
 /** Only leaders send transfers, so only they report blocked ones. */
-function transitFindings(nodes: readonly NodeHealth[]): Finding[] {
-  const shards = nodes.flatMap(({ status }) => status?.shards ?? []);
+function transitFindings(statuses: readonly NodeStatus[]): Finding[] {
+  const shards = statuses.flatMap(({ shards }) => shards);
   return transitProblems(shards.flatMap(({ transit }) => transit ?? []))
     .map((message) => warning("transitBlocked", message));
 }

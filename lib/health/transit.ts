@@ -49,7 +49,8 @@ export function describeBacklog(
     `blocked by ${describeName(queue)}. ${obstacle}. They arrive once it accepts messages again.`;
 }
 
-function describeName(name: string): string {
+/** `queue "jobs"`, or `topic "events"` for the catalog name of a topic. */
+export function describeName(name: string): string {
   const topic = topicNameOf(name);
   return `${topic === undefined ? "queue" : "topic"} ${JSON.stringify(topic ?? name)}`;
 }

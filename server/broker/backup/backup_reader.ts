@@ -54,7 +54,7 @@ export class BackupFileError extends Error {
 }
 
 /** A message in transit to another queue. */
-export interface BackupTransfer {
+export interface SavedTransfer {
   /** The source shard, whose log has the message. */
   readonly shard: number;
   readonly transfer: Transfer;
@@ -141,7 +141,7 @@ export class BackupReader {
    * stored are omitted, even if they are still in the outbox. Copies that wait in a queue or topic of
    * the backup are omitted too: see `ShardMachine.pendingCopies()`.
    */
-  *transfers(): Generator<BackupTransfer> {
+  *transfers(): Generator<SavedTransfer> {
     const catalog = this.machines[0]?.catalog;
     for (const [shard, { outbox }] of this.machines.entries()) {
       for (const { target: { queue, partition }, transfers } of outbox.lanes) {

@@ -47,23 +47,24 @@ export class BackupWriter {
    *
    * @param isCut Whether the last part or record continues in the next call.
    */
-  add(kind: "state" | "entries", shard: number, bytes: Uint8Array, isCut = false): Promise<void> {
-    return this.#add(BlockKind[kind], shard, bytes, isCut);
+  async add(
+    kind: "state" | "entries",
+    shard: number,
+    bytes: Uint8Array,
+    isCut = false,
+  ): Promise<void> {
+    if (BlockKind[kind] !== this.#kind || shard !== this.#shard) await this.#flush();
+    this.#kind = BlockKind[kind];
+    this.#shard = shard;
+    this.#pieces.push(bytes);
+    this.#bytes += bytes.length;
+    if (this.#bytes >= BLOCK_BYTES && !isCut) await this.#flush();
   }
 
   /** Writes the end block. A file without it is incomplete. */
   async finish(): Promise<void> {
     await this.#flush();
     await this.#write(BlockKind.end, 0, emptyBytes);
-  }
-
-  async #add(kind: number, shard: number, bytes: Uint8Array, isCut: boolean): Promise<void> {
-    if (kind !== this.#kind || shard !== this.#shard) await this.#flush();
-    this.#kind = kind;
-    this.#shard = shard;
-    this.#pieces.push(bytes);
-    this.#bytes += bytes.length;
-    if (this.#bytes >= BLOCK_BYTES && !isCut) await this.#flush();
   }
 
   async #flush(): Promise<void> {

@@ -13,6 +13,7 @@ import type { PartitionStats } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { Counts } from "../../queue/structures/counts.ts";
 
 /** How long a woken client has to request messages. */
 const CLAIM_MS_MAX = 250;
@@ -77,7 +78,7 @@ export class LongPolls {
   readonly #waitersByPartition = new Map<number, Set<PendingPoll>>();
   readonly #woken = new Map<number, Woken>();
   /** By partition: the number of receives in flight. Each claims at least one message. */
-  readonly #receivesInFlight = new Map<number, number>();
+  readonly #receivesInFlight = new Counts<number>();
   /** By partition, oldest first: its last poll. */
   readonly #lastPolls = new Map<number, LastPoll>();
   readonly #capacity: number;
@@ -195,19 +196,16 @@ export class LongPolls {
   /** Whether a partition has more messages than receives in flight. */
   hasUnclaimed(partitionId: number): boolean {
     return this.#shard.machine.available(partitionId) >
-      (this.#receivesInFlight.get(partitionId) ?? 0);
+      this.#receivesInFlight.of(partitionId);
   }
 
   /** Registers a receive in flight. Returns a function to call when it completes. */
   claim(partitionId: number): () => void {
     this.#recordPoll(partitionId);
     this.#releaseClaims(partitionId, 1);
-    const inFlight = this.#receivesInFlight;
-    inFlight.set(partitionId, (inFlight.get(partitionId) ?? 0) + 1);
+    this.#receivesInFlight.add(partitionId, 1);
     return () => {
-      const others = inFlight.get(partitionId)! - 1;
-      if (others === 0) inFlight.delete(partitionId);
-      else inFlight.set(partitionId, others);
+      this.#receivesInFlight.add(partitionId, -1);
       this.#wakeWaiters(partitionId);
     };
   }
@@ -272,7 +270,7 @@ export class LongPolls {
   /** The available messages, minus one for each woken client and each receive in flight. */
   #unclaimed(partitionId: number): number {
     const count = (this.#woken.get(partitionId)?.count ?? 0) +
-      (this.#receivesInFlight.get(partitionId) ?? 0);
+      this.#receivesInFlight.of(partitionId);
     return this.#shard.machine.available(partitionId) - count;
   }
 

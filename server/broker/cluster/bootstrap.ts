@@ -32,7 +32,7 @@
 
 import type { NodeId } from "../../../raft/mod.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
-import { untilAborted } from "../../../lib/runtime/waiting.ts";
+import { repeat, untilAborted } from "../../../lib/runtime/waiting.ts";
 import type { DataDirectory, InitialMembers } from "../../../storage/mod.ts";
 import type { PeerState } from "../../../lib/wire/mod.ts";
 
@@ -212,15 +212,11 @@ export async function waitForBootstrap(
   report: (missing: readonly NodeId[]) => void,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  const reportAgain = () => {
-    report(bootstrap.missing);
-    timer = clock.setTimeout(reportAgain, REPORT_MS);
-  };
-  let timer = clock.setTimeout(reportAgain, REPORT_MS);
+  const stopReports = repeat(clock, REPORT_MS, () => report(bootstrap.missing));
   try {
     return await untilAborted(bootstrap.isInitialMember, signal);
   } finally {
-    clock.clearTimeout(timer);
+    stopReports();
     bootstrap.close();
   }
 }

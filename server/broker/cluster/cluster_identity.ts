@@ -23,7 +23,6 @@ import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { DataDirectory } from "../../../storage/mod.ts";
 import type { PeerHello } from "../../../lib/wire/mod.ts";
-import { formatAddress } from "../../../lib/runtime/address.ts";
 import {
   clusterIdOf,
   clusterIdsOf,
@@ -32,7 +31,7 @@ import {
   type NodeConfig,
   SHARDS_MAX,
 } from "../common/config.ts";
-import type { KnownMembers } from "./members.ts";
+import { type KnownMembers, listedNode } from "./members.ts";
 
 /** The fields of a hello that identify the sender's cluster. */
 export type ClusterHello = Pick<PeerHello, "clusterId" | "shardCount" | "isNew" | "uid">;
@@ -162,9 +161,7 @@ export class ClusterIdentity implements PeerAdmission {
     // The caller's member list has this node at this address. That proves nothing if the caller is
     // a fork, which copied its list from the original cluster.
     if (isCalledByMember && to === this.#nodeId && !isFork(clusterId)) return true;
-    const configured = this.#configured.map(({ id, peerAddress }) => {
-      return { id, peerAddress: formatAddress(peerAddress) };
-    });
+    const configured = this.#configured.map(listedNode);
     const known = isNew && list !== undefined
       ? [...list.nodes, ...configured]
       : isCalledByMember
@@ -234,13 +231,12 @@ export function rootOf(uid: string): string {
 /**
  * The initial shard count of the cluster with this ID; `undefined` if it had other initial members.
  */
-function firstShardsOf(members: readonly ClusterMember[], clusterId: string): number | undefined {
-  let shards = 0;
-  for (const id of clusterIdsOf(members)) {
-    shards++;
-    if (id === clusterId) return shards;
-  }
-  return undefined;
+export function firstShardsOf(
+  members: readonly ClusterMember[],
+  clusterId: string,
+): number | undefined {
+  const at = [...clusterIdsOf(members)].indexOf(clusterId);
+  return at < 0 ? undefined : at + 1;
 }
 
 function inOrder(a: number, b: number): string {

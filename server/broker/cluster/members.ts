@@ -10,9 +10,9 @@
  * @module
  */
 
-import type { MemberList } from "../../queue/mod.ts";
+import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
-import { parseAddress } from "../../../lib/runtime/address.ts";
+import { formatAddress, parseAddress } from "../../../lib/runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
 
 /** A read-only view of the membership. */
@@ -131,4 +131,9 @@ function missingReplicas({ nodes }: MemberList): number {
 
 function sumOf(revisions: readonly number[]): number {
   return revisions.reduce((sum, revision) => sum + revision, 0);
+}
+
+/** A member in the form of the member list, which has addresses as strings. */
+export function listedNode({ id, peerAddress }: ClusterMember): ListedNode {
+  return { id, peerAddress: formatAddress(peerAddress) };
 }

@@ -12,6 +12,7 @@ import { FairShare, type Holder, RESERVES } from "../../../lib/runtime/fair_shar
 import { soon } from "../../../lib/runtime/soon.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import { limitOf } from "../common/shares.ts";
+import { Counts } from "../../queue/structures/counts.ts";
 
 /**
  * A connection may always hold this much, so consumers of small messages never wait for those of
@@ -55,7 +56,7 @@ export class BufferPool implements BufferMeasures {
   readonly #waiters: Set<Waiter>;
   #isWakeScheduled = false;
   /** For {@linkcode BufferAccount}: by owner, the connections that wait for others to free memory. */
-  readonly starved = new Map<string, number>();
+  readonly starved: Counts<string> = new Counts();
 
   constructor(bytesMax: number, parent?: BufferPool) {
     this.#bytesMax = bytesMax;
@@ -187,7 +188,7 @@ export class BufferAccount implements Holder {
    * @param factor Above 1 for bytes that can be taken back, or that the cluster will free.
    */
   shareBytes(factor = 1): number {
-    if (this.#pool.starved.has(this.owner)) return EXEMPT_BYTES;
+    if (this.#pool.starved.of(this.owner) > 0) return EXEMPT_BYTES;
     const bytes = this.#pool.availableTo(this.owner) * CONNECTION_FRACTION * factor;
     return Math.max(EXEMPT_BYTES, Math.floor(bytes));
   }
@@ -218,11 +219,9 @@ export class BufferAccount implements Holder {
   async whenFreed(isAdmitted: () => boolean): Promise<void> {
     const { owner } = this;
     const { starved } = this.#pool;
-    starved.set(owner, (starved.get(owner) ?? 0) + 1);
+    starved.add(owner, 1);
     await this.when(isAdmitted);
-    const count = starved.get(owner)! - 1;
-    if (count === 0) starved.delete(owner);
-    else starved.set(owner, count);
+    starved.add(owner, -1);
   }
 
   /** Releases everything, and counts nothing from now on. Returns a promise if that takes a collection. */

@@ -40,6 +40,7 @@ import type { OutgoingStream } from "./outgoing_stream.ts";
 import type { PeerEvents, PeerIdentity } from "./peer_network.ts";
 import type { PeerConnectionErrors } from "./connection_errors.ts";
 import type { PeerProofs } from "./peer_proof.ts";
+import { hostOf } from "../listeners/port.ts";
 
 export interface PeerListenerHost {
   readonly identity: PeerIdentity;
@@ -158,9 +159,7 @@ export class PeerListener {
     const connection = this.#incoming.get(peer);
     this.#host.connectionErrors.exclude(peer, reason);
     if (connection?.hello?.to === undefined) return false;
-    this.#incoming.delete(peer);
-    this.#reject(connection, reason);
-    this.#host.events.connectionChanged("receivingLost", peer);
+    this.drop(peer, reason);
     return true;
   }
 
@@ -171,12 +170,12 @@ export class PeerListener {
     if (pingedAtMs > connection.welcomedAtMs!) connection.stream.close();
   }
 
-  /** Disconnects a peer that has left the cluster. */
-  drop(peer: NodeId): void {
+  /** Disconnects a peer, by default because it has left the cluster. */
+  drop(peer: NodeId, reason: string = removalOf(peer)): void {
     const connection = this.#incoming.get(peer);
     if (connection === undefined) return;
     this.#incoming.delete(peer);
-    this.#reject(connection, removalOf(peer));
+    this.#reject(connection, reason);
     this.#host.events.connectionChanged("receivingLost", peer);
   }
 
@@ -283,7 +282,7 @@ export class PeerListener {
    */
   #logClose({ from, stream }: PeerConnection, error: string): void {
     const { remoteAddress: address } = stream;
-    if (from === 0 && !this.#throttle.allows(address.replace(/:\d+$/, ""))) return;
+    if (from === 0 && !this.#throttle.allows(hostOf(address))) return;
     const peer = from === 0 ? {} : { peer: from };
     this.#host.log.warn("Closed a peer connection", { ...peer, address, error });
   }
@@ -467,7 +466,7 @@ export class PeerListener {
   }
 
   #logDuplicate({ stream: { remoteAddress } }: PeerConnection, peer: NodeId, reason: string): void {
-    const host = remoteAddress.replace(/:\d+$/, "");
+    const host = hostOf(remoteAddress);
     if (!this.#throttle.allows(`duplicate ${peer} ${host}`)) return;
     this.#host.log.warn("Rejected a duplicate node", { peer, from: host, reason });
   }

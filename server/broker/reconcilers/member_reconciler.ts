@@ -17,7 +17,6 @@
 
 import type { MemberList } from "../../queue/mod.ts";
 import { type Configuration, members, type NodeId } from "../../../raft/mod.ts";
-import { formatAddress } from "../../../lib/runtime/address.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { JOIN_TIMEOUT_MS, pickVoters } from "../common/member_rules.ts";
@@ -32,6 +31,7 @@ import {
 import { mayLead } from "../replication/successor.ts";
 import { Reconciler } from "./reconciler.ts";
 import { hasFeature } from "../../queue/mod.ts";
+import { listedNode } from "../cluster/members.ts";
 
 /** The interval between the steps of a change. */
 const STEP_MS = 100;
@@ -109,9 +109,7 @@ export class MemberReconciler extends Reconciler<"look"> {
   /** Creates the member list, now that all nodes support it. */
   #createList(): number {
     const { members, random } = this.host;
-    const nodes = members.nodes.map(({ id, peerAddress }) => {
-      return { id, peerAddress: formatAddress(peerAddress) };
-    });
+    const nodes = members.nodes.map(listedNode);
     const uid = Array.from({ length: 4 }, () => {
       return Math.floor(random() * 2 ** 32).toString(16).padStart(8, "0");
     }).join("");

@@ -15,6 +15,7 @@
  */
 
 import {
+  type CommandOf,
   deadLetterQueueOf,
   hasFeature,
   isReplyQueue,
@@ -582,16 +583,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     )?.death;
     // A dead-lettered request goes to its reply queue. If that is gone, no client is waiting.
     if (death === undefined || isReplyQueue(queue)) return undefined;
-    const isOwn = deadLetterQueueOf(death.queue) === queue;
-    await client.submit(0, {
-      kind: "createQueue",
-      name: queue,
-      // The shared settings need feature level 2. That level is certain here, because a custom
-      // dead-letter queue needs it too.
-      settings: isOwn ? DEAD_LETTER_SETTINGS : SHARED_DEAD_LETTER_SETTINGS,
-      shardCount: shardCount(),
-      acceptExisting: true,
-    }).catch((error) => this.#failSlowly(error, target, LARGE_BYTES));
+    const creation = deadLetterQueueCreation(queue, death.queue, shardCount());
+    await client.submit(0, creation).catch((error) => this.#failSlowly(error, target, LARGE_BYTES));
     const newQueue = await client.findQueue(queue);
     if (newQueue === undefined) {
       throw new Error(`Queue ${JSON.stringify(queue)} was deleted right after it was created`);
@@ -614,6 +607,19 @@ function locationIn(
 
 /** The settings of an automatically created dead-letter queue: no delivery limit. */
 const DEAD_LETTER_SETTINGS = queueSettings({ maxDeliveries: 0 });
+
+/** The command that creates the missing dead-letter queue `name` of the queue `diedIn`. */
+export function deadLetterQueueCreation(
+  name: string,
+  diedIn: string,
+  shardCount: number,
+): CommandOf<"createQueue"> {
+  const isOwn = deadLetterQueueOf(diedIn) === name;
+  // The shared settings need feature level 2. That level is certain here, because a custom
+  // dead-letter queue needs it too.
+  const settings = isOwn ? DEAD_LETTER_SETTINGS : SHARED_DEAD_LETTER_SETTINGS;
+  return { kind: "createQueue", name, settings, shardCount, acceptExisting: true };
+}
 
 /**
  * The reply queue of a dead-lettered request. The dead letter is sent there after it has been

@@ -5,7 +5,13 @@
  * @module
  */
 
-import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
+import type {
+  Command,
+  MessageLocation,
+  PartitionView,
+  Reply,
+  ShardMachine,
+} from "../../queue/mod.ts";
 import { publishCount } from "../../../lib/wire/mod.ts";
 import type { LogReplay } from "../snapshots/log_replay.ts";
 
@@ -115,15 +121,11 @@ export function* displacedMessages(
   for (const view of whole.partitions()) {
     const { id, queueName, number } = view.identity;
     const other = repaired.partition(id);
-    let page = view.needed(0, PAGE_MESSAGES);
-    while (page.length > 0) {
-      for (const { offset, entryIndex, position } of page) {
-        if (view.stateOf(offset) === undefined || isExpected(id, entryIndex)) continue;
-        const found = other?.stateOf(offset) === undefined ? undefined : other.find(offset);
-        if (found?.entryIndex === entryIndex && found.position === position) continue;
-        yield `${queueName}/${number}/${offset}`;
-      }
-      page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
+    for (const { offset, entryIndex, position } of neededMessages(view)) {
+      if (view.stateOf(offset) === undefined || isExpected(id, entryIndex)) continue;
+      const found = other?.stateOf(offset) === undefined ? undefined : other.find(offset);
+      if (found?.entryIndex === entryIndex && found.position === position) continue;
+      yield `${queueName}/${number}/${offset}`;
     }
   }
 }
@@ -150,5 +152,14 @@ export function messageRuns(
       });
     default:
       return [];
+  }
+}
+
+/** All messages whose log entries a partition needs, in the order of their offsets. */
+export function* neededMessages(view: PartitionView): Generator<MessageLocation> {
+  let page = view.needed(0, PAGE_MESSAGES);
+  while (page.length > 0) {
+    yield* page;
+    page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
   }
 }

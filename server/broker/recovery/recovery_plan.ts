@@ -18,11 +18,11 @@ import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
 import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
-import { formatAddress } from "../../../lib/runtime/address.ts";
-import { isRecoveredFrom } from "../cluster/cluster_identity.ts";
-import { clusterIdsOf, type ClusterMember } from "../common/config.ts";
+import { firstShardsOf, isRecoveredFrom } from "../cluster/cluster_identity.ts";
+import type { ClusterMember } from "../common/config.ts";
 import type { SurvivingShard } from "./surviving_shard.ts";
 import { RecoveryError, type Survivor } from "./survivor.ts";
+import { listedNode } from "../cluster/members.ts";
 
 export interface RecoveryPlan {
   /** By shard: the node whose replica is the source. */
@@ -186,15 +186,13 @@ function initialConfigurationOf(
       "This cluster has no stored member list yet: pass the same --cluster as to flowmq serve",
     );
   }
-  const firstShards = [...clusterIdsOf(cluster)].indexOf(clusterId) + 1;
-  if (firstShards === 0) {
+  const firstShards = firstShardsOf(cluster, clusterId);
+  if (firstShards === undefined) {
     throw new RecoveryError(
       "--cluster does not match these nodes: pass the same value as to flowmq serve",
     );
   }
-  const nodes = cluster
-    .map(({ id, peerAddress }) => ({ id, peerAddress: formatAddress(peerAddress) }))
-    .sort((a, b) => a.id - b.id);
+  const nodes = cluster.map(listedNode).sort((a, b) => a.id - b.id);
   return { firstShards, nodes };
 }
 

@@ -21,7 +21,13 @@ import { repairedReplica, type ReplicaId } from "../common/replica_id.ts";
 import { type ApplyError, UNDECODABLE } from "../snapshots/apply_failure.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
-import { displacedMessages, type MessageRun, messageRuns, replayLater } from "./later_entries.ts";
+import {
+  displacedMessages,
+  type MessageRun,
+  messageRuns,
+  neededMessages,
+  replayLater,
+} from "./later_entries.ts";
 import { fails, noPartitionError, type PartitionRepairs, repairedState } from "./repaired_state.ts";
 import { RecoveryError } from "./survivor.ts";
 
@@ -110,8 +116,6 @@ export interface SkipPlan {
   /** By file name: the messages of the skipped entry, and the later ones that may be lost. */
   readonly runsByFile: ReadonlyMap<string, readonly MessageRun[]>;
 }
-
-const PAGE_MESSAGES = 10_000;
 
 const REJOINS = "Start this node as usual: once a majority of the nodes is repaired, it copies " +
   "the shard from them";
@@ -378,14 +382,10 @@ function dropFrom(
   if (view === undefined) throw noPartitionError(machine, partitionId);
   const messages: DroppedMessage[] = [];
   const uncopied: DroppedMessage[] = [];
-  let page = view.needed(0, PAGE_MESSAGES);
-  while (page.length > 0) {
-    for (const { offset, entryIndex, position } of page) {
-      if (view.hasPendingCopy(offset)) uncopied.push({ offset, entryIndex, position });
-      if (view.stateOf(offset) === undefined) continue;
-      messages.push({ offset, entryIndex, position, dueAtMs: view.find(offset)?.dueAtMs });
-    }
-    page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
+  for (const { offset, entryIndex, position } of neededMessages(view)) {
+    if (view.hasPendingCopy(offset)) uncopied.push({ offset, entryIndex, position });
+    if (view.stateOf(offset) === undefined) continue;
+    messages.push({ offset, entryIndex, position, dueAtMs: view.find(offset)?.dueAtMs });
   }
   const { queueName: queue, number: partition } = view.identity;
   const { ready, delayed, leased } = view.stats();

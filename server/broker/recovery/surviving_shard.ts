@@ -15,7 +15,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import { transfersIn } from "../backup/pending_copies.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
-import { messageRuns } from "./later_entries.ts";
+import { messageRuns, neededMessages } from "./later_entries.ts";
 
 /** A survivor's replica of one shard. */
 export interface SurvivingShard {
@@ -74,8 +74,6 @@ export interface ShardContext {
   /** The catalog, which names the partitions whose creation is lost. */
   readonly catalog: ShardMachine["catalog"];
 }
-
-const PAGE_MESSAGES = 10_000;
 
 export function replayShard(
   files: FileSystem,
@@ -159,13 +157,9 @@ function missingShard(file: string, shard: number): ReplayedShard {
 function countUnreadable(machine: ShardMachine, readable: IndexSet): Map<string, number> {
   const counts = new Map<string, number>();
   for (const view of machine.readablePartitions()) {
-    let page = view.needed(0, PAGE_MESSAGES);
-    while (page.length > 0) {
-      for (const { offset, entryIndex } of page) {
-        const isLost = !readable.has(entryIndex) && view.stateOf(offset) !== undefined;
-        if (isLost) add(counts, view.identity.queueName, 1);
-      }
-      page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
+    for (const { offset, entryIndex } of neededMessages(view)) {
+      const isLost = !readable.has(entryIndex) && view.stateOf(offset) !== undefined;
+      if (isLost) add(counts, view.identity.queueName, 1);
     }
   }
   for (const { target, entryIndex } of transfersIn(machine)) {

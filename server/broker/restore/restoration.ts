@@ -40,9 +40,10 @@ import {
   withLaterExpiry,
 } from "./running_batches.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
-import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
+import { SavedTransfers } from "./saved_transfers.ts";
 import { ScratchCluster, unrestorableError } from "./scratch_cluster.ts";
 import type { UsedIds } from "../../../lib/wire/messages/restore_messages.ts";
+import type { SavedTransfer } from "../backup/backup_reader.ts";
 
 /** The contents of a backup. */
 export interface SavedCluster {

@@ -9,14 +9,7 @@
  * @module
  */
 
-import {
-  deadLetterQueueOf,
-  isReplyQueue,
-  type QueueInfo,
-  queueSettings,
-  SHARED_DEAD_LETTER_SETTINGS,
-  type Transfer,
-} from "../../queue/mod.ts";
+import { isReplyQueue, type QueueInfo, type Transfer } from "../../queue/mod.ts";
 import { entriesOf } from "../../../format/transfer.ts";
 import {
   checkpointIn,
@@ -38,12 +31,8 @@ import { unrestorableError } from "./scratch_cluster.ts";
 import type { RestoreScope } from "./restore_scope.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
 import { diversionOf, mayBeDiverted } from "../reconcilers/routed_dead_letters.ts";
-
-/** A message in transit, and its source shard. */
-export interface SavedTransfer {
-  readonly shard: number;
-  readonly transfer: Transfer;
-}
+import { deadLetterQueueCreation } from "../reconcilers/outbox_reconciler.ts";
+import type { SavedTransfer } from "../backup/backup_reader.ts";
 
 /**
  * The fake source shard of rerouted messages, so that the target does not drop them as duplicates.
@@ -243,14 +232,7 @@ export class SavedTransfers {
     for (const policy of this.#shards[0]!.machine.catalog!.policies.of(name)) {
       this.#shards[0]!.apply({ kind: "setPolicy", policy: { ...policy, maxQueues: 0 } });
     }
-    const isOwn = deadLetterQueueOf(diedIn) === name;
-    this.#shards[0]!.apply({
-      kind: "createQueue",
-      name,
-      settings: isOwn ? queueSettings({ maxDeliveries: 0 }) : SHARED_DEAD_LETTER_SETTINGS,
-      shardCount: this.#shards.length,
-      acceptExisting: true,
-    });
+    this.#shards[0]!.apply(deadLetterQueueCreation(name, diedIn, this.#shards.length));
     this.#completeTasks(name);
   }
 }

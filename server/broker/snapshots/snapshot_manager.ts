@@ -35,7 +35,7 @@ import {
   type StoredSnapshot,
 } from "../../../storage/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
-import { withTimeout } from "../../../lib/runtime/waiting.ts";
+import { sleep, withTimeout } from "../../../lib/runtime/waiting.ts";
 import { concatBytes } from "../../../lib/wire/mod.ts";
 import { EndedBacklog, LiveSetBuilder } from "./live_set.ts";
 import { encodeLoadable, encodeMachine, MalformedStateError } from "./machine_codec.ts";
@@ -557,9 +557,7 @@ export class SnapshotManager {
       pace: async (bytes) => {
         // A long rewrite must not leave many segments for a restart to scan.
         if (bytes > 0 && this.#lacksIndexFiles) await this.#updateIndexFiles();
-        await new Promise<void>((resolve) => {
-          this.#clock.setTimeout(resolve, bytes / REWRITE_BYTES_PER_MS);
-        });
+        await sleep(this.#clock, bytes / REWRITE_BYTES_PER_MS);
       },
       keptBytesMax: Math.min(
         FOLLOWER_INTERVALS_MAX * this.#interval,

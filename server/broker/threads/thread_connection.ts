@@ -10,7 +10,7 @@
 
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import type { ThreadPort } from "../../../lib/runtime/runtime.ts";
-import { Frame, readU32 } from "../../../lib/wire/mod.ts";
+import { concatBytes, Frame, readU32 } from "../../../lib/wire/mod.ts";
 import type { RelayEnds } from "../connections/relay_host.ts";
 
 export interface FramesMessage {
@@ -86,22 +86,12 @@ export class ThreadConnection {
   flush(): void {
     if (!this.#isScheduled) return;
     this.#isScheduled = false;
-    let length = 0;
-    for (const part of this.#waiting) length += part.length;
-    const block = new Uint8Array(length);
-    let at = 0;
-    for (const part of this.#waiting) {
-      block.set(part, at);
-      at += part.length;
-    }
+    // A new buffer, which can be transferred.
+    const block = concatBytes(this.#waiting).buffer as ArrayBuffer;
     this.#waiting = [];
     this.#ackedBytes = this.#receivedBytes;
-    const message: FramesMessage = {
-      kind: "frames",
-      block: block.buffer,
-      taken: this.#receivedBytes,
-    };
-    this.#port.post(message, [block.buffer]);
+    const message: FramesMessage = { kind: "frames", block, taken: this.#receivedBytes };
+    this.#port.post(message, [block]);
   }
 
   #schedule(): void {
