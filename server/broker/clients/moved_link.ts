@@ -8,7 +8,7 @@
  * @module
  */
 
-import { type SessionInfo, translateId } from "../../queue/mod.ts";
+import { type CommandOf, type SessionInfo, translateId } from "../../queue/mod.ts";
 import {
   type ClientRequest,
   concatBytes,
@@ -327,12 +327,9 @@ export class MovedLink implements ClientLink {
 }
 
 /** The fields needed to register a session in another shard. */
-export function sessionFieldsOf({ timeoutMs, clientName, producer, user }: SessionInfo): {
-  readonly timeoutMs: number;
-  readonly clientName: string;
-  readonly producer?: string;
-  readonly user?: string;
-} {
+export function sessionFieldsOf(
+  { timeoutMs, clientName, producer, user }: SessionInfo,
+): Pick<CommandOf<"openSession">, "timeoutMs" | "clientName" | "producer" | "user"> {
   return {
     timeoutMs,
     clientName,

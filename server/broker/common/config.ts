@@ -327,11 +327,7 @@ export function checkConfig(config: NodeConfig): void {
   const ids = new Set<NodeId>();
   const addresses = new Set<string>();
   for (const { id, peerAddress } of config.cluster) {
-    if (!Number.isSafeInteger(id) || id < 1 || id > NODE_ID_MAX) {
-      throw new RangeError(
-        `Node ID must be between 1 and ${NODE_ID_MAX}: current value is ${id}`,
-      );
-    }
+    checkRange("Node ID", id, NODE_ID_MAX);
     const address = formatAddress(peerAddress);
     if (ids.has(id)) {
       throw new TypeError(`Invalid cluster list: node ${id} is listed twice`);
@@ -357,18 +353,14 @@ export function checkConfig(config: NodeConfig): void {
         `current value is ${messageBytesMax}`,
     );
   }
-  const { shards = DEFAULT_SHARDS } = config;
-  if (!Number.isSafeInteger(shards) || shards < 1 || shards > SHARDS_MAX) {
-    throw new RangeError(
-      `The shard count must be between 1 and ${SHARDS_MAX}: current value is ${shards}`,
-    );
-  }
-  const { threads = 1 } = config;
-  if (!Number.isSafeInteger(threads) || threads < 1 || threads > THREADS_MAX) {
-    throw new RangeError(
-      `The thread count must be between 1 and ${THREADS_MAX}: current value is ${threads}`,
-    );
-  }
+  const { shards = DEFAULT_SHARDS, threads = 1 } = config;
+  checkRange("The shard count", shards, SHARDS_MAX);
+  checkRange("The thread count", threads, THREADS_MAX);
+}
+
+function checkRange(what: string, value: number, max: number): void {
+  if (Number.isSafeInteger(value) && value >= 1 && value <= max) return;
+  throw new RangeError(`${what} must be between 1 and ${max}: current value is ${value}`);
 }
 
 export const THREADS_MAX = 64;

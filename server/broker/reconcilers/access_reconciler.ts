@@ -21,10 +21,9 @@ export class AccessReconciler extends Reconciler<number> {
    */
   #shardCount = 0;
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#revisions.clear();
     this.#shardCount = 0;
-    super.setLeading(leading);
   }
 
   /** Calls back when all shards have the current users. */

@@ -91,11 +91,10 @@ export class CopyLimitReconciler extends Reconciler<number> {
     super(shard, host);
   }
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#measurements.clear();
     this.#policies.clear();
     this.#due.clear();
-    super.setLeading(leading);
   }
 
   /** Whether a partition has this limit. */

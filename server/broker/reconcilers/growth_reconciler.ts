@@ -74,15 +74,17 @@ export class GrowthReconciler extends Reconciler<Task> {
   /** When the last retry of a handover is due. */
   #retriesUntilMs = 0;
 
-  override setLeading(leading: boolean): void {
-    this.#forget();
-    super.setLeading(leading);
+  protected override reset(): void {
+    this.#reported.clear();
+    this.#handedOver.clear();
+    this.#undrained.clear();
+    this.#retriesUntilMs = 0;
   }
 
   protected override tasks(): readonly Task[] {
     const { machine } = this.shard;
     if (machine.drainingCount === 0) {
-      this.#forget();
+      this.reset();
       return [];
     }
     if (this.isCheckScheduled) return [];
@@ -126,13 +128,6 @@ export class GrowthReconciler extends Reconciler<Task> {
 
   protected override fieldsOf({ partitionId }: Task): LogFields {
     return { partition: partitionId };
-  }
-
-  #forget(): void {
-    this.#reported.clear();
-    this.#handedOver.clear();
-    this.#undrained.clear();
-    this.#retriesUntilMs = 0;
   }
 
   /**

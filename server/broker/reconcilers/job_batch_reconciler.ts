@@ -37,10 +37,9 @@ export class JobBatchReconciler extends Reconciler<JobBatchTask> {
   /** When all sources are reported next, in monotonic time. */
   #recheckAtMs = 0;
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#recheckAtMs = 0;
     this.#lookups.clear();
-    super.setLeading(leading);
   }
 
   protected override tasks(): Iterable<JobBatchTask> {

@@ -70,11 +70,10 @@ export class MemberReconciler extends Reconciler<"look"> {
     host.members.watch(() => this.check());
   }
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#joinRequests.clear();
     this.#doneConfiguration = undefined;
     this.#unreachableSinceMs.clear();
-    super.setLeading(leading);
   }
 
   /** Handles a join request from another node's replica, which repeats it until admitted. */

@@ -71,9 +71,8 @@ export class MoveReconciler extends Reconciler<number> {
     return { shard: move.shard, percent, ...(obstacle === undefined ? {} : { obstacle }) };
   }
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#moves.clear();
-    super.setLeading(leading);
   }
 
   protected override *tasks(): Generator<number> {

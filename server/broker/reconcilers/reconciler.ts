@@ -128,8 +128,12 @@ export abstract class Reconciler<T> {
     return this.#leading;
   }
 
+  /** Clears what is valid for only one term. Called whenever leadership begins or ends. */
+  protected reset(): void {}
+
   /** Call when this node gains or loses leadership. */
   setLeading(leading: boolean): void {
+    this.reset();
     this.#leading = leading;
     this.#term.abort("This node is no longer the shard's leader");
     this.#term = new AbortController();

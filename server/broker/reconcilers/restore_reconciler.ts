@@ -18,9 +18,8 @@ export class RestoreReconciler extends Reconciler<string> {
   /** By restore ID: the time of the last renewal, in monotonic time. */
   readonly #renewedAtMs = new Map<string, number>();
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#renewedAtMs.clear();
-    super.setLeading(leading);
   }
 
   renew(restoration: string): void {

@@ -91,10 +91,9 @@ export class ScheduleReconciler extends Reconciler<readonly Schedule[]> {
     return { count: late.length, lateMs: Math.ceil(lateMs), queues };
   }
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#behindSinceMs = undefined;
     this.#turns.clear();
-    super.setLeading(leading);
   }
 
   protected override tasks(): readonly (readonly Schedule[])[] {

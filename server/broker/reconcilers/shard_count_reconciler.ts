@@ -19,10 +19,9 @@ import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { Reconciler, type Waiter } from "./reconciler.ts";
+import type { AccessReconciler } from "./access_reconciler.ts";
 
-interface UserCopies {
-  whenCopied(resolve: Waiter): void;
-}
+type UserCopies = Pick<AccessReconciler, "whenCopied">;
 
 /** A step toward `count` shards. */
 interface ShardsTask {

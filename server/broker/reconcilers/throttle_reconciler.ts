@@ -60,9 +60,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
   /** By partition: the pending purges whose records do not fit. */
   readonly #unrecordedPurges = new Counts<number>();
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#paces.clear();
-    super.setLeading(leading);
   }
 
   /**

@@ -47,10 +47,9 @@ export class UnusedQueueReconciler extends Reconciler<"look"> {
   /** The queues whose deletion is proposed, but not yet applied. */
   readonly #expired = new Set<string>();
 
-  override setLeading(leading: boolean): void {
+  protected override reset(): void {
     this.#names = undefined;
     this.#watched.clear();
-    super.setLeading(leading);
   }
 
   /** Call when a queue that expires when idle is created or changed. */

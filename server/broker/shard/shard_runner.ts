@@ -10,7 +10,6 @@ import type { DataDirectory } from "../../../storage/mod.ts";
 import type { NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import type { Frame, PeerState, ReplicaTerm } from "../../../lib/wire/mod.ts";
 import { DEFAULT_LIMITS, DEFAULT_TIMINGS, type NodeConfig } from "../common/config.ts";
-import type { DiskSpace } from "../common/disk_space.ts";
 import { isSettled } from "../replication/replacement.ts";
 import { mayLead } from "../replication/successor.ts";
 import { JOIN_MS, Joining } from "./joining.ts";
@@ -50,7 +49,6 @@ export type PeerEvent =
 
 export interface RunnerHost extends Omit<ShardHost, "joinRequested"> {
   readonly directory: DataDirectory;
-  readonly disk: DiskSpace;
 }
 
 export class ShardRunner {
