@@ -14,7 +14,6 @@ import {
   type NodeStatus,
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { hasCode } from "../common/errors.ts";
 import {
   checkOptionNames,
   type OptionNames,
@@ -31,6 +30,7 @@ import {
 } from "./connections.ts";
 import { type MovedPartition, spreadQueues } from "./move_queue.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
+import { ignoreCodes } from "./ignore_codes.ts";
 
 /** A node of the cluster. */
 export interface ClusterNode {
@@ -113,10 +113,8 @@ export class ClusterAdmin {
    */
   async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
     checkOptionNames("list the nodes", options, waitOptionNames);
-    const members = await memberList(this.#core, options).catch((error) => {
-      if (hasCode(error, ErrorCode.unknownRequest)) return undefined;
-      throw error;
-    });
+    const members = await memberList(this.#core, options)
+      .catch(ignoreCodes(ErrorCode.unknownRequest));
     return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
   }
 

@@ -32,6 +32,7 @@ import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from ".
 import { checkNoSelection, purgeQueue } from "./purge_queue.ts";
 import { queueActivity, queueReport } from "./queue_report.ts";
 import type { LeftDeadLetter } from "./redrive_tally.ts";
+import { ignoreCodes } from "./ignore_codes.ts";
 
 /**
  * A message in a dead-letter queue. `death` is `undefined` if it was published there directly
@@ -266,17 +267,13 @@ async function countParked(
   deadQueue: string,
   options: WaitOptions,
 ): Promise<number> {
-  try {
-    const partitions = await queueActivity(core, source, briefly(core, options));
-    return partitions.reduce(
-      (sum, { parked }) => sum + (parked?.queue === deadQueue ? parked.count : 0),
-      0,
-    );
-  } catch (error) {
-    const { queueNotFound, permissionDenied, requestTimeout, unknownRequest } = ErrorCode;
-    if (hasCode(error, queueNotFound, permissionDenied, requestTimeout, unknownRequest)) return 0;
-    throw error;
-  }
+  const { queueNotFound, permissionDenied, requestTimeout, unknownRequest } = ErrorCode;
+  const partitions = await queueActivity(core, source, briefly(core, options))
+    .catch(ignoreCodes(queueNotFound, permissionDenied, requestTimeout, unknownRequest)) ?? [];
+  return partitions.reduce(
+    (sum, { parked }) => sum + (parked?.queue === deadQueue ? parked.count : 0),
+    0,
+  );
 }
 
 /** The dead letters of a queue, by where they are. */
@@ -343,9 +340,7 @@ async function purgeLocation(
     removals.push(
       removeMessage(core, message, options).then(
         (removal) => void (purged += removal === "gone" ? 0 : 1),
-        (error) => {
-          if (!hasCode(error, ErrorCode.messageLeased)) throw error;
-        },
+        ignoreCodes(ErrorCode.messageLeased),
       ),
     );
     if (removals.length < REMOVAL_CONCURRENCY) continue;

@@ -19,6 +19,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { ignoreCodes } from "./ignore_codes.ts";
 
 /**
  * A message in transit to a queue: a dead letter, a message published with an ack, or a replayed
@@ -141,12 +142,9 @@ export async function purgeIncoming(
     const { count } = await incomingFrom(core, { queue }, shard, 0, briefly(core, options));
     if (count === 0) return 0;
     const request = { kind: "purgeIncoming", queue, ...corrupt && { corrupt } } as const;
-    try {
-      return (await core.shards.request(what, request, options, shard)).count;
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-      return 0;
-    }
+    const reply = await core.shards.request(what, request, options, shard)
+      .catch(ignoreCodes(ErrorCode.unknownRequest));
+    return reply?.count ?? 0;
   }));
   return counts.reduce((sum, count) => sum + count, 0);
 }
@@ -188,14 +186,11 @@ export async function transitBacklogs(
 ): Promise<TransitBacklog[]> {
   const request = { kind: "transit", ...filter } as const;
   const what = "list the messages in transit";
+  const { unknownRequest, requestTimeout, shardHalted } = ErrorCode;
   const found = await Promise.all((shards ?? await core.shardIds()).map(async (shard) => {
-    try {
-      return (await core.shards.request(what, request, briefly(core, options), shard)).queues;
-    } catch (error) {
-      const { unknownRequest, requestTimeout, shardHalted } = ErrorCode;
-      if (!hasCode(error, unknownRequest, requestTimeout, shardHalted)) throw error;
-      return [];
-    }
+    const reply = await core.shards.request(what, request, briefly(core, options), shard)
+      .catch(ignoreCodes(unknownRequest, requestTimeout, shardHalted));
+    return reply?.queues ?? [];
   }));
   return mergeBacklogs(found.flat());
 }

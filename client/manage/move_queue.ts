@@ -6,10 +6,10 @@
 
 import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { hasCode } from "../common/errors.ts";
 import { clusterMetadata } from "./nodes.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { ignoreCodes } from "./ignore_codes.ts";
 
 /** Options for `Queue.move()`. */
 export interface MoveOptions extends WaitOptions {
@@ -125,11 +125,6 @@ export function isMoving({ partitions }: QueueInfo): boolean {
 }
 
 /** Skips a queue that cannot move now, because it is adding partitions or was deleted. */
-async function skipIfUnmovable<T>(moving: Promise<T>): Promise<T | undefined> {
-  try {
-    return await moving;
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.queueGrowing, ErrorCode.queueNotFound)) throw error;
-    return undefined;
-  }
+function skipIfUnmovable<T>(moving: Promise<T>): Promise<T | undefined> {
+  return moving.catch(ignoreCodes(ErrorCode.queueGrowing, ErrorCode.queueNotFound));
 }

@@ -7,9 +7,9 @@
 import { ErrorCode, type TrendMinute } from "../../lib/wire/mod.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { clusterMetadata } from "./nodes.ts";
+import { ignoreCodes } from "./ignore_codes.ts";
 
 /**
  * Returns the statistics of a queue or the whole cluster, for the minutes that all its shard
@@ -39,13 +39,10 @@ async function trendOf(
   options: WaitOptions,
 ): Promise<readonly TrendMinute[]> {
   const request = { kind: "trend", ...(partitions && { partitions }) } as const;
-  try {
-    return (await core.shards.request("get queue statistics", request, options, shard)).minutes;
-  } catch (error) {
-    // An older leader records no statistics.
-    if (hasCode(error, ErrorCode.unknownRequest)) return [];
-    throw error;
-  }
+  const reply = await core.shards.request("get queue statistics", request, options, shard)
+    .catch(ignoreCodes(ErrorCode.unknownRequest));
+  // An older leader records no statistics.
+  return reply?.minutes ?? [];
 }
 
 /** Sums the minutes that every shard has recorded. */
