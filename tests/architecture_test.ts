@@ -165,10 +165,10 @@ Deno.test("amqp/, http/ and cli/ import the client only through its entry points
   assertEquals(offences, []);
 });
 
-/** The modules listed in ARCHITECTURE.md, from top to bottom, each with its entry file. */
+/** The listed modules, from top to bottom, each with its entry file. */
 const modules = new Map(
   [
-    ...Deno.readTextFileSync(`${root}ARCHITECTURE.md`)
+    ...Deno.readTextFileSync(`${root}docs/internals/modules.md`)
       .matchAll(/^- `([\w/]+)\/` \(`(\w+\.tsx?)`\): \S/gm),
   ]
     .map(([, module, begin]) => [module!, begin!]),
@@ -186,7 +186,7 @@ Deno.test("modules import only lower modules, and stay small", () => {
     );
     for (const [module, files] of Map.groupBy(paths, moduleOf)) {
       if (!modules.has(module)) {
-        offences.push(`${module} is not a module listed in ARCHITECTURE.md`);
+        offences.push(`${module} is not a module listed in docs/internals/modules.md`);
       }
       if (files.length > 25) offences.push(`${module} has ${files.length} files`);
     }

@@ -141,10 +141,11 @@ Deno.test("the manual is within its word budget", () => {
   );
 });
 
-Deno.test("the index lists every page", () => {
-  const index = "docs/README.md";
-  const listed = new Set(linksOf(read(index)).map((link) => `docs/${link.split("#")[0]}`));
-  assertEquals(pagesIn("docs/").filter((page) => page !== index && !listed.has(page)), []);
+Deno.test("the indexes of the manual and of the internals list every page", () => {
+  const listedIn = (folder: string) =>
+    linksOf(read(`${folder}README.md`)).map((link) => folder + link.split("#")[0]);
+  const listed = new Set(["docs/README.md", ...["docs/", "docs/internals/"].flatMap(listedIn)]);
+  assertEquals(pagesIn("docs/").filter((page) => !listed.has(page)), []);
 });
 
 Deno.test("every docs path in messages, comments, scripts and deployment files resolves", () => {
