@@ -6,6 +6,7 @@
 
 import { DatabaseSync } from "node:sqlite";
 import type { RelayOptions } from "../../mod.ts";
+import { blocksOf } from "../guide/steps.ts";
 import { repositoryRoot } from "../paths.ts";
 
 type Values = Record<string, string | number | Uint8Array>;
@@ -17,12 +18,13 @@ export interface TestDatabase extends Pick<RelayOptions, "dialect" | "query"> {
   truncate(): Promise<unknown>;
 }
 
-const manual = Deno.readTextFileSync(`${repositoryRoot}docs/patterns/database-outbox.md`);
+const blocks = ["patterns", "reference"].flatMap((folder) =>
+  blocksOf(Deno.readTextFileSync(`${repositoryRoot}docs/${folder}/database-outbox.md`))
+);
 
 /** The first code block of the manual that is in `language` and contains `text`. */
 export function documented(language: string, text: string): string {
-  return [...manual.matchAll(/^```([\w ]+)\n(.*?)^```/gms)]
-    .find(([, name, code]) => name === language && code!.includes(text))![2]!;
+  return blocks.find((block) => block.language === language && block.text.includes(text))!.text;
 }
 
 export function documentedSql(text: string): string {

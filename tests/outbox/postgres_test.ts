@@ -4,8 +4,8 @@ import postgres from "npm:postgres@4.3.0";
 import { connect, type RelayOptions } from "../../mod.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { repositoryRoot } from "../paths.ts";
-import { until } from "../waiting.ts";
-import { countRows, documentedSql, insertNumbers } from "./databases.ts";
+import { until, within } from "../waiting.ts";
+import { countRows, documented, documentedSql, insertNumbers } from "./databases.ts";
 import { openPostgres } from "./postgres.ts";
 import { numbers, relayOf, scenarios, takeValues, untilEmpty } from "./scenarios.ts";
 
@@ -116,6 +116,21 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
     await Promise.all([relay, ...faults]);
     assert(faults.length > 0);
     assertEquals(await takeValues(own, "failover"), numbers(1, 2_000));
+  });
+
+  await step("the manual's relay publishes the manual's transaction, and stops", async () => {
+    await db.run("CREATE TABLE orders (id integer, state text)");
+    await db.query(documentedSql("COMMIT"), []);
+    const program = documented("ts", "pg.Pool")
+      .replace("http://127.0.0.1:7401/client.js", `file://${repositoryRoot}mod.ts`);
+    await using relay = new Deno.Command(Deno.execPath(), {
+      args: ["eval", program],
+      env: { DATABASE_URL: db.url, FLOWMQ_SERVER: cluster.server() },
+    }).spawn();
+    await untilEmpty(db);
+    relay.kill("SIGTERM");
+    assertEquals((await within("the relay has stopped", relay.status)).code, 0);
+    assertEquals(await takeValues(client, "mails"), [{ order: 17 }]);
   });
 
   await t.step("NOTIFY wakes the relay", async () => {

@@ -91,7 +91,7 @@ const recipes: Recipe[] = [
 /** Runs a recipe twice: the first transaction is rolled back, because its table is missing. */
 function programOf({ dialect, text, setup }: Recipe): string {
   // The manual tells SQLite users to change only this option.
-  const code = documented("js ignore", text).replace('"postgres"', `"${dialect}"`);
+  const code = documented("js", text).replace('"postgres"', `"${dialect}"`);
   const importLines = /^import .*\n/gm;
   return `import { connect } from "@flowmq/flowmq";
     import driver from "${dialect === "sqlite" ? "better-sqlite3" : "pg"}";
