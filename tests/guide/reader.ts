@@ -115,7 +115,8 @@ class Reader implements AsyncDisposable {
     await Deno.symlink(npmCache, `${this.#root}/cache/npm`);
     const script = this.#relocate(`#!/bin/sh
 case $1 in
-  serve) export FLOWMQ_LISTEN=127.0.0.1:7400 FLOWMQ_HTTP=127.0.0.1:7401 ;;
+  serve) export FLOWMQ_LISTEN=127.0.0.1:7400 FLOWMQ_HTTP=127.0.0.1:7401
+    export FLOWMQ_PEER=127.0.0.1:7402 ;;
   dev) export FLOWMQ_BASE_PORT=7400 ;;
   *) export FLOWMQ_SERVER="\${FLOWMQ_SERVER:-127.0.0.1:7400}" ;;
 esac
