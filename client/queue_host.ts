@@ -21,7 +21,7 @@ export const PART_BYTES: number = 10 * 1024;
 const CACHED_QUEUE_BYTES = 2_000;
 /** Each further partition of a cached queue, with its producer. */
 const PARTITION_BYTES = 800;
-/** A row of any other `QueueTable`. */
+/** The approximate memory of a row in any `QueueTable` other than the queue cache. */
 const ROW_BYTES = 1_024;
 
 /**

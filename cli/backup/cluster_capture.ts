@@ -78,7 +78,10 @@ const permanentErrors: ReadonlySet<number> = new Set([
 export class ClusterCapture {
   readonly clusterId: string;
   readonly takenMs: number;
-  /** How long the cluster deferred requests between shards. */
+  /**
+   * How long the shards deferred each other's commands, such as transfers, so that their captured
+   * states are consistent.
+   */
   readonly heldMs: number;
   readonly #connection: Connection;
   readonly #mark: number;

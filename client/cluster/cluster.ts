@@ -51,7 +51,10 @@ import { ThreadConnections } from "./thread_connections.ts";
 /** Receives the pushes of all connections: frames that answer no request, such as deliveries. */
 export type PushListener = (connection: Connection, frame: Frame) => void;
 
-/** How long a client avoids nodes that lack a uid. */
+/**
+ * How long a client that knows its cluster's uid avoids nodes that report none. Such a node may
+ * belong to that cluster, and only not have caught up yet.
+ */
 const UID_WAIT_MS = 2_000;
 
 /** Nodes, leaders and connections of one client. */

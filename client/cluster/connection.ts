@@ -47,8 +47,8 @@ export interface ReplyHandler {
   /** Called if the connection ends first. The request may have taken effect. */
   lost(error: ConnectionLostError): void;
   /**
-   * Set if a retry cannot replace the response, because it leases messages. Called with a response
-   * that arrives after `lost`; see {@linkcode Connection.leave}.
+   * Set if the request leases messages, so that a retry cannot replace its response. Called with a
+   * response that arrives after `lost` was called; see {@linkcode Connection.leave}.
    */
   readonly late?: ((frame: Frame) => void) | undefined;
 }
@@ -71,8 +71,8 @@ export interface ConnectionEvents {
 const noopHandler: ReplyHandler = { replied() {}, lost() {} };
 
 /**
- * A long poll is never overdue. A probe is a ping or a leader lookup, which is answered even if the
- * shards are stalled.
+ * Determines when a request is overdue. A long poll never is. A probe is a ping or a leader lookup,
+ * which a node answers even if its shards are stalled.
  */
 type Purpose = "work" | "longPoll" | "probe";
 
@@ -94,7 +94,9 @@ interface Pending {
   /** The shard's leader when the request was sent. */
   readonly leader: number;
   readonly purpose: Purpose;
-  /** Its size in the shard's `StepWindow`, or 0. */
+  /**
+   * The bytes that the request occupies in its shard's `StepWindow`; 0 if it bypasses the window.
+   */
   stepBytes: number;
 }
 
@@ -111,7 +113,7 @@ export class Connection {
   readonly #pending = new Map<number, Pending>();
   /** The `late` handlers of the requests that `leave()` has failed, by correlation id. */
   readonly #abandoned = new Map<number, ReplyHandler["late"]>();
-  /** By shard, so that a stalled shard does not hold up the jobs of the others. */
+  /** Each shard has its own window, so that a stalled shard does not hold up the jobs of others. */
   readonly #stepWindows = new Map<number, StepWindow>();
   readonly #watchers = new Set<(error: FlowMQError) => void>();
   #welcome: Welcome | undefined;
@@ -310,8 +312,9 @@ export class Connection {
   }
 
   /**
-   * Fails the requests to shards that have a new leader, so that they are retried there. Closing is
-   * the usual way, but it would also lose the messages that a receive from another shard has leased.
+   * Fails the requests to shards that have a new leader, so that they are retried there. Usually
+   * this closes the connection. The connection stays open if a receive from another shard is
+   * pending, because closing would lose the messages that the receive has leased.
    */
   leave(shards: readonly number[]): void {
     const all = [...this.#pending].filter(([, { purpose }]) => purpose !== "probe");

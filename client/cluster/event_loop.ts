@@ -60,7 +60,10 @@ const BLOCKED_LEASE_SHARE = 1 / 64;
 const BLOCKED_MS_MIN = 50;
 const BLOCKED_MS_MAX = 400;
 
-/** The length of a recovery. It covers a reattach, the congestion window's growth and short jobs. */
+/**
+ * The duration of a recovery (see `lostDelivery()`). It is long enough for a reattach, the growth
+ * of the congestion window, and short jobs.
+ */
 const RECOVERY_MS = 500;
 
 /** How long a flush can wait for the turns of other consumers, unless a handler blocks. */
@@ -99,7 +102,10 @@ export class EventLoop {
   #awaited: Set<object> | undefined;
   /** The tasks that wait for their turn, oldest first, each with the consumer that it serves. */
   readonly #turns = new Map<() => void, object>();
-  /** Stays before the oldest task. A new iterator would first have to skip all deleted entries. */
+  /**
+   * A long-lived iterator whose next entry is the oldest task. A new iterator would first have to
+   * skip all deleted entries.
+   */
   readonly #oldestTurns = this.#turns.entries();
   /** The consumer whose turn it is. */
   #turnOwner: object | undefined;
@@ -107,7 +113,7 @@ export class EventLoop {
   #turnLoop: object | undefined;
   /** Counts the calls of `takeTurn()`, each of which prolongs the turn. It is never 0. */
   #takenCount = 1;
-  /** The flushes that wait for the next turns, and until when, on `elapsed`. */
+  /** The flushes that wait for pending turns. `#flushAtMs` is their deadline, on `elapsed`. */
   readonly #flushes: (() => void)[] = [];
   #flushAtMs = 0;
   /** When the last yield began, on `elapsed`. */
@@ -138,13 +144,19 @@ export class EventLoop {
     return this.#lateMs > this.#blockedMs;
   }
 
-  /** Call with the duration of a lease that a block would endanger. */
+  /**
+   * Lowers the delay that counts as a blocked event loop, so that it suits a lease of this
+   * duration.
+   */
   noteLease(leaseMs: number): void {
     const blockedMs = Math.max(BLOCKED_MS_MIN, leaseMs * BLOCKED_LEASE_SHARE);
     this.#blockedMs = Math.min(this.#blockedMs, blockedMs);
   }
 
-  /** Sweeps at once if the sweep is overdue, as of the last reading of `elapsed`. */
+  /**
+   * Whether handlers must wait because the event loop was blocked. An overdue sweep runs first, to
+   * detect the block. The check uses the last reading of `elapsed`.
+   */
   mustYield(): boolean {
     if (this.elapsed.lastMs - this.#sweptMs > sweepIntervalMs + this.#blockedMs) {
       if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
@@ -172,13 +184,14 @@ export class EventLoop {
   }
 
   /**
-   * Call when a consumer has lost a delivery. If a block was the cause, the next one would expire the
-   * redelivery too, so such consumers get a **recovery**: one long turn, which they share.
+   * Call when a consumer has lost a delivery. If a blocked event loop was the cause, the next block
+   * would let the lease of the redelivery expire too. Such consumers therefore get a **recovery**:
+   * a period in which only their handlers may start.
    */
   lostDelivery(owner: object): void {
     if (this.elapsed.now() - this.#yieldedMs > RECOVERY_MS) return;
     this.#recovering.add(owner);
-    // The recovery begins with the next turn of any of them, so there must be one.
+    // The recovery begins with the next turn of a recovering consumer, so queue an empty turn.
     this.inTurn(owner, noop);
   }
 
@@ -379,7 +392,8 @@ export class EventLoop {
     this.#liveNodes.clear();
     this.#recoveryEndMs = undefined;
     this.#recovering.clear();
-    // A task may be all that a loop still waits for.
+    // End the yield, because a consumer's loop may still wait for its turn, and no sweep will
+    // follow.
     this.#endYield();
   }
 
@@ -402,8 +416,9 @@ export class EventLoop {
       soon(() => this.#turnOwner ?? this.#nextTurn());
     }
     if (isBlocked) this.#yieldedMs = this.#sweptMs;
-    // A yield ends even if this sweep is late too, so that a dead node cannot stop all handlers.
-    // The caller may be in the middle of a claim, which a turn must not overtake.
+    // A yield ends even if this sweep is late too, so that a dead node cannot stop all handlers. It
+    // ends in a microtask, because the caller may be in the middle of a claim, which the next turn
+    // must not overtake.
     if (this.#awaited !== undefined) return soon(() => this.#endYield());
     if (!isBlocked) return;
     // The clients' sweeps run in microtasks, and add the responses that they await.

@@ -16,7 +16,7 @@ interface Row<Value> {
   wasUsed: boolean;
 }
 
-/** Create one with `QueueTables.create()`. */
+/** A cache by queue name whose unused rows expire. Create it with `QueueTables.create()`. */
 export class QueueTable<Value> {
   /** Oldest first. */
   readonly #rows = new Map<string, Row<Value>>();
@@ -61,7 +61,7 @@ export class QueueTable<Value> {
   }
 }
 
-/** All such tables of one client. */
+/** All `QueueTable`s of one client. */
 export class QueueTables {
   readonly #tables: Pick<QueueTable<unknown>, "size" | "clear" | "expire">[] = [];
   #expiresAtMs = 0;

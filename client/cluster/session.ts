@@ -129,12 +129,16 @@ export class Session {
   onLost: SessionLostListener | undefined;
   readonly elapsed: ElapsedClock;
   /**
-   * When, on `elapsed`, the newest request was sent that the shard's leader has answered. The leader
-   * sent every delivery that arrives from now on after that time.
+   * The send time, on `elapsed`, of the newest request that the shard's leader has answered.
+   * Responses and deliveries arrive in order, so the leader sent every future delivery after that
+   * time.
    */
   contactMs = -Infinity;
   #probeIntervalMs = Infinity;
-  /** The connection of the pending probe. One that the session has left may never respond. */
+  /**
+   * The connection of the pending probe. A probe on a connection that the session has left may
+   * never be answered, so it must not prevent a probe on the new connection.
+   */
   #probingOn: Connection | undefined;
   readonly #cluster: Cluster;
   readonly eventLoop: EventLoop;
@@ -280,28 +284,33 @@ export class Session {
     if (shard === this.shard) this.contactMs = Math.max(this.contactMs, sentMs);
   }
 
-  /** Keeps `contactMs` about this recent, for as long as the session has members. */
+  /** Probes the leader whenever `contactMs` is older than this, while the session has members. */
   keepContact(intervalMs: number): void {
     this.#probeIntervalMs = Math.min(this.#probeIntervalMs, intervalMs);
   }
 
-  /** A ping would not do: the connection's node answers it, ahead of deliveries that it relays. */
+  /**
+   * Refreshes `contactMs` with a request to the leader. A plain ping would prove nothing: a
+   * relaying node answers it itself, ahead of the deliveries that it has yet to relay.
+   */
   probeIfDue(): void {
     const connection = this.#connection;
     if (this.#probeIntervalMs === Infinity) return;
     const sentMs = this.elapsed.now();
     if (sentMs - this.contactMs < this.#probeIntervalMs) return;
-    // Deliveries may be unread in the socket, where their leases are not extended.
+    // Handlers wait for the probe, because unread deliveries may be in the socket, where their
+    // leases are not extended.
     this.eventLoop.awaitResponse(this);
     if (!connection || connection === this.#probingOn) return;
     this.#probingOn = connection;
     const answered = () => this.noteContact(this.shard, sentMs);
     connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
-      // From an older node, this is as good as a pong.
+      // An older node rejects `pingLeader`, but the rejection proves the contact too.
       if (hasCode(error, ErrorCode.unknownRequest)) answered();
     }).finally(() => {
       if (this.#probingOn === connection) this.#probingOn = undefined;
-      // A session that has begun to reattach is not ready for the next block.
+      // A session that has begun to reattach keeps the handlers waiting, because another block
+      // would delay the reattach.
       if (this.#connection !== undefined) this.eventLoop.responded(this);
     });
   }

@@ -182,7 +182,7 @@ function specificErrorOf(what: string, request: ClientRequest, error: FlowMQErro
     return new QueueNotFoundError(request.name, { maybeApplied, cause: error });
   }
   if (code !== ErrorCode.unknownRequest) return error;
-  // This option is newer than its request.
+  // `evictStalled` needs a newer version than `createTopic` itself does.
   const evicts = request.kind === "createTopic" && request.options.evictStalled;
   return upgradeError(what, evicts ? "0.7.0" : versionFor(request.kind), error);
 }

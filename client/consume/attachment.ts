@@ -86,7 +86,10 @@ export class Attachment {
   partition: PartitionLocation;
   session: Session;
   consumerId: number;
-  /** Caps the share; see `CongestionWindow`. Takes effect with the next attach or `control()`. */
+  /**
+   * The limit that `CongestionWindow` puts on this partition's share of the prefetch. It takes
+   * effect with the next attach or `control()`.
+   */
   prefetchLimit = Infinity;
   readonly #core: ClientCore;
   readonly #owner: AttachmentOwner;
@@ -274,7 +277,8 @@ export class Attachment {
       prefetch: this.#owner.state === "lingering" ? 1 : Math.min(this.prefetch, this.prefetchLimit),
       drain: this.#owner.state === "open" && this.#options.drain,
       leaseNotices: true,
-      // A cluster that cannot report a change must keep the duration that extensions are timed for.
+      // Send the lease duration even if it is the queue's. An older cluster cannot report a change
+      // of that setting, so it must keep the duration for which the client times its extensions.
       ...(leaseMs === undefined
         ? renewer.extendForMs > 0 && { leaseMs: renewer.leaseMs, followsQueue: true }
         : { leaseMs }),

@@ -183,7 +183,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   readonly #source: DeliverySource;
   /** The consumer's incarnation at the time of delivery; see `PartitionLeases`. */
   readonly #incarnation: number;
-  /** See `LeaseProofs.delivered()`. */
+  /** Until when the lease is certain to run without an extension; see `LeaseProofs.delivered()`. */
   readonly #provenUntilMs: number;
   /** Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result. */
   #requestedOperation: SettleOperation | undefined;
@@ -598,8 +598,9 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Call immediately before passing the message to the application, which may have it only if the
-   * claim is granted. The caller forgets a deferred delivery until the event `restored`.
+   * Checks that the lease is still running. Call it immediately before passing the message to the
+   * application, and pass the message only if the claim is granted. If the claim is deferred, the
+   * caller drops the delivery, and gets it back through `LeaseEvents.restored`.
    *
    * @ignore
    */
@@ -610,8 +611,9 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * For a handler that has waited before its actual work: calls `start` once the lease is proven
-   * again, synchronously, so that no other handler can block in between.
+   * Calls `start` once the lease is proven to be running, for a handler that has waited before its
+   * actual work. The call directly follows the proof, so that no other handler can block in
+   * between.
    *
    * @throws {LeaseExpiredError} when the lease is lost.
    * @ignore
@@ -639,7 +641,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Returns `false` if the lease of a held message is in doubt, and then asks the cluster.
+   * Returns `false` if the lease may have expired. It then sends an extension, whose response
+   * settles the question.
    *
    * @ignore
    */

@@ -13,13 +13,19 @@ import { warnOnce } from "../common/warnings.ts";
 import type { Attachment } from "./attachment.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
 
-/** The leader is probed this often per lease, so a delivery arrives with most of its proof left. */
+/**
+ * The leader is probed this many times per lease duration, so that most of the proven lease time is
+ * left when a delivery arrives.
+ */
 const PROBES_PER_LEASE = 8;
 
-/** A delivery with this share of its proof left can wait for its first regular extension. */
+/**
+ * A delivery is early if more than this share of its proven lease time is left. It can then wait
+ * for its first regular extension.
+ */
 const EARLY_SHARE = 3 / 4;
 
-/** How many renewals of settled messages are always tolerated, so that pruning stays cheap. */
+/** How many entries of settled messages `#renewals` may always keep, so that pruning stays rare. */
 const RENEWALS_SLACK = 64;
 
 /** The time that an unbroken series of extensions covers. */
@@ -33,11 +39,17 @@ export class LeaseProofs {
   readonly #held: LeasedOffsets;
   readonly #sessionTimeoutMs: number;
   #leaseMs: number;
-  /** Added to the clock. A shorter lease duration thus shortens all earlier proofs. */
+  /**
+   * The sum of all reductions of the lease duration. It is added to the clock, so that a reduction
+   * also shortens the proofs that were computed before it.
+   */
   #shortenedMs = 0;
   /** The lease time that is left for the next deliveries, from a `leaseNotice`. */
   #leftMs = Infinity;
-  /** Set by the first notice. Older clusters also confirm the extension of a settled message. */
+  /**
+   * Whether a confirmed extension proves that the lease is running. The first `leaseNotice` sets
+   * it: older clusters send none, and also confirm the extension of a settled message.
+   */
   #isStrict = false;
   /** By offset. */
   #renewals: Map<number, Renewal> | undefined;
@@ -49,7 +61,7 @@ export class LeaseProofs {
     this.#sessionTimeoutMs = sessionTimeoutMs;
   }
 
-  /** How long a lease lasts without contact, because it also ends with its session. */
+  /** How long a lease lasts without contact with the leader. A lease also ends with its session. */
   get durationMs(): number {
     return Math.min(this.#leaseMs, this.#sessionTimeoutMs);
   }
@@ -58,7 +70,11 @@ export class LeaseProofs {
     return this.durationMs / PROBES_PER_LEASE;
   }
 
-  /** How soon a lease must be extended, because an older cluster cannot renew a proof that has ended. */
+  /**
+   * The longest time between two extensions, apart from the lease duration. With an older cluster,
+   * an extension proves nothing once the previous proof has ended, as it does at the session
+   * timeout.
+   */
   get gapMsMax(): number {
     return this.#isStrict ? Infinity : this.#sessionTimeoutMs;
   }
@@ -78,7 +94,7 @@ export class LeaseProofs {
     this.#leftMs = Math.min(this.#leftMs, leftMs);
   }
 
-  /** Returns the end of the proof for a frame of deliveries; see `Session.contactMs`. */
+  /** Returns until when the leases of a frame of deliveries are proven; see `Session.contactMs`. */
   delivered(contactMs: number): number {
     const leftMs = Math.min(this.#leftMs, this.#leaseMs * deliveredLeaseShareMin);
     this.#leftMs = Infinity;
@@ -106,9 +122,11 @@ export class LeaseProofs {
   }
 
   /**
+   * Checks whether the lease of a message is certain to be running now.
+   *
    * @param untilMs The result of `delivered()` for the message.
-   * @returns `unknown` if an extension would tell, and `unknowable` if the cluster has confirmed one
-   *   that proves nothing.
+   * @returns `unknown` if an extension is needed to find out, and `unknowable` if an older cluster
+   *   has confirmed an extension after a gap, which proves nothing.
    */
   check(offset: number, untilMs: number): "running" | "unknown" | "unknowable" {
     const nowMs = this.#nowMs;
@@ -130,10 +148,13 @@ export class LeaseProofs {
   }
 }
 
-/** After this many cuts without a delivery in time, the prefetch is not the cause. */
+/** If deliveries are still late after this many prefetch cuts, the prefetch is not the cause. */
 const FUTILE_CUTS = 3;
 
-/** By client: the last queued increase. Its windows share a link, so they grow one at a time. */
+/**
+ * By client: the last queued increase of a window. A client's windows share its network link, so
+ * they grow one at a time.
+ */
 const increases = new WeakMap<ClientCore, Promise<void>>();
 
 /** The part of `PartitionLeases` that its window reads. */
@@ -195,7 +216,10 @@ export class CongestionWindow {
     warnOnce(advice, `${problem}, ${advice}`);
   }
 
-  /** Only a full window shows that the link can carry it, because an idle link always looks fast. */
+  /**
+   * Whether the prefetch limit is in full use. Only then does a round trip show that the link can
+   * carry the window, because an idle link always looks fast.
+   */
   get #isFull(): boolean {
     return this.#leases.held.size >= this.#attachment.prefetchLimit && !this.#leases.hasDeferred;
   }
@@ -204,7 +228,8 @@ export class CongestionWindow {
     const cuts = this.#cuts;
     const isFast = await this.#isFast(() => this.#attachment.flush());
     const { prefetch, prefetchLimit } = this.#attachment;
-    // A pause ends on a busy link too, or the other partitions could keep the link to themselves.
+    // A paused consumer resumes even on a slow link. Otherwise the other partitions could keep the
+    // link to themselves.
     if ((isFast || prefetchLimit === 0) && this.#isFull && this.#cuts <= cuts) {
       const limit = prefetchLimit + this.#step;
       this.#step *= 2;
@@ -224,7 +249,10 @@ export class CongestionWindow {
     );
   }
 
-  /** An attach is only the fallback, because it also resends the deliveries that are in transit. */
+  /**
+   * Sets the prefetch limit. It reattaches only with an older cluster, because an attach also
+   * resends the deliveries that are in transit.
+   */
   async #resize(limit: number): Promise<void> {
     this.#attachment.prefetchLimit = limit;
     if (this.#leases.proofs.isStrict) await this.#attachment.control({}, true);

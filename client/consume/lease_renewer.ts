@@ -56,7 +56,10 @@ export class LeaseRenewer {
     return due;
   }
 
-  /** Includes new messages, because the next round may be late too. Does not age them. */
+  /**
+   * Returns the offsets to extend after the event loop was blocked. Unlike `due()`, it includes new
+   * messages, because the next round may be late too, and it does not advance their ages.
+   */
   dueAfterBlock(nowMs: number, held: LeasedOffsets, gapMsMax: number): number[] {
     const intervalMs = Math.min(this.leaseMs, gapMsMax) / 3;
     if (nowMs < this.#lastBlockedMs + intervalMs || held.size === 0) return [];

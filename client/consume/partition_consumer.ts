@@ -68,7 +68,7 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
     this.leases = new PartitionLeases(core, this.#attachment, options, this, events);
     this.#attachment.session.add(this);
     const { renewer, renewer: { extendForMs } } = options;
-    // An owner that claims no deliveries, such as a reply queue, runs no jobs.
+    // An owner without `restored`, such as a reply queue, never claims a delivery and runs no jobs.
     if (extendForMs === 0 || events.restored === undefined) return;
     (core.runtime as LeaseWatchingRuntime).watchLeases?.({
       queue: partition.queue,
@@ -250,7 +250,10 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
     this.#keepContact();
   }
 
-  /** An owner that takes no deliveries back claims none, and so needs no proofs. */
+  /**
+   * Starts the probes that lease proofs need. An owner without `restored` never claims a delivery,
+   * so it needs no proofs.
+   */
   #keepContact(): void {
     const { session } = this.#attachment;
     session.eventLoop.noteLease(this.leases.proofs.durationMs);

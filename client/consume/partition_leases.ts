@@ -73,7 +73,9 @@ export interface LeaseEvents {
   received(delivery: Delivery): void;
   /** Hands back, in order, the deliveries that `claim()` has deferred. Their leases may be lost. */
   restored?(deliveries: Delivery[]): void;
-  /** The deliveries that wait unclaimed, possibly for long. */
+  /**
+   * Returns the deliveries that wait unclaimed in the consumer's buffer, possibly for a long time.
+   */
   buffered?(): Delivery[];
   /** Called when a delivery was canceled. */
   canceled?(): void;
@@ -142,7 +144,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   #verifying: Set<Delivery> | undefined;
   /** Shared by all jobs, so that a high concurrency gets no more turns than other consumers. */
   #turn: Promise<void> | undefined;
-  /** The deliveries that were released unseen. A later claim must not release them again. */
+  /** The deliveries that `giveUp()` has released. A later claim must not release them again. */
   #givenUp: WeakSet<Delivery> | undefined;
   readonly #eventLoop: EventLoop;
   #incarnation = 1;
@@ -185,7 +187,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const { elapsed } = attachment.session;
     const { sessionTimeoutMs } = core.settings;
     this.proofs = new LeaseProofs(elapsed, this.held, options.renewer.leaseMs, sessionTimeoutMs);
-    // An owner that takes no deliveries back claims none, and so loses none to a missing proof.
+    // An owner without `restored` never claims a delivery, so it cannot lose one for arriving late,
+    // and needs no congestion window.
     const isFixed = options.isPrefetchFixed || events.restored === undefined;
     this.window = isFixed ? undefined : new CongestionWindow(this, attachment);
   }
@@ -242,7 +245,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
       return "lost";
     }
     if (proof === "unknown") this.#verify(delivery);
-    // A delivery with a proof waits too, because it must not overtake an earlier one.
+    // A delivery whose lease is proven is deferred too, because it must not overtake an earlier
+    // one.
     (this.#deferred ??= []).push(delivery);
     return "deferred";
   }
@@ -284,7 +288,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const deferred = this.#deferred;
     if (deferred === undefined || (this.#verifying?.size ?? 0) > 0 && !this.isClosed) return;
     this.#deferred = undefined;
-    // A delivery that is claimed again after its validation is deferred after later ones.
+    // Restore the order of delivery. A delivery that is claimed again after its schema validation
+    // may have been deferred after later deliveries.
     const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
     deferred.sort((a, b) => (ranks.get(a.offset) ?? -1) - (ranks.get(b.offset) ?? -1));
     this.#events.restored?.(deferred);
@@ -307,7 +312,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const { contactMs } = this.#attachment.session;
     const provenUntilMs = this.proofs.delivered(contactMs);
     this.window?.arrived(provenUntilMs);
-    // These leases aged in the socket during a block, and the next handler may block again.
+    // Extend the leases at once if they have aged in the socket while the event loop was blocked,
+    // because the next handler may block it again.
     const isAged = this.#eventLoop.mustYield() && this.#options.renewer.extendForMs > 0 &&
       this.proofs.arrival(contactMs, provenUntilMs) !== "early";
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
@@ -650,7 +656,8 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
       else this.held.remove(offset, deliveryCounts[i]!);
     }
     if (statuses.every((status) => status === SettleStatus.ok)) return;
-    // Only a message's last lost lease can be refunded, so the release cannot wait for a claim.
+    // Release the unstarted deliveries whose leases are lost now, instead of at their claim. The
+    // cluster refunds the attempt only for a message's last lost lease.
     for (const unstarted of [this.#deferred, this.awaitingTurn, this.#events.buffered?.()]) {
       for (const delivery of unstarted ?? []) if (!delivery.isHeld) delivery.giveUp();
     }

@@ -79,7 +79,9 @@ const PAGE_SIZE_MAX = 1_000;
 
 /** A partition of the queue or of one of its dead-letter queues. */
 interface Source {
-  /** Identifies it in a cursor, also after a move to another shard. */
+  /**
+   * Identifies the source in a cursor. It stays the same when the partition moves to another shard.
+   */
   readonly name: string;
   readonly partition: PartitionInfo;
   readonly diedIn: string | undefined;
@@ -138,7 +140,8 @@ export async function jobPage(
   const suffix = `${query.state}-${options.order ?? "newest"}`;
   const { cursor } = options;
   const positions = cursor === undefined ? undefined : parseCursor(cursor, suffix, sources);
-  // Every end is fixed before any job is listed, so that a job that is redriven meanwhile is beyond it.
+  // Fix the end of every lane before any job is listed. A job that is redriven meanwhile then lies
+  // beyond the end, and is not listed twice.
   const lanes = (await Promise.all(sources.map(async (source): Promise<Lane[]> => {
     const [last, after] = positions
       ? positions.get(source.name) ?? []

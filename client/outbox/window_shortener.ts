@@ -24,7 +24,9 @@ interface QueueState {
 
 export class WindowShortener {
   readonly #send: (partition: Partition, keys: string[]) => Promise<unknown>;
-  /** Not those of the client, which would keep a table for every relay that has ended. */
+  /**
+   * Separate from the client's tables, which would keep the table of every relay that has ended.
+   */
   readonly tables: QueueTables = new QueueTables();
   /** A queue without a row counts as contested. */
   readonly #queues = this.tables.create<QueueState>();

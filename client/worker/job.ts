@@ -17,8 +17,9 @@ import { MessageInvalidError } from "../typed/message_schema.ts";
 export const unwindMs = 5_000;
 
 /**
- * For how many sweeps (about ten seconds) a job runs on while its lease is in doubt. That outlasts an
- * election, which restarts the lease. Sweeps do not count the time for which the client has stalled.
+ * For how many sweeps (about ten seconds) a job keeps running while its lease is in doubt. That
+ * outlasts a leader election, which restarts the lease. Counting sweeps excludes the time for which
+ * the client itself has stalled.
  */
 const DOUBT_SWEEPS_MAX = 100;
 
@@ -148,7 +149,8 @@ export class Job implements SettleObserver {
     const { delivery } = this;
     if (!delivery.isHeld) return false;
     this.#doubtSweeps = delivery.verify() ? 0 : this.#doubtSweeps + 1;
-    // A handler without a signal would run on, so giving up could only repeat its job.
+    // A handler that takes no signal cannot be aborted, so releasing its job would only run it
+    // twice.
     if (this.#doubtSweeps <= DOUBT_SWEEPS_MAX || this.#host.sharesSignals) return true;
     delivery.giveUp();
     return false;

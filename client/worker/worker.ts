@@ -187,7 +187,8 @@ class Worker implements ClientPart, JobHost {
     const freeSlots = this.#options.concurrency - this.#running;
     const messages = this.#waiting.splice(0, freeSlots);
     this.#running += messages.length;
-    // Each job needs a promise callback of its own (see `CapturedContext`). A lone job has this one.
+    // Each job needs a promise callback of its own (see `CapturedContext`). A single job can use
+    // the current callback.
     if (messages.length === 1) return this.#start(messages[0]!, nowMs);
     for (const message of messages) soon(() => this.#start(message, nowMs));
   };

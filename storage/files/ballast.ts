@@ -9,7 +9,10 @@ import { type FileSystem, joinPath, writeAll } from "../../lib/runtime/file_syst
 
 export const ballastName = "disk-ballast";
 
-/** Larger than the blocks that file systems compress. */
+/**
+ * The size of the random data that is repeated to fill the file. It is larger than the blocks that
+ * file systems compress.
+ */
 const pieceBytes = 256 * 1024;
 
 /** Opening a data directory deletes the file, so it starts empty and needs no sync. */

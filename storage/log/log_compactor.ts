@@ -44,9 +44,9 @@ const rollShareMin = 1 / 256;
 const gainShareMin = 1 / 16;
 
 /**
- * While space is short, a rewrite should leave the first fraction of the free space to appends. It
- * is abandoned below the second, because the size of a copy is an estimate and other shards write
- * too.
+ * While space is short, a rewrite should leave `spareShareAtStart` of the free space to appends. It
+ * is abandoned below `spareShareMin`, because the size of a copy is an estimate and other shards
+ * write too.
  */
 const spareShareAtStart = 1 / 8;
 const spareShareMin = 1 / 16;
@@ -213,15 +213,15 @@ export class LogCompactor {
     if (this.#rewriting) return;
     this.#rewriting = true;
     try {
-      // An abandoned copy may correct an estimate. Without another pass, it would block the
-      // segments after it.
+      // An abandoned copy may correct the estimate of a segment's live bytes. Another pass then
+      // skips that segment, which would otherwise block the segments after it.
       while (await this.#rewritePass(lastIndex, live, work) && !work.isOver());
     } finally {
       this.#rewriting = false;
     }
   }
 
-  /** Returns whether it ended at a copy that a new pass would not select again. */
+  /** Returns whether the pass ended at an abandoned copy that a new pass would not select again. */
   async #rewritePass(lastIndex: number, live: IndexSet, work: RewriteWork): Promise<boolean> {
     const uses: SegmentUse[] = [];
     let liveTotal = 0;

@@ -121,7 +121,10 @@ interface OpenSegment {
   /** Taken from the file name. */
   readonly firstIndex: number;
   readonly isNewest: boolean;
-  /** Set if its records need not be read. */
+  /**
+   * Set if the segment ends at or before `coveredIndex` and has a usable stored index. The walk
+   * then yields that index instead of reading the records.
+   */
   readonly index: SegmentIndex | undefined;
 }
 

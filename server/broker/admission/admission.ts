@@ -20,7 +20,10 @@ import { type Context, queueOf } from "./context.ts";
 import { pendingBytesOf } from "./memory.ts";
 import { CHECKS, RULES } from "./rules.ts";
 
-/** A partition may always have this much in leases, and a consumer this prefetch, so that it drains. */
+/**
+ * A partition may always use this much memory for leases, and a consumer may always have
+ * `PREFETCH_MIN`, so that a queue can drain during a shortage.
+ */
 const LEASES_BYTES_MIN = 1_024 * ROW_BYTES.lease;
 const PREFETCH_MIN = 16;
 
@@ -64,7 +67,7 @@ export class Admission implements Context {
     const rule = RULES[demand.source];
     for (let column = 0; column < CHECKS.length; column++) {
       const mode = rule[1][column]!;
-      // The type of the table guarantees that the mode is one of its column.
+      // The cast is safe: the type of `RULES` guarantees that each mode fits its column's check.
       const shortage = typeof mode !== "string" && CHECKS[column]!(this, demand, mode as never);
       if (shortage) return { code: rule[0], ...shortage };
     }
@@ -233,7 +236,10 @@ function quotaUse(
   return [{ policy, resource, used, quota, limit, ...quota < statedQuota && { statedQuota } }];
 }
 
-/** A queue at its own limit and a burst of writes are ordinary backpressure. A full topic is not. */
+/**
+ * Whether a refusal is reported as blocking its owner. A queue at its own limit and a burst of
+ * writes are ordinary backpressure, but a full topic is reported.
+ */
 function isBlock({ code, resource, owner }: Refusal): boolean {
   if (resource === "queue") return code === "queueFull" && topicNameOf(owner.name) !== undefined;
   return resource !== "backlog";

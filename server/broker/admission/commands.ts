@@ -120,7 +120,10 @@ export function demandOf(command: Command, machine: ShardMachine): Demand | unde
   return typeof row === "string" ? undefined : row(command, machine);
 }
 
-/** A purge, a deletion or a lower setting needs these too. A throttle limits the records of a purge. */
+/**
+ * Commands that count as freeing space, because a purge, a deletion or a lowered limit depends on
+ * them. `throttlePartition` limits the job records that a purge creates.
+ */
 const STEPS_OF_FREEING = new Set<Command["kind"]>(
   ["tick", "editQueue", "updatePartition", "partitionDone", "throttlePartition"],
 );

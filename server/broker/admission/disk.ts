@@ -32,7 +32,10 @@ export interface LowDiskMode {
   readonly leaves: "reserve" | "floor";
 }
 
-/** Checkpoints stop at the floor, so the acks that free them may use this fraction of it. */
+/**
+ * Checkpoints can fill the disk down to the floor, so the acks that free them may use this fraction
+ * of the floor.
+ */
 const ACKS_FLOOR_FRACTION = 1 / 4;
 
 export const lowDisk: Check<LowDiskMode> = (context, demand, { leaves }) =>

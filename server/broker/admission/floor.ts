@@ -17,7 +17,10 @@ import type { Context } from "./context.ts";
 import { floorRefusal } from "./disk.ts";
 import { describeLastSpace } from "./wording.ts";
 
-/** The space for snapshots is an estimate, so this fraction of the floor is usable despite it. */
+/**
+ * This fraction of the floor is usable even if it is reserved for snapshots, because that
+ * reservation is only an estimate.
+ */
 const USABLE_FRACTION = 1 / 8;
 
 /** Even without free space, a purge may fit into the preallocated end of a segment. */
@@ -40,7 +43,9 @@ export class Floor {
     return [this.#drawn.size, ALLOWANCES_MAX];
   }
 
-  /** Whether `bytes` more would take the floor, or the space for snapshots. */
+  /**
+   * Whether writing `bytes` more would use the floor, or the space that is reserved for snapshots.
+   */
   isReachedBy(bytes: number): boolean {
     const { bytesAfterWrites, reserveBytes } = this.host.disk;
     const isReached = bytesAfterWrites - bytes - this.#snapshotBytes < diskFloor(reserveBytes);
@@ -56,12 +61,14 @@ export class Floor {
   draw(command: Command, bytes: number, isAwaited: boolean): Refusal | undefined {
     const { disk } = this.host;
     const { logBytes } = this.shard.store;
-    // The amounts are estimates, so compaction need not reclaim all of them.
+    // Renew the allowances once compaction has reclaimed a third of the drawn bytes. Those are
+    // estimates, so it may never reclaim all of them.
     if (this.#largestLogBytes - logBytes > this.#drawn.total / 3) this.#renew();
     this.#largestLogBytes = Math.max(this.#largestLogBytes, logBytes);
     const freeBytes = disk.bytesAfterWrites - bytes;
     const aboveBytes = freeBytes - hardDiskFloor(disk.reserveBytes);
-    // The leader releases jobs so that a shortage does not use their attempts.
+    // A release that the leader proposes itself counts as freeing space. It keeps the shortage from
+    // using a job's attempt (`refused_acks.ts`).
     const operation = command.kind === "settle" ? command.operation : undefined;
     const use = !isAwaited && operation === SettleOperation.return ? "frees" : floorUseOf(command);
     if (use === "stores" && aboveBytes >= 0) return undefined;
@@ -81,7 +88,10 @@ export class Floor {
     return undefined;
   }
 
-  /** If a snapshot does not fit anyway, consumers need its space in order to shrink it. */
+  /**
+   * The space to keep for snapshots. None is kept if a snapshot does not fit anyway, because
+   * consumers then need that space to shrink the state.
+   */
   get #snapshotBytes(): number {
     const { reservedBytes, blockedBytes } = this.host.disk.snapshots;
     return blockedBytes > 0 ? 0 : reservedBytes;
@@ -92,7 +102,10 @@ export class Floor {
     this.#largestLogBytes = 0;
   }
 
-  /** Each queue frees space on its own, so that repeating a purge cannot prevent that of another. */
+  /**
+   * The owner of a command's allowance. For freeing space, that is the queue instead of its tenant,
+   * so that repeated purges of one queue cannot prevent the purge of another.
+   */
   #ownerOf(command: Command, isByQueue: boolean): string | number {
     const { machine } = this.shard;
     const queue = "partitionId" in command

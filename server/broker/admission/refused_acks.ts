@@ -37,13 +37,19 @@ interface RefusedAck {
   checkAtMs: number;
 }
 
-/** Beyond this many leases, a further job can lose its attempt. */
+/** At most this many leases are tracked. A job beyond the limit can lose its attempt. */
 const LEASES_MAX = 20_000;
 
-/** A lease is checked this often, and released this long before it expires, or at a quarter of its time. */
+/**
+ * A lease is checked at this interval. It is released this long before it expires, or when a
+ * quarter of its duration is left if that is later.
+ */
 const MARGIN_MS = 1_000;
 
-/** No limit on attempts ends the retries of such a job, so they must not form a tight loop. */
+/**
+ * The minimum delay when a nack becomes a release. Releases do not count toward `maxDeliveries`, so
+ * the job could otherwise be redelivered in a tight loop.
+ */
 const DELAY_MS_MIN = 1_000;
 
 export class RefusedAcks {
@@ -76,7 +82,7 @@ export class RefusedAcks {
     }
   }
 
-  /** Call when a step is admitted. If its job fails after all, the cause is no shortage. */
+  /** Call when a step is admitted. If the job still fails, the shortage was not the cause. */
   delete(ack: Leases, step: Step = "ack"): void {
     for (const key of keysOf(ack)) {
       const steps = this.#byLease.get(key)?.steps;
@@ -129,7 +135,8 @@ export class RefusedAcks {
       this.#shard.propose(
         encodeSettle({ kind: "settle", ...ack.lease, operation: SettleOperation.return }),
       );
-      // Not earlier: a refused release would add the lease again, and this loop would never end.
+      // Delete the entry only after the proposal. A refused release adds the lease again, so the
+      // loop would otherwise never end.
       this.#byLease.delete(key);
     }
   }

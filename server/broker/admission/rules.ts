@@ -41,7 +41,7 @@ const YES = true;
 const RESERVE: LowDiskMode = { leaves: "reserve" };
 const FLOOR: LowDiskMode = { leaves: "floor" };
 
-// The modes of `memory`. A source that may fill more shares waits later.
+// The modes of `memory`. A source that may fill more shares is refused later.
 const QUEUE: MemoryMode = { of: "queue", shares: 1 };
 const QUEUE_X2: MemoryMode = { of: "queue", shares: 2 };
 const QUEUE_X8: MemoryMode = { of: "queue", shares: 8 };
@@ -92,7 +92,8 @@ export const RULES: { readonly [S in Source]: Rule } = {
   result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    RESULTS,      NONE,     NONE,  NONE]],
   // A job's first checkpoint. Released clients retry only this code and `overloaded`.
   checkpoint:   ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE,    NONE,     NONE,  NONE]],
-  // A larger one. It has more, or the jobs that have used the allowance could not finish.
+  // A checkpoint that replaces a smaller one. It gets twice the allowance, because jobs that have
+  // used up the first could otherwise not finish.
   recheckpoint: ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE_X2, NONE,     NONE,  NONE]],
   // With one share, publishers would take all that consumers free, and stop a cycle of acks.
   transfer:     ["diskFull",       [DRAINS, FLOOR,   LATER, YES,    QUEUE_X2,  TRANSFER_X2,  AT_LIMIT, YES,   NONE]],
@@ -101,7 +102,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   command:      ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    QUEUE,     SMALL,        NONE,     NONE,  YES]],
   // A command that no share limits, but that is not needed to free space.
   write:        ["diskFull",       [SMALL,  FLOOR,   NONE,  NONE,   NONE,      SMALL,        NONE,     NONE,  NONE]],
-  // A command that consumers need, such as a cooldown. It waits later than publishes.
+  // A command that consumers need, such as a cooldown. It is still admitted when publishes wait.
   consumption:  ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    QUEUE_X2,  SMALL,        NONE,     NONE,  YES]],
   // Deduplication windows for a new partition.
   inheritance:  ["limitReached",   [DRAINS, FLOOR,   NONE,  YES,    WINDOWS,   SMALL,        NONE,     NONE,  NONE]],
@@ -112,7 +113,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   producer:     ["limitReached",   [SMALL,  FLOOR,   NONE,  YES,    PRODUCERS, SMALL,        NONE,     NONE,  YES]],
   // A long poll, or a wait for a job.
   wait:         ["overloaded",     [NONE,   NONE,    NONE,  DRAINS, USER,      NONE,         NONE,     NONE,  YES]],
-  // Leases beyond a partition's minimum. With one share, a backlog would leave its workers none.
+  // Leases beyond a partition's minimum. With one share, a backlog could leave no memory for them.
   lease:        ["overloaded",     [DRAINS, DRAINS,  NONE,  YES,    QUEUE_X2,  NONE,         NONE,     NONE,  NONE]],
   // Optional data, which is left out (errors) or, below feature level 6, refused (progress).
   record:       ["jobRecordsFull", [NONE,   NONE,    NONE,  YES,    QUEUE,     STATE,        NONE,     NONE,  NONE]],

@@ -72,7 +72,10 @@ export function excessVerdict(excess: Excess): Verdict {
   };
 }
 
-/** Advises deleting a queue's data only if that would help. The size follows the problem. */
+/**
+ * Explains why a partition must wait. It advises deleting the queue's data only if that would help.
+ * The caller appends the size to `problem`.
+ */
 function partitionCause({ resource, usage, use, partitions }: Excess, isAtMax: boolean): Sentences {
   const { noun, share, verb } = TERMS[resource];
   const queueBytes = usage.own * partitions;

@@ -12,7 +12,9 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { DeliveryBatch } from "./delivery_batch.ts";
 import type { LivenessProbes } from "./liveness_probes.ts";
 
-/** A client pings at most every 100 ms, however short its lease is. */
+/**
+ * A shorter silence proves nothing: a client pings at most every 100 ms, however short its lease.
+ */
 const SILENCE_MS_MIN = 250;
 
 export class SilentConsumers {
@@ -48,13 +50,14 @@ export class SilentConsumers {
     // The silence ends at the last applied command, so that a slow commit does not count.
     const silenceMs = machine.timestampMs - (this.#lastRequestMs.get(link) ?? Infinity);
     if (silenceMs < SILENCE_MS_MIN) return false;
-    // The client may already have the original of a resend.
+    // Withdraw only deliveries that were never sent. The client may have the original of a resend.
     if (!batch.isInLeaseOrder || batch.next > 0 || batch.drained) return false;
     const { sessionId, consumerId, partitionId } = batch;
     const partition = machine.partition(partitionId);
     const term = partition?.leaseTerm(batch.offset(0), batch.deliveryCount(0));
     if (term === undefined || silenceMs < term.leaseMs || term.holder.isStopped) return false;
-    // A job gains nothing without another consumer, and a reply queue's consumer does not ping.
+    // Withdrawing helps only if another consumer can take the jobs. This also excludes the consumer
+    // of a reply queue, which does not ping.
     if (!partition!.hasConsumer((other) => other !== term.holder)) return false;
     // A pending attach would resend the deliveries, and the command would undo a pending detach.
     if (this.#pending.get(link) || !this.#bindings.isServedBy(sessionId, link)) return false;

@@ -8,7 +8,10 @@
 import { DISK_SHARES } from "../common/disk_shares.ts";
 import { headroom, type Usage } from "../common/shares.ts";
 
-/** A queue without a tenant is small below the first fraction of the budget. Those of a tenant divide the second. */
+/**
+ * A queue without a tenant counts as small up to `SMALL_FRACTION` of the budget. The partitions of
+ * a tenant divide `SMALL_OF_TENANT_FRACTION` of the budget among them.
+ */
 const SMALL_FRACTION = 1 / 2_000;
 const SMALL_OF_TENANT_FRACTION = 1 / 128;
 
@@ -18,7 +21,10 @@ const SMALL_OF_MAX_FRACTION = 1 / 16;
 /** About the memory of a partition with its first message. */
 const FIRST_BYTES = 2_048;
 
-/** While memory is low, tenants within their quotas may add this fraction, in requests of this size. */
+/**
+ * While memory is low, tenants within their quotas may add this fraction of the budget, in requests
+ * of up to `LOW_REQUEST_BYTES`.
+ */
 const LOW_FRACTION = 1 / 32;
 const LOW_REQUEST_BYTES = 256 << 10;
 
@@ -26,7 +32,7 @@ const LOW_REQUEST_BYTES = 256 << 10;
 export interface Growth {
   readonly usage: Usage;
   readonly addedBytes: number;
-  /** How many fair shares the partition may fill. A higher number waits later. */
+  /** How many fair shares the partition may fill. With a higher number, it is refused later. */
   readonly shares: number;
   /** Set if the request can be granted in part, as leases can. */
   readonly isDivisible?: boolean;
@@ -44,7 +50,8 @@ export function decideMemory(
   if (addedBytes <= headroom(usage, shares)) return "admitted";
   // Otherwise a batch that is estimated above a small quota would wait forever.
   if (owner && !isDivisible && owner.used < owner.quota / 2) return "admitted";
-  // Small queues continue beside one that has overshot, so that a pipeline can drain it.
+  // Small queues are admitted even if another queue has exceeded its share, because the consumers
+  // that drain that queue may publish to them.
   const isSmall = owner === undefined
     ? own + addedBytes <= SMALL_FRACTION * capacity
     : (Math.max(FIRST_BYTES, own) + addedBytes) * Math.max(1, siblings) <=

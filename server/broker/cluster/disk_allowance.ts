@@ -23,10 +23,13 @@ export function freedCheckpointBytes(partition: PartitionView, offsets: Iterable
     .reduce((sum, offset) => sum + (partition.checkpoints?.get(offset)?.bytes ?? 0), 0);
 }
 
-/** How many places of a tenant may each take one write beyond its limit. */
+/** How many places of one tenant may have a loan at the same time. */
 const LOANS_MAX = 8;
 
-/** Lends one write of any size to an empty place, so that a pipeline of large messages drains. */
+/**
+ * Lets an empty place (a partition, or the messages in transit to a queue) take one write of any
+ * size beyond its limit, so that a pipeline of large messages can drain.
+ */
 export class Loans<Place> {
   /** By tenant. All queues without a tenant share one list. */
   readonly #places = new Map<number | undefined, readonly Place[]>();

@@ -39,7 +39,7 @@ export function smallestShare(use: DiskUse): number {
   return Math.max(SMALL_DISK_BYTES, Math.floor((use.roomBytes - sharedRoom(use)) / 2));
 }
 
-/** The free space that is kept for what frees space. */
+/** The free space that is kept for consumers, and for commands that free space, such as purges. */
 export function diskFloor(reserveBytes: number): number {
   return FLOOR_FRACTION * Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX);
 }

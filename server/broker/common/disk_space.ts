@@ -48,10 +48,14 @@ const NEARLY_LOW_FACTOR = 2;
 /** The free space is also checked once a thread has used this fraction of it. */
 const RECHECK_FRACTION = 1 / 8;
 
-/** On a low disk, it is checked once a thread has used this fraction of the floor. */
+/** On a low disk, the free space is checked once a thread has used this fraction of the floor. */
 const LOW_RECHECK_FRACTION = 1 / 32;
 
-/** This fraction of the floor is less than an allowance, which compaction must be able to renew. */
+/**
+ * The dead bytes at the end of a log, as a fraction of the floor. They must be less than an
+ * allowance (`server/broker/admission/floor.ts`), because compaction must be able to reclaim enough
+ * to renew it.
+ */
 const DEAD_TAIL_FRACTION = 1 / 32;
 
 /** With fewer free inodes, the next snapshot or segment may fail. */
@@ -270,7 +274,10 @@ export class DiskSpace {
     this.#host.changed();
   }
 
-  /** Releases only what is needed now, because the program that fills the disk may take the rest. */
+  /**
+   * Resizes the ballast. It releases only the space that is needed now, because another program
+   * that is filling the disk could take the rest.
+   */
   #resizeBallast(): void {
     const { ballast, clock } = this.#host;
     if (this.#ballastBytes === 0 || this.#isClosed) return;
@@ -289,14 +296,14 @@ export class DiskSpace {
     const leastBytes = neededBytes > totalBytes ? Math.min(before, this.#ballastBytes / 2) : 0;
     let bytes = Math.min(this.#ballastBytes, totalBytes - neededBytes - workingBytes);
     bytes = Math.max(bytes, blockedBytes > 0 ? leastBytes : before);
-    // A quota, or a large write, fails in spite of free space.
+    // A write can fail in spite of free space, because of its size or a disk quota. Release more.
     if (hasLacked) bytes = Math.max(0, Math.min(bytes, before - workingBytes));
     if (bytes > before && nowMs < this.#ballastGrowsAtMs) return;
     if (bytes < before) this.#ballastGrowsAtMs = nowMs + BALLAST_PAUSE_MS;
     try {
       ballast.resize(Math.floor(bytes));
     } catch {
-      // A quota is exhausted. If the disk has failed instead, the next write reports that.
+      // The cause is probably a disk quota. If the disk has failed, the next write reports that.
       this.#ballastGrowsAtMs = nowMs + BALLAST_PAUSE_MS;
     }
     this.#freeBytes += before - ballast.bytes;

@@ -23,7 +23,10 @@ export const MEMORY_LIMIT_MIN: number = 256 << 20;
 /** The pool of connections, channels and consumers, as a fraction of the limit. */
 export const CONNECTIONS_FRACTION: number = 1 / 3;
 
-/** What connections leave for the code and the young heap. Their own charge includes garbage. */
+/**
+ * The memory that connections must leave for the code and V8's young generation. Their own garbage
+ * is included in their charge.
+ */
 const BASE_BYTES = 120 << 20;
 
 /** From this fraction of the limit on, a node collects garbage, and connections cannot borrow. */
@@ -54,10 +57,13 @@ export function memoryBudgets(
   return { portBytes, stateBytes: Math.min(stateBytes, heapBytes) };
 }
 
-/** The most that a shard keeps in the tables that only a bound limits (`tests/memory/bounds_test.ts`). */
+/**
+ * The most memory that a shard uses for the tables that have a fixed limit instead of a quota
+ * (`tests/memory/bounds_test.ts`).
+ */
 export const SHARD_BOUNDED_BYTES: number = 33 << 20;
 
-/** Returns a warning if those tables of all shards would not fit into the budget for state. */
+/** Returns a warning if the `SHARD_BOUNDED_BYTES` of all shards exceed the budget for state. */
 export function shardMemoryWarning(
   shards: number,
   limitBytes: number,

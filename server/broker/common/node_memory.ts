@@ -23,7 +23,7 @@ import {
 import { type OwnerUsage, Quotas, type Stated, type Usage } from "./shares.ts";
 import { sumOverThreads, threadCountOf } from "./thread_counters.ts";
 
-/** From this fraction of the limit on, the memory is low, until it falls below the second. */
+/** Memory is low from this fraction of the limit on, until it falls below `RECOVERY_FRACTION`. */
 const LOW_FRACTION = 0.9;
 const RECOVERY_FRACTION = 0.85;
 

@@ -182,7 +182,10 @@ function validNumber(value: number | undefined): number | undefined {
   return Number.isSafeInteger(value) && value! >= 0 ? value : undefined;
 }
 
-/** A character has at most four bytes, so one that the cut splits lies beyond the preview. */
+/**
+ * Decodes only the start of the bytes. A UTF-8 character has at most four bytes, so a character
+ * that this splits lies beyond the preview.
+ */
 function previewOf(bytes: Uint8Array): string {
   const text = decoder.decode(bytes.subarray(0, 4 * PREVIEW_LENGTH + 4));
   return startOf(text, PREVIEW_LENGTH);

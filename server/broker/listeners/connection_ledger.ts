@@ -40,8 +40,9 @@ const FEW = 8;
 const EARLY_FACTOR = 1.02;
 
 /**
- * While connections borrow, a factor moves a decision by at most this fraction of the pool. Their
- * deliveries would otherwise wait while half of the node's memory is free.
+ * While connections borrow memory, a factor such as `EARLY_FACTOR` shifts their limit by at most
+ * this fraction of the pool. Deliveries would otherwise wait while half of the node's memory is
+ * free.
  */
 const MARGIN_FRACTION = 1 / 8;
 

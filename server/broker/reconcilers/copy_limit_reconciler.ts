@@ -46,7 +46,10 @@ const PAUSE_FACTOR = 10;
  */
 const UNSUBSCRIBED_FACTOR = 2;
 
-/** Eviction starts at this part of a limit. The rest is for the publishes until it takes effect. */
+/**
+ * Eviction starts at this fraction of a limit. The rest is headroom for the publishes that arrive
+ * before the eviction takes effect.
+ */
 const EVICTION_SHARE = 1 / 2;
 
 /**
@@ -229,7 +232,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
     if (catalog === undefined || !hasFeature(level, "subscriberEviction")) return [];
     const { topics } = catalog;
     const targets = [...topics.targetsOf(topic)];
-    // Queues that stall together go together, but one with few copies is not what fills the topic.
+    // Queues that stall together are evicted together, except those with less than half of the
+    // largest backlog, which are not what fills the topic.
     const most = targets.reduce((most, queue) => Math.max(most, backlogs.of(queue)), 1);
     const stalled = new Set(
       targets.filter((queue) => 2 * backlogs.of(queue) >= most && this.outbox.isStalled(queue)),
@@ -245,7 +249,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
   }
 
   #evict(subscription: Subscription, queue: string): Promise<void> {
-    // The line comes first, because the command can be applied after this node has stopped leading.
+    // Log before proposing, because the command can be applied after this node has stopped leading.
     this.host.log.warn(
       "Evicting a subscription of a stalled queue; its target will miss later messages",
       {

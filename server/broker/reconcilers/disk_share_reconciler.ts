@@ -94,7 +94,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
   readonly #measurements = new Map<number, Measurement>();
   /** By the queue that is charged. */
   #transit: ReadonlyMap<string, TransitBytes> = new Map();
-  /** By target: what acks have added to that since, or are about to add. */
+  /**
+   * By target: the bytes that acks have added since `#transit` was measured, or are about to add.
+   */
   readonly #forwarded = new Map<string, number>();
   readonly #pendingForwards = new Counts<string>();
   /** By target: the outbox's own count of its bytes, when `#transit` was measured. */
@@ -112,7 +114,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
   #draws = { checkpoints: new Draws(), results: new Draws() };
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
-  /** Whether that round is due for the messages in transit. */
+  /** Whether the next `large` round must measure the messages in transit. */
   #isTransitDue = false;
   readonly #nextAtMs: Record<Round, number> = { large: 0, all: 0 };
   /** The applied index at the start of the last `all` round. */
@@ -245,7 +247,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return () => add(-1);
   }
 
-  /** Set if an ack must wait, because the messages in transit to a queue have reached that many shares. */
+  /**
+   * Returns the owner's usage if an ack must wait, because the messages in transit to `target` have
+   * reached `shares` shares.
+   */
   forwardExcess(target: string, addedBytes: number, shares: number): Usage | undefined {
     const tenant = this.host.memory.tenants.of(target);
     const bytes = (this.#transit.get(target)?.bytes ?? 0) + this.#refreshForwarded(target);
@@ -257,8 +262,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
   }
 
   /**
-   * Whether an ack only replaces what acks have freed of the same owner. Refusing it would free
-   * nothing, and would stop a cycle of queues, whose transfers wait until their target is empty.
+   * Whether the messages that an ack publishes only replace bytes that acks of the same owner have
+   * freed. Refusing such an ack would free nothing, and would stop a cycle of queues, whose
+   * transfers wait until their target is empty.
    */
   isReplacement(ack: Forward, bytes: number): boolean {
     const owner = this.#creditAfter(ack, bytes)?.owner;
@@ -267,8 +273,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
   }
 
   /**
-   * `undefined` if an ack is no replacement. Only the average size of the acked messages is known,
-   * so the allowance absorbs the differences.
+   * The owner's credit after an ack; `undefined` if the ack is not a replacement. Only the average
+   * size of the acked messages is known, so the allowance absorbs the differences.
    */
   #creditAfter(
     { partitionId, offsets, targets }: Forward,

@@ -46,7 +46,7 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
       if (this.#fitsAgain(partitions[0]!.identity.id, totalBytes * shardCount())) continue;
       let leftBytes = DROPPED_FRACTION * totalBytes;
       for (const { identity, records, bytes, canDrop } of partitions) {
-        // Halving at most keeps the newest batches of a partition that has many.
+        // Drop at most half, so that a partition with many batches keeps its newest ones.
         const fraction = Math.min(1 / 2, leftBytes / bytes);
         const drop: Drop = {
           kind: "dropFinishedBatches",

@@ -183,7 +183,8 @@ export class GrowthReconciler extends Reconciler<Task> {
       ),
     );
     if (uniqueKeys !== undefined) {
-      // Clients learn of it only now, so that no new partition rejects what they then send.
+      // Update the catalog, which clients read, only after the new partitions. Those would
+      // otherwise reject the messages that clients then send.
       const { queueName, id: partitionId, revision } = identity;
       const report = { queueName, partitionId, revision, hashes: uniqueKeys.map(fnv1a) };
       await this.host.client.submit(0, { kind: "reportUniqueKeys", ...report });

@@ -95,8 +95,8 @@ const SUSPEND_WAIT_MS = 1_000;
 const SUSPEND_POLL_MS = 5;
 
 /**
- * A queue that is full for this long is stalled. With a retry delay and a measurement, that stays
- * below the 30 seconds for which a publisher waits by default.
+ * A queue that is full for this long is stalled. Even with a retry delay and a measurement added,
+ * an eviction then precedes a publisher's default timeout of 30 seconds.
  */
 const STALLED_MS = 20_000;
 
@@ -174,8 +174,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   }
 
   /**
-   * Extends a queue's stall if it is full. Any other failure is no evidence, and ends the stall. So
-   * does an ack, because a tenant at its quota can stay full while its workers make progress.
+   * Extends a queue's stall if the transfer failed because the queue is full. Any other failure
+   * ends the stall. So does an ack in the queue, because a tenant at its quota can stay full while
+   * its workers make progress.
    */
   #noteFailure(lane: TransferLane, error: unknown): void {
     const { queue } = lane.target;
@@ -185,7 +186,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const nowMs = this.host.clock.monotonic();
     const stall = this.#stalls.get(queue) ??
       { durationMs: 0, lastAtMs: nowMs, acked: new WeakMap(), confirmed: new WeakSet() };
-    // A longer pause than the usual retry delay says nothing about the queue.
+    // Count at most the longest retry delay, because the queue may have had capacity in a longer
+    // gap.
     stall.durationMs += Math.min(nowMs - stall.lastAtMs, this.retries.msMax);
     stall.lastAtMs = nowMs;
     stall.acked.set(lane, acked);

@@ -24,7 +24,7 @@ export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 /** The retention of a keyed or canceled batch when memory is short. */
 const RETENTION_MS_MIN = 10 * 60 * 1_000;
 
-/** The memory of a batch's record, and of each place of its members. */
+/** The memory of a batch's record. `PLACE_BYTES` is added for each partition with members. */
 const RECORD_BYTES = 1_500;
 const PLACE_BYTES = 100;
 
@@ -289,8 +289,9 @@ export class JobBatches {
   }
 
   /**
-   * Without its record, the members of a canceled batch run, and the retry of a handler creates a
-   * keyed batch again. Both therefore stay long enough for late members and retries.
+   * Whether the oldest finished batch may be dropped early. Without its record, the members of a
+   * canceled batch would run, and the retry of a handler would create a keyed batch again. Both
+   * kinds therefore stay long enough for late members and retries.
    */
   #canDropOldest(nowMs: number): boolean {
     if (this.#retained.size === 0) return false;

@@ -683,7 +683,7 @@ export class Catalog {
     const queue = this.#queues.get(report.queueName);
     if (queue === undefined) return OK;
     this.#growing.reportUniqueKeys(queue, report);
-    // The sorted list must get the new info. The partitions need no revision for it.
+    // An empty change puts the new info into the sorted list. The partitions need no new revision.
     this.#change(queue, {});
     return OK;
   }

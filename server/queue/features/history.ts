@@ -125,7 +125,7 @@ export interface HistoryState {
 /** A client that caused events. */
 interface Client {
   readonly name: string;
-  /** The number of events that refer to it. */
+  /** The number of events in the history that name this client. At 0, the client is dropped. */
   happenings: number;
 }
 

@@ -23,7 +23,10 @@ type Label = PartOf<"jobLabels">["label"];
 const LABELS: readonly Label[] = ["key", "batchId"];
 
 export class LiveFacts {
-  /** Messages before its first range have no known time. `retention.ts` drops the unused ranges. */
+  /**
+   * The publish times, by range of offsets. A message before the first range has no known time.
+   * `retention.ts` drops the unused ranges.
+   */
   readonly publishTimes: RangeIndex = new RangeIndex();
   /** By offset, for running jobs. The start times in the lease table are not replicated. */
   readonly starts: OffsetMap = new OffsetMap();
@@ -49,8 +52,8 @@ export class LiveFacts {
   }
 
   /**
-   * A partition can move to a shard that has not raised its level yet. Its new messages must not
-   * fall into the range of older ones there.
+   * Whether facts are recorded. Once they are, that continues after a move to a shard at a lower
+   * feature level. New messages would otherwise fall into the last range, and get its publish time.
    */
   get isEnabled(): boolean {
     return hasFeature(this.#shard.level, "jobFacts") || this.publishTimes.size > 0;

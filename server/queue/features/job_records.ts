@@ -69,7 +69,7 @@ interface Chunk {
   lastEntryIndex: number;
   /** Added to the end times in it. A move sets this instead of rewriting every record. */
   shiftMs: number;
-  /** The number of its records with each ending, so that a listing can skip the chunk. */
+  /** The number of the chunk's records for each ending, so that a listing can skip the chunk. */
   readonly counts: number[];
   /** Bounds of its end times, without `shiftMs`. */
   earliestMs: number;
@@ -152,7 +152,8 @@ export class JobRecords {
    */
   *select(query: RecordQuery, among?: readonly number[]): Generator<number> {
     const { state, isNewestFirst, last, after, fromMs, toMs } = query;
-    // Records expire oldest first, so the address 0 of an expired one is still a true bound.
+    // An expired record has the address 0. That is still a valid bound, because records expire
+    // oldest first.
     const afterAddress = after === undefined ? undefined : this.#addressOf(after);
     const low = isNewestFirst ? 0 : afterAddress ?? 0;
     const high = (isNewestFirst ? afterAddress : undefined) ?? this.#addressOf(last) + 1;

@@ -175,7 +175,7 @@ export class JobTable implements RecordObserver {
     return this.#budget.admitsCustomIds(this.#bytes);
   }
 
-  /** What a move and a listing read of the records. */
+  /** The read-only part of the records, for moves and listings. */
   get records(): Pick<JobRecords, "range" | "runAfter" | "fractionUpTo" | "countOf" | "select"> {
     return this.#records;
   }
@@ -184,7 +184,10 @@ export class JobTable implements RecordObserver {
     return this.#records.size;
   }
 
-  /** The count for reports. It omits records that `maxResults` is about to drop, so that advice lowers that limit. */
+  /**
+   * The number of records to report. It omits those that `maxResults` is about to drop, so that a
+   * limit that is suggested from this count is below the current one.
+   */
   get retainedCount(): number {
     const { maxResults, partitions } = this.#partition.identity.settings;
     return Math.min(this.recordCount, Math.floor((maxResults || Infinity) / partitions));
@@ -285,7 +288,10 @@ export class JobTable implements RecordObserver {
     if (error !== undefined && error !== "") this.annotate(offset, { error });
   }
 
-  /** Drops the progress of a job that stays live without a lease, if only that lease had memory for it. */
+  /**
+   * Call when a job stays live after its lease has ended. The lease had reserved the memory for the
+   * job's progress, so the progress is dropped unless the table has capacity for it.
+   */
   leaseEnded(offset: number): void {
     const note = this.#notes.get(offset);
     if (note?.progress === undefined || !hasFeature(this.#shard.level, "reservedSteps")) return;

@@ -31,7 +31,8 @@ export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
   memoryBytes: (jobs, { messages }) => jobs.memoryBytes(messages.count),
   retainedBytes: (jobs, { messages }) => ({ resultBytes: jobs.finishedBytes(messages.count) }),
   release: (jobs) => jobs.close(),
-  // `lifecycle.ts` stores the facts earlier, because the hook of another feature can end a message.
+  // Drops the facts of duplicates. `lifecycle.ts` has already stored the facts of all new messages,
+  // because the `published` hook of another feature can end a message.
   published(jobs, _, { firstOffset, repeats }) {
     for (const { position } of repeats ?? []) jobs.facts.delete(firstOffset + position);
   },

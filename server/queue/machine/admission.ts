@@ -195,7 +195,7 @@ function growthRejection(
   return refused("queueGrowing", `${what} window must wait until existing windows are copied`);
 }
 
-/** Whether any message has a deduplication key, and matches. */
+/** Whether any message with a deduplication key satisfies `matches`. */
 function hasUnique(
   { count, details }: Pick<PendingPublish, "count" | "details">,
   matches: (message: ScopedDetails) => boolean,

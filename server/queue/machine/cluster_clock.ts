@@ -54,8 +54,9 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
     tables.catalog?.migrateReservedTags();
   }
   const getsShares = !tables.outbox.hasShares && hasFeature(level, "transitShares");
-  // No session is spared: all have just reattached, and a shard that windows have filled gets no
-  // further commands.
+  // Trim the windows of all sessions now. The usual exception for sessions that have just
+  // reattached would cover all of them, and a shard whose memory is full of windows gets no further
+  // commands that would trigger a trim.
   if (!hasFeature(tables.level, "trimmedWindows") && hasFeature(level, "trimmedWindows")) {
     tables.publishers.trim(tables);
   }

@@ -483,7 +483,7 @@ export class ShardMachine {
     return this.#tables.partitions.all().map((partition) => partition.view());
   }
 
-  /** The same, followed by those that are quarantined or closed for a move. */
+  /** All local partitions, followed by those that are quarantined or closed for a move. */
   readablePartitions(): PartitionView[] {
     const frozen = this.#tables.departures.closed;
     return [...this.partitions(), ...Array.from(frozen, ({ partition }) => partition.view())];
@@ -1005,7 +1005,7 @@ const HANDLERS: {
   planSchedule,
 };
 
-/** What remains of a command that the quarantine rejects: its timestamp. */
+/** Replaces a command that the quarantine rejects, so that only its timestamp takes effect. */
 const TICK: Command = { kind: "tick" };
 
 const NONE_REPORTED: ReadonlyMap<number, number> = new Map();

@@ -32,7 +32,10 @@ export class TablesRestorer {
   #move: { take(part: SnapshotPart): void } | undefined;
   /** Registers a leaving partition once all its parts are read. */
   #endMove: () => void = () => {};
-  /** 0.6.0 may list a partition that it has deleted. That id is dropped. */
+  /**
+   * The quarantined partitions in the snapshot's header. A snapshot of 0.6.0 may list a deleted
+   * partition, which the restore ignores.
+   */
   #quarantined: readonly QuarantinedPartition[] = [];
   #parts = 0;
   #isComplete = false;

@@ -225,8 +225,9 @@ export class ShardTables {
   }
 
   /**
-   * The partitions whose fan-out copies follow a purge, deletion or growth of their target. A
-   * quarantined one would otherwise send them after the lift, perhaps to a new queue of that name.
+   * The partitions whose pending fan-out copies are updated when their target is purged, deleted or
+   * grown. That includes quarantined partitions, which would otherwise send stale copies after the
+   * quarantine is lifted, perhaps to a new queue of the same name.
    */
   *mutableCopySources(): Generator<Partition> {
     yield* this.#waitingForOutbox;
@@ -430,8 +431,9 @@ export class ShardTables {
   }
 
   /**
-   * Divides a slice equally among the due partitions, and returns what is left of it. In the order
-   * of their deadlines, all would wait for the oldest backlog.
+   * Divides a slice of work equally among the due partitions, and returns what is left of the
+   * slice. If they were served in deadline order, all would wait for the partition with the oldest
+   * backlog.
    */
   #advanceInTurns(): number {
     const { nowMs } = this;

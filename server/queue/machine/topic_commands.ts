@@ -84,8 +84,9 @@ function deleteTopic(
 }
 
 /**
- * Rejects a command on the leader while replicas must apply it as 0.6.0 does. That version keeps the
- * copies of a quarantined topic for a purged or deleted target, and `autoDelete` deletes the topic.
+ * Rejects a command that affects the target of a quarantined topic, below the feature level
+ * `keptQuarantines`. Replicas would have to apply the command as 0.6.0 does: that version keeps the
+ * topic's copies for a purged or deleted target, and lets `autoDelete` delete the topic.
  */
 export function sourceRejection(
   { catalog, quarantine, level }: ShardTables,

@@ -100,7 +100,10 @@ export class TableRows {
     return this.ofPartition(id, "cooldowns", "cooldowns", own, [own, limits.cooldownsPerPartition]);
   }
 
-  /** The same for checkpoints. Once a partition has any, each of its leases reserves a row. */
+  /**
+   * Each partition has its own table of checkpoints. Once the table has a row, each of the
+   * partition's leases reserves one.
+   */
   checkpoints(id: number): TableUse {
     const { partitions, limits: { checkpointsPerPartition: capacity } } = this.#tables;
     const partition = partitions.findBusy(id);

@@ -67,7 +67,10 @@ export class DelayedMessages {
     return this.#retrying;
   }
 
-  /** Some messages that were delayed after a delivery, in no order. They may have left this state. */
+  /**
+   * Up to `countMax` messages that were delayed after a delivery, unordered. Some may no longer be
+   * delayed.
+   */
   retries(countMax: number): Iterable<number> {
     if (this.#retrying === 0) return [];
     return Iterator.from(this.#delays[DelayKind.retry]!.heap).take(countMax).map(({ id }) => id);

@@ -78,7 +78,10 @@ export interface Effects {
   readonly consumersEnded: readonly ConsumerRef[];
   /** Consumers of a queue that gained partitions. Their clients are notified. */
   readonly queuesGrown: readonly ConsumerRef[];
-  /** Consumers that became unresponsive. The leader probes those that still are a moment later. */
+  /**
+   * Consumers that became unresponsive. After a short delay, the leader probes those that have not
+   * recovered.
+   */
   readonly unresponsive: readonly Readonly<Pick<Consumer, "sessionId" | "isUnresponsive">>[];
   /** Deliveries that were canceled. Their consumers are notified. */
   readonly canceled: readonly CanceledDelivery[];

@@ -94,7 +94,10 @@ interface Rows extends Page {
   size: number;
   /** The longest probe sequence. */
   reach: number;
-  /** The `categoryBit()` of each row, and possibly of former ones. A scan skips a page without a match. */
+  /**
+   * The union of the `categoryBit()` of all rows, which may include removed rows. A scan skips a
+   * page that lacks the categories it searches for.
+   */
   categories: number;
 }
 

@@ -7,13 +7,13 @@
  * @module
  */
 
-/** A job that has failed this often makes its queue failing. */
+/** A queue is reported as failing while one of its unfinished jobs has failed this many times. */
 const JOB_FAILURES_MIN = 5;
 
-/** Most attempts fail if the recent failures outnumber the acks by this many. */
+/** A queue is also reported as failing if its recent failures outnumber its acks by this many. */
 const EXCESS_MIN = 10;
 
-/** The limit of that excess, so that a few acks clear it however long an outage has lasted. */
+/** Caps the excess of failures over acks, so that a few acks clear it even after a long outage. */
 const EXCESS_MAX = 20;
 
 /** The number of retrying jobs that one check examines. */
@@ -33,7 +33,10 @@ export class FailureMeter {
   #excess = 0;
   /** The partition's total of acks at the last failure. */
   #acked = 0;
-  /** The last job that was seen to keep failing. It also counts while its next attempt runs. */
+  /**
+   * The offset of the last job that reached `JOB_FAILURES_MIN`, or -1. It is stored because the job
+   * is not among the retries while its next attempt runs.
+   */
   #offset = -1;
 
   /** @param acked The partition's total of acks. */

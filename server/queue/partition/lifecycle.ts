@@ -348,7 +348,10 @@ export class Lifecycle implements FeatureHost {
     batch.replacements = debouncer?.replacements;
   }
 
-  /** Makes the debounced message that a new message of its key would overtake ready. */
+  /**
+   * Ends the debounce delay of the key's previous message, which the new message at `offset` would
+   * otherwise overtake.
+   */
   #followBurst(offset: number, options: MessageDetails, nowMs: number, by?: Debouncer): void {
     const last = this.features.get(DEBOUNCE_ORDER)?.endForKeyOf(offset);
     if (options.debounceMs !== undefined) this.features.ensure(DEBOUNCE_ORDER).add(offset);
@@ -414,7 +417,10 @@ export class Lifecycle implements FeatureHost {
     this.#requeue(offset, this.messages.deliveryCountOf(offset) - 1, nowMs);
   }
 
-  /** Call when an attempt is over. After a failure, call it last: a record may need the time. */
+  /**
+   * Drops the start time of an attempt that has ended. After a failure, call it last, because the
+   * job's record may need that time.
+   */
   #dropStart(offset: number): void {
     this.features.get(JOBS)?.facts.starts.delete(offset);
   }
@@ -458,7 +464,8 @@ export class Lifecycle implements FeatureHost {
       if (!isOk) (statuses ??= new Uint8Array(offsets.length))[at] = status;
     }
     if (consumer !== undefined) {
-      // An extension is no sign of life, because the leader also extends leases for its clients.
+      // An extension does not show that the client is alive, because the leader also extends leases
+      // on behalf of its clients.
       if (operation !== SettleOperation.extend) consumer.isUnresponsive = false;
       this.#consumers.refresh(consumer);
     }
@@ -615,7 +622,7 @@ export class Lifecycle implements FeatureHost {
     }
   }
 
-  /** @param failures Those of the job, if it may be retried. */
+  /** @param failures The job's failed attempts so far, if the job may be retried. */
   #countFailure(offset: number, failures: number): void {
     this.#partition.tally.failedAttempts++;
     (this.failures ??= new FailureMeter()).record(offset, failures, this.#partition.stats().acked);

@@ -22,7 +22,10 @@ import { entriesOf } from "../../../format/transfer.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import { isFeaturePart, logEntriesIn, rulesOf } from "./features.ts";
 
-/** An entry is partly needed if at most this fraction of its messages is, and none is fresh. */
+/**
+ * An entry counts as partly needed if at most this fraction of its messages is needed, and none of
+ * them is fresh (`fresh_messages.ts`).
+ */
 const PARTLY_SHARE_MAX = 1 / 4;
 
 /**
@@ -48,7 +51,10 @@ interface PartialPartition {
 export class LiveEntries {
   readonly #found: (entryIndex: number) => void;
   readonly #foundPartly: FoundPartly | undefined;
-  /** Set only by the parts of a whole shard, because others do not show all uses of an entry. */
+  /**
+   * Whether partly needed entries are reported. That requires the snapshot parts of a whole shard,
+   * because a subset does not show all uses of an entry.
+   */
   #findsPartly = false;
   #current: PartialPartition | undefined;
   /** The pending scans of completely read partitions. */

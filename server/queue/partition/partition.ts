@@ -207,7 +207,10 @@ export class Partition {
       this.#ranges.memoryBytes + this.lifecycle.memoryBytes + this.leased * this.leaseReserveBytes;
   }
 
-  /** What each lease is charged in advance, because its job's progress and checkpoint cannot be refused. */
+  /**
+   * The memory that each lease is charged in advance, because the progress and the checkpoint of a
+   * running job cannot be refused.
+   */
   get leaseReserveBytes(): number {
     if (!hasFeature(this.#shard.level, "reservedSteps")) return 0;
     return (this.jobs ? PROGRESS_BYTES : 0) +

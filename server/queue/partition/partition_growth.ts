@@ -35,7 +35,10 @@ const SCAN_COUNT_MAX = 4_096;
 /** With more paused keys than this in an old partition, the new ones hold back all keys. */
 const AWAITED_KEYS_MAX = 1_000;
 
-/** A new partition remembers this many lifts. Only recent ones can overtake a handover. */
+/**
+ * How many lifted cooldowns a new partition stores. Only a recent lift can arrive before the old
+ * partition's handover of that cooldown.
+ */
 const LIFTED_KEYS_MAX = 1_000;
 
 export class PartitionGrowth {
@@ -57,7 +60,10 @@ export class PartitionGrowth {
   #exemptBelow = 0;
   /** In a new partition, by old partition: the hashes of the keys that have yet to drain there. */
   readonly #awaited = new LargeMap<number, readonly number[]>();
-  /** Likewise, the hashes of the keys that still have a message with `unique` there. */
+  /**
+   * In a new partition, by old partition: the hashes of the keys that still have a message with
+   * `unique` there.
+   */
   readonly #unique = new LargeMap<number, readonly number[]>();
   /** All hashes in `#unique`, once every old partition has reported. */
   #heldUnique: ReadonlySet<number> | undefined;
@@ -152,8 +158,8 @@ export class PartitionGrowth {
   }
 
   /**
-   * Whether a message has no position in its key's order. It has one if it is delayed only by the
-   * queue's default delay, or by an ordered debounce.
+   * Whether the drain need not wait for a message, because a delay has taken it out of its key's
+   * order. The queue's default delay and an ordered debounce keep a message in that order.
    */
   #isExempt(offset: number): boolean {
     const { messages: { table }, features, shard, identity: { settings } } = this.#partition;
@@ -219,8 +225,9 @@ export class PartitionGrowth {
   }
 
   /**
-   * Whether it accepts a cooldown from an old partition. A lift can overtake the handover, which
-   * must not undo the lift. Clients start later cooldowns in the new partition themselves.
+   * Whether this partition accepts a cooldown that an old partition hands over. The cooldown may
+   * have been lifted before the handover arrives, and must then stay lifted. Clients start later
+   * cooldowns directly in the new partition.
    */
   inheritsCooldown(key: string | undefined): boolean {
     if (!this.isNew || this.#lifted.includes(NO_KEY)) return false;

@@ -20,7 +20,10 @@ import { sharedSettings } from "../../../format/settings.ts";
 import { hasFeatureFields } from "./features.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
-/** The meters of idle partitions. They are kept apart, because an idle form is a part of snapshots. */
+/**
+ * The failure meters of idle partitions. An idle partition is stored as a snapshot part, which must
+ * not contain unreplicated state.
+ */
 const idleFailures = new WeakMap<PartitionPart, FailureMeter>();
 
 export class PartitionTable {

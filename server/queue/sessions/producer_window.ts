@@ -68,7 +68,10 @@ export type BatchVerdict =
 export interface RecentRange {
   readonly afterIndex: number;
   readonly afterMs: number;
-  /** A higher index is from the log of another shard, which the partition has left. */
+  /**
+   * The end of this shard's log. A batch with a higher index was stored in another shard, before
+   * the partition moved here.
+   */
   readonly lastIndex: number;
 }
 
@@ -79,7 +82,10 @@ const NO_BATCHES = new Int32Array(0);
 export class ProducerWindow {
   /** Owned by `PublisherTable`: the memory that is charged for it. */
   chargedBytes = 0;
-  /** Owned by `PublisherTable`: set while it is listed for trimming. This spares each batch a lookup. */
+  /**
+   * Owned by `PublisherTable`: set while the window is listed for trimming. The flag saves a map
+   * lookup for each batch.
+   */
   isLong = false;
   readonly #capacityMax: number;
   #nextSequence: number;
@@ -168,7 +174,7 @@ export class ProducerWindow {
     let size = Math.min(keptCount, this.#size);
     while (size < this.#size && this.#isRecent(this.#size - 1 - size, recent)) size++;
     while (this.#size > size) this.#evictOldest();
-    // The slack spares a window that is in use a new ring after each trim.
+    // Leave spare capacity, so that an active window does not allocate a new ring after each trim.
     if (this.#ring.length > 2 * size * FIELDS) this.#resize(Math.ceil(1.5 * size));
   }
 

@@ -79,7 +79,8 @@ export class PublisherTable {
   /**
    * Drops the batches that are neither recent nor among the last of their window.
    *
-   * @param sessions Spares the windows of those whose clients are disconnected, or have just attached.
+   * @param sessions If given, sessions that are disconnected or have just attached keep their
+   *   batches, because their clients may be about to resend them.
    */
   trim({ appliedIndex, nowMs }: LogEnd, sessions?: SessionTable): void {
     const { windowBatchesKept, windowRecentEntries, windowRecentMs } = this.#limits;
@@ -206,7 +207,8 @@ export class PublisherTable {
 
   #add(sessionId: number, partitionId: number, window: ProducerWindow): void {
     const partitionIds = this.#partitions.get(sessionId);
-    // An arriving partition can replace a window, which then keeps its place.
+    // The window of an arriving partition can replace an existing window. The partition then keeps
+    // its position in the session's list.
     if (this.window(sessionId, partitionId) !== undefined) this.#remove(sessionId, partitionId);
     else if (partitionIds === undefined) this.#partitions.set(sessionId, [partitionId]);
     else partitionIds.push(partitionId);

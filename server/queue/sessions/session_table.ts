@@ -31,7 +31,7 @@ import { Counts } from "../structures/counts.ts";
 
 /** The memory of a session without its names. */
 const SESSION_BYTES = 700;
-/** The same after it has ended, when it has neither a connection nor a table of consumers. */
+/** The memory of an ended session, which has neither a connection nor a table of consumers. */
 const ENDED_SESSION_BYTES = 300;
 
 /** An amount for each user; `undefined` stands for clients without authentication. */
@@ -66,7 +66,7 @@ export class Session {
   readonly user: string | undefined;
   state: SessionState = "attached";
   deadlineMs = 0;
-  /** The memory that its user is charged for it. */
+  /** The memory that the session's user is charged for the session. */
   chargedBytes = 0;
   /** The log index of the last command that opened or attached it. */
   attachIndex: number;

@@ -242,13 +242,13 @@ export class Topics implements TopicGraph {
     const problem = subscriptionProblem(subscription);
     if (problem !== undefined) return refused("invalidArgument", problem);
     const { name, topic } = this.find(subscription.topic) ?? {};
-    // The owner may have turned the setting off since the leader decided.
+    // `evictStalled` may have been turned off since the leader proposed the eviction.
     const isAllowed = !isEviction || topic?.evictStalled === true;
     const changed = isAllowed && this.#remove(subscriptionKey(subscription));
     if (changed && isEviction) {
       this.#host.change(name!, { topic: { ...topic, evictions: (topic!.evictions ?? 0) + 1 } });
     }
-    // An eviction must not delete a topic with `autoDelete`, whose publishers are to continue.
+    // An eviction must not trigger `autoDelete`, because its purpose is to let publishers continue.
     if (changed && !isEviction) this.#markIfUnused(subscription.topic);
     return { kind: "subscription", changed };
   }

@@ -17,10 +17,13 @@ export const MIGRATION_LOGIN = "flowmq-shovel/";
 /** For `flowmq migrate`, a `basic.get` on this returns the last queue's {@linkcode QueueStatus} as JSON. */
 export const STATUS_QUEUE = "amq.flowmq.status";
 
-/** The same for the full names of all queues that outlast their consumers. */
+/** Like `STATUS_QUEUE`, but returns the full names of all queues that outlast their consumers. */
 export const LIST_QUEUE = "amq.flowmq.queues";
 
-/** The same for the user's permissions, which show whether that list is complete. Since 0.7.0. */
+/**
+ * Like `STATUS_QUEUE`, but returns the user's permissions, which show whether the result of
+ * `LIST_QUEUE` is complete. Since 0.7.0.
+ */
 export const PERMISSIONS_QUEUE = "amq.flowmq.permissions";
 
 /** A size limit, for the partition that is closest to it. */

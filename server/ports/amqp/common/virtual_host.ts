@@ -38,7 +38,12 @@ export class VirtualHost {
     return this.inner.find(({ prefix }) => native.startsWith(prefix));
   }
 
-  /** @throws {AmqpError} If an AMQP name belongs to an inner virtual host. */
+  /**
+   * Rejects a name that reaches into another virtual host, such as `shop/orders` in `/`, which
+   * would be the queue `orders` of the virtual host `shop`.
+   *
+   * @throws {AmqpError} If the name belongs to one of the `inner` virtual hosts.
+   */
   checkName(name: string): void {
     const owner = this.inner.length === 0 ? undefined : this.innerOwner(this.prefix + name);
     if (owner === undefined) return;

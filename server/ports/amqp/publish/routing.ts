@@ -68,7 +68,10 @@ function withMapping(target: Target, { settings: { keyHeader, uniqueHeader } }: 
   return keyHeader || uniqueHeader ? { ...target, keyHeader, uniqueHeader } : target;
 }
 
-/** The exchanges that needed headers the last time. It saves a request, and may be wrong. */
+/**
+ * The exchanges whose last routing needed the message's headers. The hint saves a request, and may
+ * be outdated.
+ */
 class HeaderHints {
   readonly topics: QueueTable<true>;
 
@@ -80,8 +83,9 @@ class HeaderHints {
 export class Routing {
   readonly #channel: ChannelContext;
   /**
-   * The exchanges whose messages go to their topics. Once it is full, all do. A row never expires,
-   * because a direct copy could overtake one that still waits in the topic.
+   * The exchanges whose messages are published to their topics, instead of copied directly to
+   * queues. Once the set is full, that applies to all exchanges. An entry never expires, because a
+   * direct copy could overtake a copy that still waits in the topic.
    */
   readonly #usingTopic = new Set<string>();
   readonly #copiesStored: () => Promise<void>;
@@ -251,7 +255,8 @@ function questionsOf(
   const answersOf = group.map((one) => {
     const { method: { routingKey }, message: { extraRoutingKeys } } = one;
     if (extraRoutingKeys.length === 0) return ask({ routingKey }, one);
-    // One key may lead to an exchange in which only another matches.
+    // Route all keys together, because one key may lead to an exchange in which only another
+    // matches.
     if (port.hasFeature("extraRoutingKeys")) return [ask({ routingKey, extraRoutingKeys }, one)];
     return keysOf(one).map((routingKey) => ask({ routingKey }, one));
   });
