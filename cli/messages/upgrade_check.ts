@@ -170,7 +170,12 @@ type Use = readonly [owner: string, used: number, limit: number];
 const NEAR_FRACTION = 0.9;
 
 /** Warns of the first owner that is near a limit. */
-function near(what: string, fix: string, uses: readonly Use[], format = formatCount): string[] {
+function nearLimitWarnings(
+  what: string,
+  fix: string,
+  uses: readonly Use[],
+  format = formatCount,
+): string[] {
   return uses.filter(([, used, limit]) => used > 0 && used >= NEAR_FRACTION * limit).slice(0, 1)
     .map(([owner, used, limit]) =>
       `${owner} would ${used > limit ? "exceed" : "be near"} its limit on ${what}, ` +
@@ -194,7 +199,7 @@ export function warningsByLimit({ health, connections, queues }: Load): Record<s
     const uses = nodes.flatMap(({ quotas = [] }) => quotas).filter((q) => q.resource === resource)
       .map(({ policy, used, limit }): Use => [`Policy "${policy}"`, used, limit]);
     const fix = `Drain its queues, or raise --${resource}-quota or --max-${resource}`;
-    return near(resource, fix, uses, formatBytes);
+    return nearLimitWarnings(resource, fix, uses, formatBytes);
   };
   const jobs = queues.filter(({ settings }) => settings.resultTtlMs > 0)
     .reduce((sum, one) => sum + one.leased, 0);
@@ -217,16 +222,20 @@ export function warningsByLimit({ health, connections, queues }: Load): Record<s
     memory: [...memoryWarnings(health), ...ofTenants("memory")],
     leaseReserves: isReserved || jobs === 0
       ? []
-      : near("memory", lowerPrefetch, withJobs, formatBytes),
+      : nearLimitWarnings("memory", lowerPrefetch, withJobs, formatBytes),
     disk: [...ofTenants("disk"), ...isWaiting ? [fullShare] : []],
     connections: [
       ...connectionWarnings(health, connections, consumerCount),
-      ...near("connections", "Close unused clients", counted(ports, CLIENTS_MAX)),
+      ...nearLimitWarnings("connections", "Close unused clients", counted(ports, CLIENTS_MAX)),
     ],
-    consumers: near("consumers", "Close unused consumers", consumers),
-    sessions: near("sessions", "Close unused clients", sessions),
-    queues: near("queues", "Delete unused ones", [["The cluster", queues.length, LIMITS.queues]]),
-    partitions: near("partitions", "Delete unused queues", partitions),
+    consumers: nearLimitWarnings("consumers", "Close unused consumers", consumers),
+    sessions: nearLimitWarnings("sessions", "Close unused clients", sessions),
+    queues: nearLimitWarnings("queues", "Delete unused ones", [[
+      "The cluster",
+      queues.length,
+      LIMITS.queues,
+    ]]),
+    partitions: nearLimitWarnings("partitions", "Delete unused queues", partitions),
   };
 }
 

@@ -61,7 +61,7 @@ export async function takeCensus(
         respondsSinceMs.set(queue, Math.min(sinceMs, clock.monotonic()));
       } catch (error) {
         if (!(error instanceof BrokerError)) throw error;
-        remainders.set(queue, unknown(error.message, error.isTransient));
+        remainders.set(queue, unknownRemainder(error.message, error.isTransient));
         respondsSinceMs.delete(queue);
       }
     });
@@ -78,7 +78,7 @@ export async function takeCensus(
   }
 }
 
-export function unknown(cause: string, isTransient: boolean): Remainder {
+export function unknownRemainder(cause: string, isTransient: boolean): Remainder {
   return { kind: "unknown", reason: `it is unknown whether it is empty: ${cause}`, isTransient };
 }
 
@@ -109,11 +109,14 @@ async function examine(
     return { kind: "left", messages: ready + pending + unacked, isHeldBack: false };
   }
   if (!isExact && listing !== undefined && respondingMs < TOTAL_LAG_MS) {
-    return unknown("it has not responded for long enough to have a current total", true);
+    return unknownRemainder("it has not responded for long enough to have a current total", true);
   }
   if (total > 0) return { kind: "left", messages: total, isHeldBack: !isExact };
   return listing === undefined && queue.mayHoldBack
-    ? unknown("it can hold messages back: pass the management API's URL as --definitions", false)
+    ? unknownRemainder(
+      "it can hold messages back: pass the management API's URL as --definitions",
+      false,
+    )
     : { kind: "empty", [PROOF]: true };
 }
 

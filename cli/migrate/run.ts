@@ -21,7 +21,7 @@ import type { Terminal } from "../terminal/terminal.ts";
 import { interruptGrace } from "../terminal/waiting.ts";
 import { Broker } from "./broker.ts";
 import { type BrokerUrl, parseBrokerUrl } from "./broker_url.ts";
-import { type CensusOptions, type Remainder, takeCensus, unknown } from "./census.ts";
+import { type CensusOptions, type Remainder, takeCensus, unknownRemainder } from "./census.ts";
 import { type CheckedQueue, checkQueue } from "./checks.ts";
 import { checkCluster, checkVisibility } from "./completeness.ts";
 import { declareExclusive } from "./dialect.ts";
@@ -122,7 +122,7 @@ export async function runMigration(
       await moves.at(-1)!.stop();
     }
   } catch (error) {
-    unlisted = unknown(`the queues cannot be listed again: ${messageOf(error)}`, false);
+    unlisted = unknownRemainder(`the queues cannot be listed again: ${messageOf(error)}`, false);
   }
   for (const one of moves) {
     const remainder = remainders.get(one.queue)!;

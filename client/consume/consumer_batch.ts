@@ -53,7 +53,7 @@ export class BatchSettleError extends FlowMQError {
 export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>> {
   /** The messages. */
   readonly deliveries: readonly Delivery<Value>[];
-  #notReturned: ReadonlyMap<Delivery<Value>, FlowMQError> = new Map();
+  #requeueErrors: ReadonlyMap<Delivery<Value>, FlowMQError> = new Map();
   /** Whether `ack()`, `nack()` or `reject()` was called, whatever the result. */
   #isSettleRequested = false;
 
@@ -95,7 +95,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
    * @returns Resolves when each nack is committed or has failed.
    */
   async nack(options: NackOptions = {}): Promise<void> {
-    this.#notReturned = await this.#settle(
+    this.#requeueErrors = await this.#settle(
       SettleOperation.nack,
       readSettleOptions("nack", options),
     );
@@ -109,7 +109,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
    * @returns Resolves when each release is committed or has failed.
    */
   async release(options: ReleaseOptions = {}): Promise<void> {
-    this.#notReturned = await this.#settle(
+    this.#requeueErrors = await this.#settle(
       SettleOperation.return,
       readSettleOptions("release", options),
     );
@@ -117,7 +117,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
 
   /** The messages for which {@linkcode nack} or {@linkcode release} failed, each with its error. */
   get notReturned(): ReadonlyMap<Delivery<Value>, FlowMQError> {
-    return this.#notReturned;
+    return this.#requeueErrors;
   }
 
   /**

@@ -50,7 +50,7 @@ export class LeaseProofs {
    * Whether a confirmed extension proves that the lease is running. The first `leaseNotice` sets
    * it: older clusters send none, and also confirm the extension of a settled message.
    */
-  #isStrict = false;
+  #hasLeaseNotices = false;
   /** By offset. */
   #renewals: Map<number, Renewal> | undefined;
 
@@ -76,11 +76,11 @@ export class LeaseProofs {
    * timeout.
    */
   get gapMsMax(): number {
-    return this.#isStrict ? Infinity : this.#sessionTimeoutMs;
+    return this.#hasLeaseNotices ? Infinity : this.#sessionTimeoutMs;
   }
 
-  get isStrict(): boolean {
-    return this.#isStrict;
+  get hasLeaseNotices(): boolean {
+    return this.#hasLeaseNotices;
   }
 
   get #nowMs(): number {
@@ -88,7 +88,7 @@ export class LeaseProofs {
   }
 
   noticed({ leaseMs = this.#leaseMs, leftMs }: PushOf<"leaseNotice">): void {
-    this.#isStrict = true;
+    this.#hasLeaseNotices = true;
     this.#shortenedMs += Math.max(0, this.#leaseMs - leaseMs);
     this.#leaseMs = leaseMs;
     this.#leftMs = Math.min(this.#leftMs, leftMs);
@@ -133,7 +133,7 @@ export class LeaseProofs {
     if (nowMs < untilMs) return "running";
     const renewal = this.#renewals?.get(offset);
     if (renewal === undefined || nowMs >= renewal.untilMs) return "unknown";
-    return this.#isStrict || renewal.fromMs < untilMs ? "running" : "unknowable";
+    return this.#hasLeaseNotices || renewal.fromMs < untilMs ? "running" : "unknowable";
   }
 
   /** Whether a confirmed extension was sent within the last `ms`. */
@@ -190,7 +190,7 @@ export class CongestionWindow {
     const arrival = proofs.arrival(this.#attachment.session.contactMs, provenUntilMs);
     if (arrival !== "late") return void (this.#cuts = 0);
     // An older cluster may be unable to pause a consumer.
-    const limit = proofs.isStrict ? 0 : 1;
+    const limit = proofs.hasLeaseNotices ? 0 : 1;
     if (this.#attachment.prefetchLimit === limit) return;
     this.#cuts++;
     this.#step = 1;
@@ -255,7 +255,7 @@ export class CongestionWindow {
    */
   async #resize(limit: number): Promise<void> {
     this.#attachment.prefetchLimit = limit;
-    if (this.#leases.proofs.isStrict) await this.#attachment.control({}, true);
+    if (this.#leases.proofs.hasLeaseNotices) await this.#attachment.control({}, true);
     else if (!this.#leases.isClosed) this.#attachment.reattach();
   }
 }

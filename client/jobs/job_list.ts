@@ -155,7 +155,9 @@ export async function jobPage(
   const rankOf = ({ jobs }: Lane): number =>
     direction * (jobs.at(-1)!.finishedAtMs ?? jobs.at(-1)!.publishedAtMs ?? 0);
   while (jobs.length < pageSize) {
-    const empty = lanes.filter((lane) => lane.jobs.length === 0 && !isDone(lane) && !isCut(lane));
+    const empty = lanes.filter((lane) =>
+      lane.jobs.length === 0 && !isDone(lane) && !isAtScanLimit(lane)
+    );
     await Promise.all(empty.map(async (lane) => {
       const { last, after } = lane;
       lane.reply = await request(lane, { count, last, ...after !== undefined && { after } });
@@ -174,7 +176,7 @@ export async function jobPage(
   return {
     jobs,
     ...open.length > 0 && { cursor: [...open, suffix].join("_") },
-    isPartial: lanes.some(isCut),
+    isPartial: lanes.some(isAtScanLimit),
     ...notice !== undefined && { notice },
   };
 }
@@ -184,7 +186,7 @@ function isDone({ jobs, reply }: Lane): boolean {
 }
 
 /** Whether a lane has reached the scan limit of this page. */
-function isCut({ jobs, reply }: Lane): boolean {
+function isAtScanLimit({ jobs, reply }: Lane): boolean {
   return jobs.length === 0 && reply?.isPartial === true;
 }
 

@@ -438,12 +438,12 @@ function nameOf({ clientName, address }: ConsumerReport): string {
 function describeDisconnected(consumer: ConsumerReport, nowMs: number): string {
   const { sessionEndsAtMs } = consumer;
   return sessionEndsAtMs === undefined
-    ? `${nameOf(consumer)} ${absenceOf(consumer)}`
+    ? `${nameOf(consumer)} ${describeAbsence(consumer)}`
     : `the session of ${nameOf(consumer)} expires at ${at(sessionEndsAtMs, nowMs)}`;
 }
 
 /** Why a consumer gets no messages although its session is not about to expire. */
-function absenceOf({ address }: ConsumerReport): string {
+function describeAbsence({ address }: ConsumerReport): string {
   return address === null
     ? "is reconnecting"
     : "is unresponsive after an expired lease, or is reconnecting";
@@ -453,7 +453,7 @@ function disconnectionNote(consumer: ConsumerReport, nowMs: number): string {
   const { receiving, sessionEndsAtMs } = consumer;
   if (receiving) return "";
   return sessionEndsAtMs === undefined
-    ? `; that consumer ${absenceOf(consumer)}`
+    ? `; that consumer ${describeAbsence(consumer)}`
     : `; that consumer is disconnected, and its session expires at ${at(sessionEndsAtMs, nowMs)}`;
 }
 

@@ -110,7 +110,7 @@ export class SqliteGuard {
     const isAsync = this.#isAsync;
     const [before, timeout] = isAsync ? await Promise.all(checks) : checks as Outcome[];
     checkNoTransaction(before!);
-    const timeoutMs = numberOf(timeout!);
+    const timeoutMs = pragmaValueOf(timeout!);
     const suspendsTimeout = timeoutMs > 0 &&
       (!isAsync || (this.#isOneConnection ??= await this.#testConnection(timeoutMs)));
     const [, outcome, after] = await Promise.all([
@@ -136,7 +136,7 @@ export class SqliteGuard {
       this.#call(BUSY_TIMEOUT),
       this.#call(`${BUSY_TIMEOUT} = ${timeoutMs}`),
     ]);
-    return numberOf(changed) === timeoutMs + 1;
+    return pragmaValueOf(changed) === timeoutMs + 1;
   }
 
   /** Never throws or rejects, and returns a promise only if the query function does. */
@@ -168,7 +168,7 @@ function hasFailedWith(outcome: Outcome, pattern: RegExp): boolean {
 }
 
 /** The value of a pragma; `NaN` if the driver does not support it. */
-function numberOf(outcome: Outcome): number {
+function pragmaValueOf(outcome: Outcome): number {
   if (outcome.status === "rejected") return NaN;
   try {
     const [row] = rowsOf(outcome.value);

@@ -106,7 +106,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     clusterReplaced: (error) => this.#end(this.#deletedError(error)),
   };
   readonly #events: ProducerEvents = {
-    released: (bytes) => this.#released(bytes),
+    released: (bytes) => this.#releaseCapacity(bytes),
     sealed: () => {},
     retired: (_producer, unsent) => this.#retired(unsent),
     partitionLost: () => this.#end(this.#deletedError()),
@@ -312,7 +312,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#producer.follow(this.#session);
   }
 
-  #released(bytes: number): void {
+  #releaseCapacity(bytes: number): void {
     this.#unconfirmedBytes -= bytes;
     while (this.#waiting.length > 0 && this.#hasCapacity && this.#ended === undefined) {
       const { message, completion } = this.#waiting.shift()!;

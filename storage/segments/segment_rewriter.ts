@@ -138,7 +138,9 @@ async function copy(
               "no intact copy was found",
             );
           }
-          for (const entry of entries) writer.write(trimmed(entry, live) ?? encodeRecords([entry]));
+          for (const entry of entries) {
+            writer.write(trimRecord(entry, live) ?? encodeRecords([entry]));
+          }
           found += entries.length;
           lost = lost.slice(entries.length);
         }
@@ -191,7 +193,7 @@ function compact(bytes: Uint8Array, offsets: readonly number[], live: IndexSet):
   let end = 0;
   for (const offset of offsets) {
     if (!live.has(readU64(bytes, offset + 16))) continue;
-    const shorter = live.partly && trimmed(new RecordEntry(bytes, offset), live);
+    const shorter = live.partly && trimRecord(new RecordEntry(bytes, offset), live);
     const size = shorter?.length ?? recordBytes(readU32(bytes, offset + 4));
     if (shorter !== undefined) bytes.set(shorter, end);
     else if (offset !== end) bytes.copyWithin(end, offset, offset + size);
@@ -201,7 +203,7 @@ function compact(bytes: Uint8Array, offsets: readonly number[], live: IndexSet):
 }
 
 /** A new record with the needed part of an entry; `undefined` if the entry stays as it is. */
-function trimmed(entry: RecordEntry, { partly }: IndexSet): Uint8Array | undefined {
+function trimRecord(entry: RecordEntry, { partly }: IndexSet): Uint8Array | undefined {
   const { index, term, kind } = entry;
   const data = partly?.trim(index, entry.data);
   return data && encodeRecords([{ index, term, kind, data }]);

@@ -51,7 +51,9 @@ export class Admission implements Context {
   admit(demand: Demand): Refusal | undefined {
     const refusal = this.preview(demand);
     // A move or a restore reports its own refusal.
-    if (refusal === undefined || !isBlock(refusal) || demand.source === "arrival") return refusal;
+    if (refusal === undefined || !isReportedAsBlocked(refusal) || demand.source === "arrival") {
+      return refusal;
+    }
     const key = keyOf(refusal);
     this.#refused.delete(key);
     // The command would keep its connection's buffer alive.
@@ -160,7 +162,7 @@ export class Admission implements Context {
       const isRecent = this.shard.leading && this.host.clock.monotonic() - atMs < BLOCKED_MS;
       if (!isRecent) this.#refused.delete(key);
       const refusal = isRecent && this.preview(demand);
-      if (!refusal || !isBlock(refusal)) continue;
+      if (!refusal || !isReportedAsBlocked(refusal)) continue;
       const { code: _, ...verdict } = refusal;
       verdicts.set(keyOf(verdict), verdict);
     }
@@ -240,7 +242,7 @@ function quotaUse(
  * Whether a refusal is reported as blocking its owner. A queue at its own limit and a burst of
  * writes are ordinary backpressure, but a full topic is reported.
  */
-function isBlock({ code, resource, owner }: Refusal): boolean {
+function isReportedAsBlocked({ code, resource, owner }: Refusal): boolean {
   if (resource === "queue") return code === "queueFull" && topicNameOf(owner.name) !== undefined;
   return resource !== "backlog";
 }

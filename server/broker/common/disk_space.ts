@@ -287,7 +287,7 @@ export class DiskSpace {
     // The roll after a snapshot needs space too, and is skipped without it.
     if (claimedBytes > 0 && this.#freeBytes < workingBytes / 2) this.#shortages++;
     const shortages = this.#host.shortages(this.#shortages);
-    const hasLacked = shortages !== this.#allShortages;
+    const hasNewShortage = shortages !== this.#allShortages;
     this.#allShortages = shortages;
     if (ballast === undefined) return;
     const [nowMs, before] = [clock.monotonic(), ballast.bytes];
@@ -297,7 +297,7 @@ export class DiskSpace {
     let bytes = Math.min(this.#ballastBytes, totalBytes - neededBytes - workingBytes);
     bytes = Math.max(bytes, blockedBytes > 0 ? leastBytes : before);
     // A write can fail in spite of free space, because of its size or a disk quota. Release more.
-    if (hasLacked) bytes = Math.max(0, Math.min(bytes, before - workingBytes));
+    if (hasNewShortage) bytes = Math.max(0, Math.min(bytes, before - workingBytes));
     if (bytes > before && nowMs < this.#ballastGrowsAtMs) return;
     if (bytes < before) this.#ballastGrowsAtMs = nowMs + BALLAST_PAUSE_MS;
     try {

@@ -11,7 +11,7 @@ const SCAN_STEP = 64;
 /**
  * A FIFO queue with constant amortized cost, unlike `Array.shift()` or the first key of a `Map`.
  */
-class Line<T> {
+class FifoQueue<T> {
   #items: T[] = [];
   #next = 0;
 
@@ -23,7 +23,7 @@ class Line<T> {
     this.#items.push(item);
   }
 
-  /** The line must not be empty. */
+  /** The queue must not be empty. */
   shift(): T {
     const item = this.#items[this.#next++]!;
     if (2 * this.#next >= this.#items.length) {
@@ -37,7 +37,7 @@ class Line<T> {
 /** Owners that take turns. An owner is dropped with its last item, and rejoins at the back. */
 class Rotation<Key, Item, Owner extends { readonly isEmpty: boolean; shift(): Item }> {
   readonly #owners = new Map<Key, Owner>();
-  readonly #order = new Line<Key>();
+  readonly #order = new FifoQueue<Key>();
 
   constructor(readonly create: () => Owner) {}
 
@@ -67,8 +67,8 @@ class Rotation<Key, Item, Owner extends { readonly isEmpty: boolean; shift(): It
 
 /** Tasks that wait for their turn. The queues without a tenant count as one tenant. */
 export class Turns<T> {
-  readonly #tenants = new Rotation<number | undefined, T, Rotation<string, T, Line<T>>>(
-    () => new Rotation(() => new Line()),
+  readonly #tenants = new Rotation<number | undefined, T, Rotation<string, T, FifoQueue<T>>>(
+    () => new Rotation(() => new FifoQueue()),
   );
 
   get isEmpty(): boolean {

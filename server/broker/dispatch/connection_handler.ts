@@ -63,7 +63,7 @@ export class ConnectionHandler {
     const limit = Math.min(request.limit, connectionPageMax);
     const connections: ConnectionInfo[] = [];
     // A position from before a restart starts over.
-    let last = this.#numberOf(request.after ?? "") ?? 0;
+    let last = this.#parseConnectionNumber(request.after ?? "") ?? 0;
     let examined = 0;
     for (const [number, connection] of registry.after(last)) {
       if (connections.length >= limit || examined++ >= EXAMINED_MAX) {
@@ -99,7 +99,7 @@ export class ConnectionHandler {
 
   #close(link: ClientLink, frame: Frame, id: string): void {
     const { registry } = this.#host;
-    const number = this.#numberOf(id) ?? 0;
+    const number = this.#parseConnectionNumber(id) ?? 0;
     const connection = registry.get(number);
     if (connection === undefined) return rejectNoConnection(link, frame, id);
     // The response goes first, because it may need the connection that is closed.
@@ -111,7 +111,7 @@ export class ConnectionHandler {
   }
 
   /** The number in an id that this run of the thread has issued. */
-  #numberOf(id: string): number | undefined {
+  #parseConnectionNumber(id: string): number | undefined {
     const place = parseConnectionId(id);
     return place !== undefined && place.run === this.#run ? place.number : undefined;
   }

@@ -56,7 +56,7 @@ const EVICTION_SHARE = 1 / 2;
  * A full source is measured again after this, because its subscriptions may have changed. So is a
  * topic with `evictStalled` while it has copies, because a queue may have stalled.
  */
-const FULL_PAUSE = { factor: 100, msMin: 1_000 };
+const REMEASURE_DELAY = { factor: 100, msMin: 1_000 };
 
 /** How often the policies of a queue with `feeds` are fetched while it gets messages. */
 const POLICY_REFRESH_MS = 5_000;
@@ -193,7 +193,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const wouldEvict = stalled.length > 0 && total < UNSUBSCRIBED_FACTOR * bytesMax;
     const durationMs = clock.monotonic() - startMs;
     const nextAtMs = startMs + PAUSE_FACTOR * durationMs;
-    const staleAtMs = startMs + Math.max(FULL_PAUSE.msMin, FULL_PAUSE.factor * durationMs);
+    const staleAtMs = startMs +
+      Math.max(REMEASURE_DELAY.msMin, REMEASURE_DELAY.factor * durationMs);
     this.#due.delete(partitionId);
     const measurement = {
       bytes,
@@ -239,11 +240,11 @@ export class CopyLimitReconciler extends Reconciler<number> {
       targets.filter((queue) => 2 * backlogs.of(queue) >= most && this.outbox.isStalled(queue)),
     );
     if (stalled.size === 0) return [];
-    const isCut = (name: string) => name === topic || this.#evicts(name);
-    return targets.filter(isCut)
+    const stopsAt = (name: string) => name === topic || this.#evicts(name);
+    return targets.filter(stopsAt)
       .flatMap((name) => [...topics.subscriptions.ofTopic(topicNameOf(name)!).values()])
       .flatMap((subscription) => {
-        const [queue] = stalled.intersection(topics.targetsOf(subscription.target, isCut));
+        const [queue] = stalled.intersection(topics.targetsOf(subscription.target, stopsAt));
         return queue === undefined ? [] : [[subscription, queue]];
       });
   }
@@ -313,7 +314,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
         copies: 0,
         bytesPublished,
         nextAtMs: 0,
-        staleAtMs: nowMs + FULL_PAUSE.msMin,
+        staleAtMs: nowMs + REMEASURE_DELAY.msMin,
       };
       this.#measurements.set(identity.id, last);
     }

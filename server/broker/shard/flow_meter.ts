@@ -26,7 +26,7 @@ const INTERVAL_MS = 5_000;
 const WINDOW_MS_MIN = 1_000;
 
 /** `changesAfter()` reuses a sample younger than this, so it may miss the most recent changes. */
-const FRESH_MS = 900;
+const SAMPLE_TTL_MS = 900;
 
 /** Changes are tracked for this long after the last query. */
 const WATCHED_MS = 60_000;
@@ -220,7 +220,7 @@ export class FlowMeter {
     this.#watchedAtMs = nowMs;
     let newest = this.#newest;
     if (newest === undefined) return { index: 0, includes: () => true };
-    if (newest.index < machine.appliedIndex && nowMs - newest.atMs >= FRESH_MS) {
+    if (newest.index < machine.appliedIndex && nowMs - newest.atMs >= SAMPLE_TTL_MS) {
       newest = this.#sample(machine);
     }
     if (this.#changes === undefined) {

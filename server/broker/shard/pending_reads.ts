@@ -31,7 +31,7 @@ export class PendingReads {
 
   /** A quorum has confirmed the leader: the read may be served once `index` is applied. */
   confirmed(index: number, context: Uint8Array): void {
-    const number = numberOf(context);
+    const number = decodeReadNumber(context);
     const done = this.#unconfirmed.get(number);
     if (done === undefined) return;
     this.#unconfirmed.delete(number);
@@ -63,6 +63,6 @@ function contextOf(number: number): Uint8Array {
   return bytes;
 }
 
-function numberOf(context: Uint8Array): number {
+function decodeReadNumber(context: Uint8Array): number {
   return new DataView(context.buffer, context.byteOffset).getFloat64(0, true);
 }

@@ -126,7 +126,7 @@ export interface HistoryState {
 interface Client {
   readonly name: string;
   /** The number of events in the history that name this client. At 0, the client is dropped. */
-  happenings: number;
+  eventCount: number;
 }
 
 /** The approximate memory use of a client, excluding its name. */
@@ -145,7 +145,7 @@ export class History {
   readonly #shard: PartitionShard;
   readonly #partitionId: number;
   /** Called when events were evicted early, because less of the log may then be needed. */
-  readonly #released: () => void;
+  readonly #onEvicted: () => void;
   readonly #events = new HistoryEvents();
   /** Messages that were acked within the window. */
   readonly #replayable = new OffsetSet();
@@ -163,12 +163,12 @@ export class History {
   #low = Infinity;
 
   /**
-   * Creates a history with an empty window. `released` is called when events were evicted early.
+   * Creates a history with an empty window. `onEvicted` is called when events were evicted early.
    */
-  constructor(shard: PartitionShard, partitionId: number, released: () => void) {
+  constructor(shard: PartitionShard, partitionId: number, onEvicted: () => void) {
     this.#partitionId = partitionId;
     this.#shard = shard;
-    this.#released = released;
+    this.#onEvicted = onEvicted;
     this.#beganMs = shard.nowMs;
   }
 
@@ -270,7 +270,7 @@ export class History {
     while (this.#bytes > share && this.#events.size > 0) {
       this.#beganMs = this.#evictOldest().atMs + 1;
     }
-    this.#released();
+    this.#onEvicted();
   }
 
   /**
@@ -400,7 +400,7 @@ export class History {
     this.#beganMs = beganMs;
     this.#nextReplayMs = feedMs;
     for (const [sessionId, name] of clients) {
-      this.#clients.set(sessionId, { name, happenings: 0 });
+      this.#clients.set(sessionId, { name, eventCount: 0 });
       this.#bytes += CLIENT_BYTES + 2 * name.length;
     }
   }
@@ -409,7 +409,7 @@ export class History {
     this.#events.restore(part);
     const details = new LargeMap(part.details);
     for (const [at, sessionId] of part.sessionId.entries()) {
-      if (sessionId > 0) this.#clients.get(sessionId)!.happenings++;
+      if (sessionId > 0) this.#clients.get(sessionId)!.eventCount++;
       this.#bytes += bytesOf(details.get(at));
     }
   }
@@ -440,8 +440,8 @@ export class History {
       if (sessionId > 0) clients.set(sessionId, (clients.get(sessionId) ?? 0) + 1);
       bytes += bytesOf(detail);
     }
-    for (const [sessionId, { name, happenings }] of this.#clients) {
-      invariant(clients.get(sessionId) === happenings, "A client's event count is correct");
+    for (const [sessionId, { name, eventCount }] of this.#clients) {
+      invariant(clients.get(sessionId) === eventCount, "A client's event count is correct");
       bytes += CLIENT_BYTES + 2 * name.length;
     }
     invariant(clients.size === this.#clients.size, "Every session with events has a client entry");
@@ -492,11 +492,11 @@ export class History {
   #countClient(sessionId: number): void {
     const client = this.#clients.get(sessionId);
     if (client !== undefined) {
-      client.happenings++;
+      client.eventCount++;
       return;
     }
     const name = this.#shard.sessions.get(sessionId)?.clientName ?? "";
-    this.#clients.set(sessionId, { name, happenings: 1 });
+    this.#clients.set(sessionId, { name, eventCount: 1 });
     this.#bytes += CLIENT_BYTES + 2 * name.length;
   }
 
@@ -508,7 +508,7 @@ export class History {
     }
     this.#bytes -= bytesOf(detail);
     const client = this.#clients.get(sessionId);
-    if (client !== undefined && --client.happenings === 0) {
+    if (client !== undefined && --client.eventCount === 0) {
       this.#clients.delete(sessionId);
       this.#bytes -= CLIENT_BYTES + 2 * client.name.length;
     }

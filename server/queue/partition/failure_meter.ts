@@ -32,36 +32,38 @@ export class FailureMeter {
   /** The failures minus the acks, at the last failure. */
   #excess = 0;
   /** The partition's total of acks at the last failure. */
-  #acked = 0;
+  #ackedAtLastFailure = 0;
   /**
    * The offset of the last job that reached `JOB_FAILURES_MIN`, or -1. It is stored because the job
    * is not among the retries while its next attempt runs.
    */
-  #offset = -1;
+  #failingOffset = -1;
 
   /** @param acked The partition's total of acks. */
   record(offset: number, failures: number, acked: number): void {
     this.count++;
     this.#excess = Math.min(EXCESS_MAX, this.#excessAt(acked) + 1);
-    this.#acked = acked;
-    if (failures >= JOB_FAILURES_MIN) this.#offset = offset;
+    this.#ackedAtLastFailure = acked;
+    if (failures >= JOB_FAILURES_MIN) this.#failingOffset = offset;
   }
 
   /** Whether most recent attempts have failed, or an unfinished job keeps failing. */
   isFailing(jobs: Jobs | undefined, acked: number): boolean {
     if (this.#excessAt(acked) >= EXCESS_MIN) return true;
     if (jobs === undefined) return false;
-    if (this.#offset >= 0 && jobs.failuresOf(this.#offset) >= JOB_FAILURES_MIN) return true;
+    if (this.#failingOffset >= 0 && jobs.failuresOf(this.#failingOffset) >= JOB_FAILURES_MIN) {
+      return true;
+    }
     // Another job may be in a long backoff, possibly since before a restart.
     for (const offset of jobs.messages.retries(CHECKED_MAX)) {
       if (jobs.failuresOf(offset) < JOB_FAILURES_MIN) continue;
-      this.#offset = offset;
+      this.#failingOffset = offset;
       return true;
     }
     return false;
   }
 
   #excessAt(acked: number): number {
-    return Math.max(0, this.#excess - (acked - this.#acked));
+    return Math.max(0, this.#excess - (acked - this.#ackedAtLastFailure));
   }
 }

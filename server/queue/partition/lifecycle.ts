@@ -342,7 +342,7 @@ export class Lifecycle implements FeatureHost {
       debounce,
       startsTtlWhenDue,
       settings.orderedDebounce
-        ? (offset, options) => this.#followBurst(offset, options, nowMs, debouncer)
+        ? (offset, options) => this.#endPreviousBurst(offset, options, nowMs, debouncer)
         : undefined,
     );
     batch.replacements = debouncer?.replacements;
@@ -352,7 +352,7 @@ export class Lifecycle implements FeatureHost {
    * Ends the debounce delay of the key's previous message, which the new message at `offset` would
    * otherwise overtake.
    */
-  #followBurst(offset: number, options: MessageDetails, nowMs: number, by?: Debouncer): void {
+  #endPreviousBurst(offset: number, options: MessageDetails, nowMs: number, by?: Debouncer): void {
     const last = this.features.get(DEBOUNCE_ORDER)?.endForKeyOf(offset);
     if (options.debounceMs !== undefined) this.features.ensure(DEBOUNCE_ORDER).add(offset);
     if (last === undefined || by?.replacements.has(last)) return;
@@ -504,13 +504,13 @@ export class Lifecycle implements FeatureHost {
         return this.#end(offset, ENDINGS.acked, { by, deliveryCount, result });
       }
       case SettleOperation.nack:
-        this.#failed(offset, { event: "nacked", by, reason });
+        this.#notifyFailed(offset, { event: "nacked", by, reason });
         this.#retry(offset, nowMs, { detail: reason, stack, delayMs });
         return this.#dropStart(offset);
       case SettleOperation.extend:
         return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);
       case SettleOperation.reject:
-        this.#failed(offset, { event: "rejected", by, reason });
+        this.#notifyFailed(offset, { event: "rejected", by, reason });
         this.#countFailure(offset, 0);
         this.#reject(offset, nowMs, reason, stack);
         return this.#dropStart(offset);
@@ -539,8 +539,8 @@ export class Lifecycle implements FeatureHost {
       return true;
     }
     const isNack = operation === SettleOperation.nack;
-    if (isNack) this.#failed(offset, { event: "nacked", by, reason });
-    else this.#released(offset, by, reason);
+    if (isNack) this.#notifyFailed(offset, { event: "nacked", by, reason });
+    else this.#notifyReleased(offset, by, reason);
     // A nack without a delay keeps the backoff that began when the lease expired.
     if (!isNack || delayMs !== undefined) this.#requeueAfter(offset, nowMs, delayMs ?? 0);
     return true;
@@ -563,7 +563,7 @@ export class Lifecycle implements FeatureHost {
 
   /** Counts a failure for a message whose consumer was lost, or whose lease expired. */
   loseLease(offset: number, by: Consumer, nowMs: number, event: Failure, delayMs?: number): void {
-    this.#failed(offset, { event, by });
+    this.#notifyFailed(offset, { event, by });
     if (
       by.sessionId !== 0 && this.#lostLeases.size < LOST_LEASES_MAX &&
       hasFeature(this.shard.level, "lateReleases")
@@ -597,7 +597,7 @@ export class Lifecycle implements FeatureHost {
 
   /** Requeues a delivered message without counting a failure. */
   #release(offset: number, by: Consumer, nowMs: number, reason?: string, delayMs = 0): void {
-    this.#released(offset, by, reason);
+    this.#notifyReleased(offset, by, reason);
     this.#countRelease(offset);
     this.#dropStart(offset);
     this.#requeueAfter(offset, nowMs, delayMs);
@@ -610,13 +610,13 @@ export class Lifecycle implements FeatureHost {
     }
   }
 
-  #released(offset: number, by: Consumer, reason: string | undefined): void {
+  #notifyReleased(offset: number, by: Consumer, reason: string | undefined): void {
     for (const { feature, state } of this.features.active) {
       feature.released?.(state, this, offset, by, reason);
     }
   }
 
-  #failed(offset: number, failure: FailedDelivery): void {
+  #notifyFailed(offset: number, failure: FailedDelivery): void {
     for (const { feature, state } of this.features.active) {
       feature.failed?.(state, this, offset, failure);
     }

@@ -86,7 +86,7 @@ export class ProducerWindow {
    * Owned by `PublisherTable`: set while the window is listed for trimming. The flag saves a map
    * lookup for each batch.
    */
-  isLong = false;
+  isTrimCandidate = false;
   readonly #capacityMax: number;
   #nextSequence: number;
   /** Has 32-bit fields until a number does not fit, because windows are most of a shard's memory. */

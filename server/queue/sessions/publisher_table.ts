@@ -49,7 +49,10 @@ export class PublisherTable {
   /** By partition: the memory of its windows. */
   readonly charges = new Counts<number>();
   /** The windows with more than `windowBatchesKept` batches. */
-  readonly #long = new Map<ProducerWindow, readonly [sessionId: number, partitionId: number]>();
+  readonly #trimCandidates = new Map<
+    ProducerWindow,
+    readonly [sessionId: number, partitionId: number]
+  >();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
@@ -62,18 +65,18 @@ export class PublisherTable {
       this.charges.add(partitionId, memoryBytes - window.chargedBytes);
       window.chargedBytes = memoryBytes;
     }
-    if (!window.isLong && window.size > this.#limits.windowBatchesKept) {
-      window.isLong = true;
-      this.#long.set(window, [sessionId, partitionId]);
+    if (!window.isTrimCandidate && window.size > this.#limits.windowBatchesKept) {
+      window.isTrimCandidate = true;
+      this.#trimCandidates.set(window, [sessionId, partitionId]);
     }
   }
 
   /** Whether the command that followed this log index and time must end with {@linkcode trim}. */
   isTrimDue(previousIndex: number, previousMs: number, { appliedIndex, nowMs }: LogEnd): boolean {
     const { windowRecentEntries, windowRecentMs } = this.#limits;
-    return this.#long.size > 0 &&
-      (crosses(previousIndex, appliedIndex, windowRecentEntries / TRIMS_PER_PERIOD) ||
-        crosses(previousMs, nowMs, windowRecentMs / TRIMS_PER_PERIOD));
+    return this.#trimCandidates.size > 0 &&
+      (crossesMultiple(previousIndex, appliedIndex, windowRecentEntries / TRIMS_PER_PERIOD) ||
+        crossesMultiple(previousMs, nowMs, windowRecentMs / TRIMS_PER_PERIOD));
   }
 
   /**
@@ -90,7 +93,7 @@ export class PublisherTable {
       lastIndex: appliedIndex,
     };
     const resendsAfterIndex = appliedIndex - windowRecentEntries / TRIMS_PER_PERIOD;
-    for (const [window, [sessionId, partitionId]] of this.#long) {
+    for (const [window, [sessionId, partitionId]] of this.#trimCandidates) {
       const session = sessions?.get(sessionId);
       if (session?.state === "detached") continue;
       if (session?.state === "attached" && session.attachIndex > resendsAfterIndex) continue;
@@ -200,7 +203,7 @@ export class PublisherTable {
       }
     }
     invariant(listed === 0, "Only publishers are listed");
-    for (const [window, key] of this.#long) {
+    for (const [window, key] of this.#trimCandidates) {
       invariant(this.window(...key) === window, "A long window is listed under its session");
     }
   }
@@ -219,8 +222,8 @@ export class PublisherTable {
   }
 
   #unlist(window: ProducerWindow): void {
-    window.isLong = false;
-    this.#long.delete(window);
+    window.isTrimCandidate = false;
+    this.#trimCandidates.delete(window);
   }
 
   /** Removes a window, but leaves its partition in the session's list. */
@@ -236,6 +239,6 @@ export class PublisherTable {
 }
 
 /** Whether a multiple of `step` is above `from`, and at most `to`. */
-function crosses(from: number, to: number, step: number): boolean {
+function crossesMultiple(from: number, to: number, step: number): boolean {
   return from !== to && Math.floor(from / step) < Math.floor(to / step);
 }

@@ -117,15 +117,15 @@ export class Topics implements TopicGraph {
   /**
    * The topics and queues that the messages for a target can reach, whatever the filters.
    *
-   * @param isCut Selects the topics whose subscriptions are not followed. Their fallbacks still are.
+   * @param stopsAt Selects the topics whose subscriptions are not followed. Their fallbacks still are.
    */
-  targetsOf(start: string, isCut?: (name: string) => boolean): ReadonlySet<string> {
+  targetsOf(start: string, stopsAt?: (name: string) => boolean): ReadonlySet<string> {
     const targets = new Set([start]);
     // The iterator also yields the targets that are added meanwhile.
     for (const name of targets) {
       const node = this.#nodes.get(name);
       if (node?.fallback !== undefined) targets.add(node.fallback);
-      if (node === undefined || isCut?.(name)) continue;
+      if (node === undefined || stopsAt?.(name)) continue;
       for (const { target } of this.#table.ofTopic(topicNameOf(name)!).values()) {
         targets.add(target);
       }

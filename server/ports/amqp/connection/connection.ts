@@ -77,7 +77,7 @@ export class Connection implements ChannelOwner {
   /** Set once the node has sent `close` or `close-ok`. */
   #hasSentLast = false;
   /** Resolves when the channels and the client have closed. */
-  #released: Promise<void> | undefined;
+  #releasePromise: Promise<void> | undefined;
   /** Resolves when the ending may no longer wait for the cluster. */
   readonly #overdue = Promise.withResolvers<void>();
   #overdueTimer: TimerId | undefined;
@@ -304,7 +304,7 @@ export class Connection implements ChannelOwner {
       const { rejection } = this.#socket;
       if (rejection !== undefined) throw new AmqpError("ACCESS_REFUSED", rejection, "connection");
       await this.#login.start(method);
-      if (this.#released !== undefined) return;
+      if (this.#releasePromise !== undefined) return;
       this.shovelQueue = shovelQueueOf(this.#login.claimedName);
       const clientName = labelOf(this.#clientProperties) ?? "";
       const { user, tokenHash } = this.#login;
@@ -339,7 +339,7 @@ export class Connection implements ChannelOwner {
       // A reason ends after 255 bytes, which would cut off the advice.
       onBlocked: (reason) => this.setBlocked(this, reason && withoutSizes(reason.message)),
     });
-    if (this.#released !== undefined) return await client.close();
+    if (this.#releasePromise !== undefined) return await client.close();
     this.#client = client;
     this.quota.update();
     this.core.queues.findsForReply = true;
@@ -363,7 +363,7 @@ export class Connection implements ChannelOwner {
   #release(): Promise<void> {
     this.#state = "ending";
     this.transport.beginEnding();
-    return this.#released ??= this.#closeAll();
+    return this.#releasePromise ??= this.#closeAll();
   }
 
   async #closeAll(): Promise<void> {

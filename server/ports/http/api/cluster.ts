@@ -128,7 +128,7 @@ export const clusterOperations = [
     json: jsonBody({ isDrained: boolean }),
     answers: { 200: jsonResponseSpec("The node, once the change is committed", shapes.node) },
     async handle({ client, path, body: { isDrained }, wait }) {
-      const node = numberOf(path.node);
+      const node = parseNodeId(path.node);
       await client.cluster.drainNode(node, { end: !isDrained, ...wait })
         .catch((error) => rethrowForNode(client, node, error, wait));
       return json(await oneNode(client, path.node, wait));
@@ -144,7 +144,7 @@ export const clusterOperations = [
       "Responds once the removal is committed. The node is listed until it has left all shards.",
     answers: { 204: { description: "The node is leaving, or has left" } },
     async handle({ client, path, wait }) {
-      const node = numberOf(path.node);
+      const node = parseNodeId(path.node);
       await client.cluster.removeNode(node, wait).catch((error) =>
         rethrowForNode(client, node, error, wait)
       );
@@ -236,7 +236,7 @@ async function rethrowForNode(
   throw new RequestError(error.message, "invalidArgument", 404);
 }
 
-function numberOf(node: string): number {
+function parseNodeId(node: string): number {
   if (/^\d{1,9}$/.test(node)) return Number(node);
   throw new RequestError(`Invalid node id "${node}": expected a number`);
 }

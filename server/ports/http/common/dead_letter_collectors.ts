@@ -17,7 +17,7 @@ import { forwardPrefixOf } from "../../../../format/rules/dead_letter_route.ts";
 const TOPICS_MAX = 32;
 
 /** How long the subscribers of a topic are cached, in milliseconds. */
-const FRESH_MS = 30_000;
+const CACHE_TTL_MS = 30_000;
 
 const TIMEOUT_MS = 2_000;
 
@@ -59,7 +59,7 @@ export class DeadLetterCollectors {
 
   async #subscribersOf(topic: string, nowMs: number): Promise<Subscribers> {
     const known = this.#subscribers.get(topic);
-    if (known !== undefined && nowMs - known.atMs < FRESH_MS) return known;
+    if (known !== undefined && nowMs - known.atMs < CACHE_TTL_MS) return known;
     try {
       const { subscriptions } = await coreOf(this.#client).shards.request(
         "list subscriptions",

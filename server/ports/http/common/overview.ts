@@ -34,7 +34,7 @@ import { describeRoute, routeTargetOf } from "../../../../format/rules/dead_lett
 import { DeadLetterCollectors } from "./dead_letter_collectors.ts";
 
 /** The minimum time for which queue statistics are cached, in milliseconds. */
-const FRESH_MS = 1_000;
+const CACHE_TTL_MS_MIN = 1_000;
 
 /**
  * Statistics for many queues are slow to collect, so polling slows down until collecting takes at
@@ -183,7 +183,10 @@ export class Overviews {
     const tookMs = monotonicMs - startMs;
     // Use the faster of the last two rounds. A single slow one is normal, because the full queue
     // list is occasionally fetched again.
-    const ttlMs = Math.max(FRESH_MS, Math.min(tookMs, before?.tookMs ?? 0) / POLL_DUTY_CYCLE);
+    const ttlMs = Math.max(
+      CACHE_TTL_MS_MIN,
+      Math.min(tookMs, before?.tookMs ?? 0) / POLL_DUTY_CYCLE,
+    );
     const passedMs = monotonicMs - (before?.monotonicMs ?? -Infinity);
     const seconds = passedMs < RATE_INTERVALS_MAX * ttlMs ? passedMs / 1_000 : Infinity;
     const atMs = Date.now();

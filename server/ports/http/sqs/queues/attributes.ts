@@ -211,11 +211,14 @@ export function checkAttributes(
 ): Attributes {
   const checked = Object.entries(attributes).map(([name, text]) => {
     const { isFifoOnly: isOfFifo, check } = find(name);
-    if (check === undefined) throw unknown(name);
+    if (check === undefined) throw unknownAttributeError(name);
     if (!isOfFifo || isFifo) return [name, check(text, name)];
     throw FIFO_ERROR_ATTRIBUTES.includes(name)
-      ? unknown(name, `You can specify the ${name} only when FifoQueue is set to true.`)
-      : unknown(name);
+      ? unknownAttributeError(
+        name,
+        `You can specify the ${name} only when FifoQueue is set to true.`,
+      )
+      : unknownAttributeError(name);
   });
   return Object.fromEntries(checked);
 }
@@ -299,9 +302,9 @@ function timestamp(nowMs: number): string {
 
 function find(name: string): Attribute {
   if (Object.hasOwn(ATTRIBUTES, name)) return ATTRIBUTES[name]!;
-  throw unknown(name);
+  throw unknownAttributeError(name);
 }
 
-function unknown(name: string, message = `Unknown Attribute ${name}.`): SqsError {
+function unknownAttributeError(name: string, message = `Unknown Attribute ${name}.`): SqsError {
   return new SqsError("InvalidAttributeName", message);
 }

@@ -21,7 +21,7 @@ import { sqsAttribute } from "../../../../../format/rules/reserved_tags.ts";
 import { withTimeout } from "../../../../../lib/runtime/waiting.ts";
 
 /** The age at which an entry is refreshed, in milliseconds. */
-const FRESH_MS = 1_000;
+const CACHE_TTL_MS = 1_000;
 
 /** Up to this age, requests use the entry without waiting for the refresh. */
 const USABLE_MS = 1_500;
@@ -96,7 +96,7 @@ export async function queueInfo(
   const { nowMs, runtime: { clock } } = coreOf(client);
   const queue = cacheEntryOf(client, name);
   const ageMs = queue.info === undefined ? Infinity : nowMs - queue.atMs;
-  if (ageMs < FRESH_MS) return queue.info!;
+  if (ageMs < CACHE_TTL_MS) return queue.info!;
   const next = queue.next ??= refreshEntry(client, name, queue, wait);
   if (ageMs < USABLE_MS) {
     next.catch(() => {});
