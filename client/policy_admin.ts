@@ -11,6 +11,7 @@ import {
   statedQuotas,
 } from "../format/queue_info.ts";
 import type { QueueSettings } from "../format/settings.ts";
+import { omitUndefined } from "../lib/runtime/omit_undefined.ts";
 import { setPolicyRequest } from "../lib/wire/messages/policy_messages.ts";
 import { argumentTypeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
@@ -182,12 +183,8 @@ function checkedDefinition(definition: PolicyDefinition) {
   return {
     pattern,
     ...(local && { local }),
-    defaults: withoutUndefined(defaults),
-    limits: withoutUndefined(limits),
+    defaults: omitUndefined(defaults),
+    limits: omitUndefined(limits),
     ...numbers,
   };
-}
-
-function withoutUndefined<T extends object>(values: T): T {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T;
 }

@@ -5,6 +5,7 @@
  */
 
 import type { GivenSettings } from "../format/settings.ts";
+import { omitUndefined } from "../lib/runtime/omit_undefined.ts";
 import { argumentTypeError, ErrorCode, type QueueInfo } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import {
@@ -57,7 +58,7 @@ function settingsOf(options: CreateQueueOptions): GivenSettings {
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
     throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
   }
-  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
+  return omitUndefined(settings);
 }
 
 export async function createQueue(

@@ -12,19 +12,13 @@ import { loadSettings } from "../flags/config_file.ts";
 import { type DevLayout, readLayout, writeLayout } from "../local_cluster/dev_layout.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
-import {
-  addressFlag,
-  type FlagValues,
-  integerFlag,
-  omitUndefined,
-  pathFlag,
-  switchFlag,
-} from "../flags/flags.ts";
+import { addressFlag, type FlagValues, integerFlag, pathFlag, switchFlag } from "../flags/flags.ts";
 import { formatMany, formatTable } from "../terminal/format.ts";
 import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import type { LocalNodeSettings } from "../local_cluster/local_node.ts";
 import { isPortFree, portsFrom } from "../local_cluster/ports.ts";
 import { formatAddress, parseAddress } from "../../lib/runtime/address.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted } from "../terminal/waiting.ts";

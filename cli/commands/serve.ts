@@ -29,7 +29,6 @@ import {
   choiceFlag,
   clusterFlag,
   integerFlag,
-  omitUndefined,
   originsFlag,
   pathFlag,
   serversFlag,
@@ -38,6 +37,7 @@ import {
 } from "../flags/flags.ts";
 import { adoptCorrectedToken, joinCredential } from "../node/join_token.ts";
 import { bootstrapDelayMs, resolveAddressing } from "../node/node_addressing.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { keepFreedMemory } from "../../lib/runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";

@@ -5,6 +5,7 @@
  */
 
 import { tokenHashOf } from "../../client/internal.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { tokenId, tokenJson, userJson } from "../../server/ports/http/common/json_forms.ts";
 import {
   hasLimits,
@@ -24,7 +25,6 @@ import { CommandError, UsageError } from "../terminal/failures.ts";
 import {
   expiryFlag,
   integerFlag,
-  omitUndefined,
   pathFlag,
   permissionsFlag,
   switchFlag,

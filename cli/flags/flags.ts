@@ -94,15 +94,6 @@ export type Flags = Readonly<Record<string, Flag>>;
 /** The parsed values of a set of flags. */
 export type FlagValues<F extends Flags> = { readonly [K in keyof F]: F[K]["default"] };
 
-/** Drops `undefined` properties, which client options do not accept. */
-export function omitUndefined<T extends object>(
-  values: T,
-): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(
-    Object.entries(values).filter(([, value]) => value !== undefined),
-  ) as { [K in keyof T]?: Exclude<T[K], undefined> };
-}
-
 export interface FlagOptions extends FlagInfo {
   /** The placeholder in help. Each flag type has its own default. */
   readonly valueName?: string;

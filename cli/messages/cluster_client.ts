@@ -12,6 +12,7 @@ import {
   RequestTimeoutError,
   type TlsSettings,
 } from "../../mod.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { denoClientRuntime, denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { TlsError } from "../../lib/runtime/tls_failure.ts";
 import { ErrorCode, MalformedFrameError } from "../../lib/wire/mod.ts";
@@ -25,7 +26,7 @@ import { SecureFile } from "../node/secure_folder.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { interruptGrace, sleep } from "../terminal/waiting.ts";
 import type { clientFlags } from "../flags/common_arguments.ts";
-import { type FlagValues, omitUndefined } from "../flags/flags.ts";
+import type { FlagValues } from "../flags/flags.ts";
 
 type AllValues = FlagValues<typeof clientFlags>;
 

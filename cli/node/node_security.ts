@@ -5,6 +5,7 @@
  * @module
  */
 
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { repeat } from "../../lib/runtime/waiting.ts";
 import { advertisedAddress } from "../../server/broker/connections/advertise.ts";
@@ -13,7 +14,7 @@ import type { Logger } from "../../server/broker/common/logger.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { CertificateFiles } from "./certificate_files.ts";
 import { UsageError } from "../terminal/failures.ts";
-import { type FlagValues, omitUndefined, pathFlag } from "../flags/flags.ts";
+import { type FlagValues, pathFlag } from "../flags/flags.ts";
 import { exists } from "../terminal/paths.ts";
 import { readSecret } from "./secret_file.ts";
 import { SecureFile, tokenHashIn } from "./secure_folder.ts";

@@ -6,6 +6,7 @@
 
 import { type PublishMessageOptions, type Queue, QueueNotFoundError } from "../../../mod.ts";
 import { routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
 import { flagName } from "../../flags/arguments.ts";
@@ -23,7 +24,6 @@ import {
   durationFlag,
   headersFlag,
   integerFlag,
-  omitUndefined,
   switchFlag,
   textFlag,
   timeFlag,

@@ -33,13 +33,14 @@ import {
 } from "../../../server/ports/http/common/json_forms.ts";
 import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { DEATH_REASONS, ErrorCode } from "../../../lib/wire/mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import { choiceFlag, integerFlag, omitUndefined, switchFlag, textFlag } from "../../flags/flags.ts";
+import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";

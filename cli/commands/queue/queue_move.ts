@@ -4,6 +4,7 @@
  * @module
  */
 
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import type { Client, MovedPartition } from "../../../mod.ts";
 import { SHARDS_MAX } from "../../../server/broker/common/config.ts";
 import { isMoving } from "../../../client/internal.ts";
@@ -11,7 +12,7 @@ import type { CommandOutput } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import { integersFlag, omitUndefined, switchFlag } from "../../flags/flags.ts";
+import { integersFlag, switchFlag } from "../../flags/flags.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import { moveBlocker, moveLine } from "../../messages/queue_report.ts";
 import type { Terminal } from "../../terminal/terminal.ts";

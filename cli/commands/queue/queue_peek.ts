@@ -4,18 +4,12 @@
  * @module
  */
 
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import type { PeekedMessage } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument, warnLocalMidnight } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
-import {
-  choiceFlag,
-  integerFlag,
-  omitUndefined,
-  pastTimeFlag,
-  switchFlag,
-  textFlag,
-} from "../../flags/flags.ts";
+import { choiceFlag, integerFlag, pastTimeFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { formatCount, formatMs } from "../../terminal/format.ts";
 import { bodyPreview, formatState } from "../../messages/message_report.ts";
 import { messageJson } from "../../../server/ports/http/common/json_forms.ts";

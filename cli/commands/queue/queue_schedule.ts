@@ -7,6 +7,7 @@
 import { ScheduleTimes } from "../../../server/broker/time/schedule_times.ts";
 import { scheduleJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { Queue, ScheduleInfo } from "../../../mod.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
@@ -22,7 +23,6 @@ import {
   choiceFlag,
   durationFlag,
   headersFlag,
-  omitUndefined,
   pathFlag,
   switchFlag,
   textFlag,

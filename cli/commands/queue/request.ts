@@ -4,13 +4,14 @@
  * @module
  */
 
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import type { ReceivedMessage } from "../../../mod.ts";
 import { bodyOf } from "../../../server/ports/http/common/json_forms.ts";
 import { jsonLine } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
-import { headersFlag, omitUndefined, switchFlag, textFlag } from "../../flags/flags.ts";
+import { headersFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";

@@ -14,6 +14,7 @@ import {
 } from "../../../mod.ts";
 import { graceMsDefault, withPermission } from "../../../client/internal.ts";
 import { QUEUE_SETTINGS } from "../../../format/settings.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { writeDuration } from "../../../lib/text/times.ts";
 import { utf8Length } from "../../../lib/wire/format/bytes.ts";
 import { messageTimeMsMax, prefetchMax, reasonBytesMax } from "../../../lib/wire/format/limits.ts";
@@ -37,7 +38,6 @@ import {
   durationFlag,
   integerFlag,
   integersFlag,
-  omitUndefined,
   switchFlag,
   textFlag,
 } from "../../flags/flags.ts";

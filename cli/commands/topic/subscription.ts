@@ -6,6 +6,7 @@
 
 import { routeJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { SubscriptionFilter } from "../../../mod.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import {
   describeFilter,
   looksLikePattern,
@@ -17,7 +18,6 @@ import {
   type FlagValues,
   headersFlag,
   type ListFlag,
-  omitUndefined,
   textFlag,
 } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

@@ -4,9 +4,9 @@
  * @module
  */
 
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { TopicNotFoundError } from "../../../mod.ts";
 import {
-  omitUndefined,
   sizeFlag,
   switchFlag,
   tagsFlag,

@@ -7,6 +7,7 @@
 import { batchIdOfMessage } from "../../../format/job_batch.ts";
 import { customIdOf, placeOfId, placeOfOrigin } from "../../../format/job_record.ts";
 import type { JobListState, ListedJob } from "../../../format/job_status.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import {
   belongsTo,
   DeadLetterHeader,
@@ -173,8 +174,7 @@ export class JobRows {
 }
 
 function rowOf(state: JobListState, fields: Fields): JobRow {
-  const known = Object.entries({ state, ...fields }).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(known) as unknown as JobRow;
+  return omitUndefined({ state, ...fields }) as JobRow;
 }
 
 /** Drops a value that the protocol cannot carry, such as one from a header that a publisher has set. */
