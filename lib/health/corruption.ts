@@ -4,7 +4,7 @@
  * @module
  */
 
-import { NO_COPY, shellWord } from "../text/corruption_advice.ts";
+import { nameOrPlaceholder, NO_COPY } from "../text/corruption_advice.ts";
 import { formatMany, formatNodeIds } from "../text/counts.ts";
 import type { CorruptData, NodeStatus } from "../wire/mod.ts";
 
@@ -53,7 +53,7 @@ export function corruptionProblems(statuses: readonly NodeStatus[]): string[] {
 export function describeCorruptData(data: readonly CorruptData[]): string {
   const { queue } = data[0]!;
   const name = JSON.stringify(queue);
-  const word = shellWord(queue);
+  const word = nameOrPlaceholder(queue);
   const ids = new Set(
     data.flatMap(({ partition, messages }) =>
       messages.map(({ first, last }) =>
