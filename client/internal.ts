@@ -78,7 +78,7 @@ export { parseLeaseId } from "./receive/lease_id.ts";
 export { REPLY_QUEUE_SETTINGS, SECRET_BYTES } from "./request/reply_queue.ts";
 export { asTopicError, routedHeaders } from "./topics/routing_key.ts";
 export { blockedLines, topicCountsLine } from "./topics/topic_explanation.ts";
-export { topicRequest } from "./topics/topic_requests.ts";
+export { listSubscriptions, topicRequest } from "./topics/topic_requests.ts";
 export { graceMsDefault } from "./worker/work_options.ts";
 export type { QueueTable } from "./cluster/queue_tables.ts";
 export { PART_BYTES } from "./queue_host.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type ClientCore, coreOf } from "../../client/internal.ts";
+import { type ClientCore, coreOf, listSubscriptions } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../mod.ts";
 import type { Policy, QueueInfo } from "../../format/queue_info.ts";
 import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
@@ -90,7 +90,7 @@ export async function readState(
     isLocked,
     policies: [...policies.values()],
     entries,
-    subscriptions: await readSubscriptions(core, wait),
+    subscriptions: await listSubscriptions(core, {}, wait),
     schedules,
     users: isAdmin ? await client.users.list(wait) : [],
   };
@@ -199,17 +199,6 @@ async function readSchedules(
     }
   }
   return [...schedules.values()];
-}
-
-async function readSubscriptions(core: ClientCore, wait: WaitOptions): Promise<Subscription[]> {
-  const subscriptions: Subscription[] = [];
-  for (let after: string | undefined = ""; after !== undefined;) {
-    const page: ReplyTo<"listSubscriptions"> = await core.shards
-      .request("list subscriptions", { kind: "listSubscriptions", after }, wait);
-    subscriptions.push(...page.subscriptions);
-    after = page.next;
-  }
-  return subscriptions;
 }
 
 /** The user of a join token, which expires by itself and belongs in no file. */

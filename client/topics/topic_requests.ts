@@ -263,10 +263,10 @@ export async function changeSubscription(
   }
 }
 
-/** Lists the subscriptions of a topic, or those that copy to a target. */
+/** Lists the subscriptions of a topic, those that copy to a target, or all of them. */
 export async function listSubscriptions(
   core: ClientCore,
-  of: { readonly topic: string } | { readonly target: string },
+  of: { readonly topic: string } | { readonly target?: string },
   options: ListSubscriptionsOptions,
 ): Promise<Subscription[]> {
   const known = ["after", "limit", ...waitOptionNames] as const;
@@ -280,7 +280,7 @@ export async function listSubscriptions(
       ? await topicRequest(core, "list the subscriptions of", { kind, ...of, after }, options)
       : await core.shards.request("list subscriptions", { kind, ...of, after }, waitOf(options))
         .catch((error) => {
-          if (!hasCode(error, ErrorCode.queueNotFound)) throw error;
+          if (of.target === undefined || !hasCode(error, ErrorCode.queueNotFound)) throw error;
           throw new QueueNotFoundError(of.target, { cause: error });
         });
     subscriptions.push(...page.subscriptions);
