@@ -248,7 +248,8 @@ function dryRun(
   // The partition is already restored, so this is a retry after a lost response to the last
   // command.
   if (machine.identity(partitionId) !== undefined) return "fits";
-  const own = dryRuns.getOrInsertComputed(link, () => new Map());
+  const own = dryRuns.get(link) ?? new Map<number, RestoreDryRun>();
+  dryRuns.set(link, own);
   const rehearsal = own.get(partitionId) ?? new RestoreDryRun(machine, partitionId);
   own.set(partitionId, rehearsal);
   const result = rehearsal.try(command);
