@@ -11,7 +11,9 @@ import type { FieldValues } from "./method_codec.ts";
 import { PROPERTY_FIELDS } from "./methods.ts";
 
 export type BasicProperties = {
-  readonly [Field in typeof PROPERTY_FIELDS[number] as Field[0]]?: FieldValues[Field[1]] | undefined;
+  readonly [Field in typeof PROPERTY_FIELDS[number] as Field[0]]?:
+    | FieldValues[Field[1]]
+    | undefined;
 };
 
 export type PropertyName = keyof BasicProperties;
