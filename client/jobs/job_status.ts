@@ -236,7 +236,7 @@ export async function statusOf<Result>(
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
         `resultTtlMs of ${found.resultTtlMs} ms or beyond its maxResults, the job finished ` +
-        "before the queue kept records, or it was a discarded duplicate",
+        "before the queue kept records, a large purge deleted it, or it was a discarded duplicate",
       { code: ErrorCode.jobRecordExpired },
     );
   }

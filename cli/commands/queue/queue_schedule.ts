@@ -267,9 +267,10 @@ function withSchedules<T>(
 
 /** Reports the next due time of a schedule. */
 function nextDueOutput(name: string, [schedule, owner]: [ScheduleInfo, string]): CommandOutput {
+  const next = schedule.paused ? "paused" : `next ${formatNext(schedule, Date.now())}`;
   return {
     json: scheduleJson(name, schedule),
-    text: `schedule ${schedule.id} of ${owner}: next ${formatNext(schedule, Date.now())}`,
+    text: `schedule ${schedule.id} of ${owner}: ${next}`,
   };
 }
 

@@ -32,7 +32,7 @@ Deno.test("flowmq queue schedule creates, lists, pauses, resumes and removes sch
     assertMatch((await call("queue schedule ls reports")).stdout, /daily +0 6 .*Z, in \d/);
 
     const paused = await call("queue schedule pause reports daily");
-    assertEquals(paused.stdout, "schedule daily of queue reports: next paused\n");
+    assertEquals(paused.stdout, "schedule daily of queue reports: paused\n");
     assertEquals((await list()).paused, true);
     assertMatch((await call("queue schedule resume reports daily")).stdout, /next \d{4}-/);
     assertEquals((await call("queue schedule rm reports daily")).code, ExitCode.ok);
