@@ -1,6 +1,6 @@
 /**
- * Type-checks the TypeScript samples of the user guide. They are marked `ts ignore`, because they
- * need a broker and so cannot run under `deno test --doc`.
+ * Type-checks the TypeScript samples of the pages that `tests/guide/` does not run. They are marked
+ * `ts ignore`, because they need a broker and so cannot run under `deno test --doc`.
  *
  * @module
  */
@@ -9,24 +9,7 @@ import { assert } from "@std/assert";
 import { TYPE_CHECK_FLAGS } from "../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "./paths.ts";
 
-const PAGES = [
-  "../README",
-  "patterns/batches",
-  "clients/deno-kv",
-  "guide/deduplication",
-  "guide/getting-started",
-  "guide/guarantees",
-  "guide/jobs",
-  "guide/ordering-and-rate-limits",
-  "guide/publishing",
-  "guide/queues",
-  "patterns/request-reply",
-  "guide/retries",
-  "guide/schedules",
-  "operations/security",
-  "patterns/topics",
-  "guide/workers",
-];
+const PAGES = ["../README", "clients/deno-kv", "operations/security"];
 
 /** The names that a sample may use without declaring them. */
 const GLOBALS = `
@@ -41,7 +24,7 @@ declare global {
 const untyped = client.queue("jobs");
 `;
 
-Deno.test("the samples of the user guide type-check", async () => {
+Deno.test("the samples outside the guide type-check", async () => {
   const folder = await Deno.makeTempDir();
   try {
     const files = new Map([["globals.ts", GLOBALS]]);
