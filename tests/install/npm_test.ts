@@ -30,7 +30,7 @@ async function useClient(shell: Shell, home: string): Promise<void> {
   assertEquals(output, "hello\n");
 }
 
-/** Runs a Deno test with the import map that docs/guide/testing-applications.md describes. */
+/** Runs a Deno test with the import map that docs/reference/test-broker.md describes. */
 async function useTestBroker(shell: Shell, home: string): Promise<void> {
   const url = "http://127.0.0.1:7401/client/0.6.0.js";
   const test = `

@@ -8,6 +8,7 @@ import { processTest } from "./process_test_case.ts";
 import { longSeconds, Shell, type ShellCommand } from "./shell.ts";
 
 const guide = await Deno.readTextFile(`${repositoryRoot}docs/guide/testing-applications.md`);
+const reference = await Deno.readTextFile(`${repositoryRoot}docs/reference/test-broker.md`);
 const install = await Deno.readTextFile(`${repositoryRoot}docs/guide/install.md`);
 
 /** Passes only if the application's client and the test broker share their classes and types. */
@@ -76,11 +77,12 @@ processTest(
     const address = await httpAddressOf(node);
     const sample = (text: string, pattern: RegExp) =>
       pattern.exec(text)![1]!.replaceAll("127.0.0.1:7401", address);
-    const command = sample(guide, /^\$ (deno test .*)/m);
+    const command = sample(guide, /^\$ (deno test .*) reminders_test\.ts$/m);
     const [client, testing] = [`http://${address}/client.js`, `http://${address}/testing.js`];
 
     const project = new Project(`${directory}/project`);
-    project.write("reminders_test.ts", sample(guide, /^```ts\n(.*?)^```/ms));
+    project.write("reminders.ts", sample(guide, /^(\/\/ reminders\.ts\n.*?)^```/ms));
+    project.write("reminders_test.ts", sample(guide, /^(\/\/ reminders_test\.ts\n.*?)^```/ms));
     await project.passes(command);
     project.write("worker.ts", `import "${client}";`);
     await project.shell.output(sample(install, /`(deno cache .*?)`/));
@@ -165,12 +167,12 @@ processTest(
       await project.passes(`${command} --import-map=test_imports.json`);
     });
 
-    await context.step("the guide's import map replaces a released client", async () => {
+    await context.step("the reference's import map replaces a released client", async () => {
       const project = new Project(`${directory}/released`);
       const pinned = `${nodeUrl}/client/0.6.0.js`;
       project.write("sharing_test.ts", sharingTest(pinned, `${url}/testing.js`));
       assertStringIncludes(await project.fails(command), "Type checking failed");
-      const map = /^```json\n(.*?)^```/ms.exec(guide)![1]!
+      const map = /^```json\n(.*?)^```/ms.exec(reference)![1]!
         .replace("http://10.0.0.1:7401", nodeUrl).replace("http://127.0.0.1:7401", url);
       project.write("test_imports.json", map);
       await project.passes(`${command} --import-map=test_imports.json`);
