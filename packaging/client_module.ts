@@ -1,6 +1,6 @@
 /**
  * Builds the client module that nodes serve (`server/ports/http/module/versions.ts`). Prints it as JSON, or
- * saves it as released with `--keep`.
+ * saves it as released with `--keep`. `--keep --check` only compares it with the saved module.
  *
  * Run it without a lock file. Its tools are imported through variables, so that users who only run
  * the program do not download them.
@@ -86,25 +86,40 @@ function moduleComment(entry: string): string {
 }
 
 /**
- * Saves the current version's module as released.
+ * Saves the current version's module as released, and replaces an earlier copy. Users' lock files
+ * contain the checksum of a tagged version's module, so that module is never replaced.
  *
- * @throws {Error} If a different module was already released under this version.
+ * @param isCheck Fails instead of changing a file.
  */
-async function saveReleased(): Promise<void> {
+async function saveReleased(isCheck: boolean): Promise<void> {
+  if (version.includes("-")) fail(`${version} is a development version, whose client is not kept.`);
   const { code, types } = await makeClientModule();
-  const path = `${releasedFolder}/${version}`;
-  if (exists(`${path}.js`)) {
-    if (await Deno.readTextFile(`${path}.js`) === code) return;
-    throw new Error(
-      `The client has changed since ${version} was released: bump the version in deno.json`,
+  const files = Object.entries({ [`${version}.js`]: code, [`${version}.d.ts`]: types });
+  const isKept = files.every(([name, text]) =>
+    exists(`${releasedFolder}/${name}`) &&
+    Deno.readTextFileSync(`${releasedFolder}/${name}`) === text
+  );
+  if (isKept) return;
+  if (await runProgram("git", ["tag", "--list", `v${version}`]) !== "") {
+    fail(
+      `The client differs from the one kept for the tag v${version}. Start the next version: ` +
+        'see "Releasing" in CONTRIBUTING.md.',
     );
   }
-  await Deno.mkdir(releasedFolder, { recursive: true });
-  await Deno.writeTextFile(`${path}.js`, code);
-  await Deno.writeTextFile(`${path}.d.ts`, types);
-  const sums = await runProgram("sha256sum", [`${version}.js`, `${version}.d.ts`], releasedFolder);
-  await Deno.writeTextFile(`${releasedFolder}/SHA256SUMS`, sums, { append: true });
+  if (isCheck) {
+    fail(`The kept client of ${version} is missing or stale. Run: deno task release --keep-client`);
+  }
+  for (const [name, text] of files) await Deno.writeTextFile(`${releasedFolder}/${name}`, text);
+  const others = (await Deno.readTextFile(`${releasedFolder}/SHA256SUMS`)).split(/^/m)
+    .filter((line) => !files.some(([name]) => line.endsWith(` ${name}\n`)));
+  const sums = await runProgram("sha256sum", files.map(([name]) => name), releasedFolder);
+  await Deno.writeTextFile(`${releasedFolder}/SHA256SUMS`, others.join("") + sums);
 }
 
-if (import.meta.main && Deno.args[0] === "--keep") await saveReleased();
+function fail(message: string): never {
+  console.error(message);
+  Deno.exit(1);
+}
+
+if (import.meta.main && Deno.args[0] === "--keep") await saveReleased(Deno.args[1] === "--check");
 else if (import.meta.main) console.log(JSON.stringify(await clientModules()));

@@ -104,10 +104,14 @@ Deno.test({
     const kept = [...Deno.readDirSync(releasedFolder)].map(({ name }) => name);
     const names = ["SHA256SUMS", ...Array.from(listed, ([name]) => name)];
     assertEquals(kept.toSorted(), names.toSorted());
-    // If this version is released, its module must still match the sources.
-    if (!kept.includes(`${version}.js`)) return;
-    const args = ["run", "--allow-all", "--no-lock", "packaging/client_module.ts", "--keep"];
-    await runProgram(Deno.execPath(), args);
+    // `packaging/check_release.sh` compares this version's module with the sources.
+    const ownFiles = [`${version}.js`, `${version}.d.ts`];
+    const earlier = kept.filter((name) => name !== "SHA256SUMS" && !ownFiles.includes(name));
+    assertEquals(
+      earlier.filter((name) => !(name in releasedSums)),
+      [],
+      "Copy the sums of these files from SHA256SUMS to releasedSums",
+    );
   },
 });
 
