@@ -31,25 +31,29 @@ find_archive() {
   archive=flowmq-$system-$processor.tar.gz
 }
 
+# Downloads the file $1, and fails with the message $2 if the release does not have it.
 download() {
   if command -v curl >/dev/null; then
-    curl -fsSL -o "$work/$1" "$downloads/$1" || fail "cannot download $downloads/$1"
+    curl -fsSL -o "$work/$1" "$downloads/$1" 2>"$work/errors" && return
   elif command -v wget >/dev/null; then
-    wget -q -O "$work/$1" "$downloads/$1" || fail "cannot download $downloads/$1"
+    wget -O "$work/$1" "$downloads/$1" 2>"$work/errors" && return
   else
     fail "curl or wget is required"
   fi
+  if grep -Eq ' 404($|[ :])' "$work/errors"; then fail "cannot download $downloads/$1: $2"; fi
+  cat "$work/errors" >&2
+  fail "cannot download $downloads/$1"
 }
 
 check_sum() {
-  wanted=$(awk -v name="$archive" '$2 == name { print $1 }' "$work/SHA256SUMS")
+  wanted=$(awk -v name="$archive" '$2 == name { print $1 }' "$work/$archive.sha256")
   if command -v sha256sum >/dev/null; then
     found=$(sha256sum "$work/$archive")
   else
     found=$(shasum -a 256 "$work/$archive")
   fi
   [ "${found%% *}" = "$wanted" ] ||
-    fail "checksum mismatch for $archive: got SHA-256 ${found%% *}, expected ${wanted:-an entry in SHA256SUMS}"
+    fail "checksum mismatch for $archive: got SHA-256 ${found%% *}, expected ${wanted:-an entry in $archive.sha256}"
 }
 
 # Wrapped in a function, so that a truncated download of this script does nothing.
@@ -62,8 +66,9 @@ main() {
 
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
-  download SHA256SUMS
-  download "$archive"
+  # A checksum is published before its file, so it exists once the archive does.
+  download "$archive" "this release has no executable for $system-$processor. A platform is published only after its checks pass: see docs/guide/install.md for alternatives"
+  download "$archive.sha256" "the archive has no checksum, so it was not installed"
   check_sum
 
   mkdir -p "$directory"

@@ -38,7 +38,8 @@ deno task release [flags]
   --repository URL      the project's repository; install.sh downloads from its releases
   --maintainer TEXT     name and email address of the Debian package maintainer
   --keep-client         only save this version's client module to packaging/released,
-                        which all later versions keep serving. Commit it before tagging
+                        which all later versions keep serving. Until the version is tagged,
+                        this replaces an earlier copy
 
 FLOWMQ_COMPILE_COMMAND names a program to run instead of deno compile, with the same arguments.`;
 
@@ -151,17 +152,20 @@ async function packForNpm(): Promise<void> {
   await Deno.copyFile(`${repositoryRoot}dist/npm/flowmq.js`, `${release}/flowmq.js`);
 }
 
+/** Each file has its own checksum file, because separate jobs publish them. */
 async function writeSums(): Promise<void> {
-  const files = (await Array.fromAsync(Deno.readDir(release))).map(({ name }) => name).toSorted();
-  const sums = await runProgram("sha256sum", files, release);
-  await Deno.writeTextFile(`${release}/SHA256SUMS`, sums);
-  console.log(sums.trimEnd());
+  for (const name of Array.from(Deno.readDirSync(release), ({ name }) => name).toSorted()) {
+    const sum = await runProgram("sha256sum", [name], release);
+    await Deno.writeTextFile(`${release}/${name}.sha256`, sum);
+    console.log(sum.trimEnd());
+  }
 }
 
 if (import.meta.main) {
   const settings = toolFlags(readSettings);
   if (settings.keepClient) {
-    await runScript("packaging/client_module.ts", "--keep");
+    // The script prints its own error.
+    await runScript("packaging/client_module.ts", "--keep").catch(() => Deno.exit(1));
     Deno.exit();
   }
   await Deno.remove(release, { recursive: true }).catch(() => {});

@@ -1,114 +1,173 @@
-# Publishes a version when its tag is pushed:
-#   deno task release --keep-client && git add packaging/released && git commit
-#   git tag v0.7.0 && git push origin v0.7.0
+# Publishes a version when its tag is pushed: see "Releasing" in CONTRIBUTING.md. A run that is
+# started by hand is a dry run, in which packaging/publish.sh only prints its commands.
+#
+# The job `publish` creates the release with the Linux x64 executable and the portable files. Every
+# other file is added when its own checks pass.
 name: release
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch:
+    inputs:
+      skip-gate:
+        description: Skip the test suites, and only build and try the files
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
+concurrency:
+  group: release-${{ github.event_name }}-${{ github.ref }}
+
+defaults:
+  run:
+    shell: bash
+
 jobs:
   gate:
+    if: ${{ !inputs.skip-gate }}
     uses: ./.github/workflows/gate.yml
     with:
-      flags: --scale 10
+      # The same scale as in CONTRIBUTING.md. Longer searches belong in the nightly run.
+      flags: --scale 3
 
   build:
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          # The check compares the kept clients with their tags.
+          fetch-depth: 0
+      - uses: denoland/setup-deno@v2
+        with:
+          deno-version: 2.9.6
+      - run: packaging/check_release.sh "$TAG"
+        env:
+          TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
+      - run: packaging/build_release.sh linux-x64
+      - run: packaging/try_release.sh executable linux-x64
+      - run: packaging/try_release.sh portable
+      - uses: actions/upload-artifact@v7
+        with:
+          name: linux-x64
+          path: dist/release
+
+  publish:
+    needs: [gate, build]
+    if: ${{ !cancelled() && needs.build.result == 'success' && (needs.gate.result == 'success' || inputs.skip-gate) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
+        with:
+          name: linux-x64
+          path: dist/release
+      - run: packaging/publish.sh release
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  cross-build:
+    strategy:
+      fail-fast: false
+      matrix:
+        platform: [linux-arm64, macos-x64, macos-arm64, windows-x64]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
-      - name: The tag is the version in deno.json
-        run: test "$GITHUB_REF_NAME" = "v$(jq -r .version deno.json)"
-      - name: Its client module is in the repository
-        run: test -f "packaging/released/${GITHUB_REF_NAME#v}.js"
-      - run: >
-          deno task release
-          --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
-          --maintainer "$GITHUB_REPOSITORY_OWNER <$GITHUB_REPOSITORY_OWNER@users.noreply.github.com>"
+      - run: packaging/build_release.sh ${{ matrix.platform }}
       - uses: actions/upload-artifact@v7
         with:
-          name: release
+          name: ${{ matrix.platform }}
           path: dist/release
 
-  try:
-    needs: build
+  add:
+    name: ${{ matrix.part }} ${{ matrix.platform }}
+    needs: [publish, cross-build]
+    # A failed cross-build stops only the jobs that download its files.
+    if: ${{ !cancelled() && needs.publish.result == 'success' }}
     strategy:
       fail-fast: false
       matrix:
-        system: [ubuntu-24.04, ubuntu-24.04-arm, macos-15-intel, macos-15, windows-2025]
+        include:
+          - { part: debian, platform: linux-x64, system: ubuntu-24.04 }
+          - { part: debian, platform: linux-arm64, system: ubuntu-24.04-arm }
+          - { part: executable, platform: linux-arm64, system: ubuntu-24.04-arm }
+          - { part: executable, platform: macos-x64, system: macos-15-intel }
+          - { part: executable, platform: macos-arm64, system: macos-15 }
+          - { part: executable, platform: windows-x64, system: windows-2025 }
     runs-on: ${{ matrix.system }}
-    defaults:
-      run:
-        shell: bash
+    timeout-minutes: 30
+    permissions:
+      contents: write
     steps:
       - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
       - uses: actions/download-artifact@v8
         with:
-          name: release
+          name: ${{ matrix.platform }}
           path: dist/release
-      - name: The executable
-        run: |
-          if [ "$RUNNER_OS" = Windows ]; then
-            unzip dist/release/flowmq-windows-x64.zip -d bin
-          else
-            FLOWMQ_DOWNLOADS="file://$PWD/dist/release" FLOWMQ_INSTALL_DIR="$PWD/bin" sh dist/release/install.sh
-          fi
-          bash packaging/try.sh bin/flowmq
-      - name: The program for Deno
-        run: bash packaging/try.sh deno run -A --no-config dist/release/flowmq.js
-      - name: The client and the test broker for Deno
-        run: bash packaging/try_modules.sh dist/release
-      - name: The npm package
-        run: |
-          npm install --prefix npm ./dist/release/flowmq-flowmq-*.tgz
-          bash packaging/try.sh npm/node_modules/.bin/flowmq
-      - name: The Debian package, and its service
-        if: runner.os == 'Linux'
-        run: |
-          sudo apt-get install -y "./dist/release/flowmq_$(dpkg --print-architecture).deb"
-          bash packaging/try.sh /usr/bin/flowmq
-          sudo systemctl start flowmq
-          /usr/bin/flowmq cluster status
-      - name: The image
-        if: runner.os == 'Linux'
-        run: |
-          docker build --tag tried --file packaging/Dockerfile dist/release
-          docker run --rm --volume "$PWD/packaging:/packaging:ro" --entrypoint bash tried \
-            /packaging/try.sh flowmq
+      - run: packaging/try_release.sh ${{ matrix.part }} ${{ matrix.platform }}
+      - run: packaging/publish.sh ${{ matrix.part }} ${{ matrix.platform }}
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - run: packaging/try_release.sh portable
+        if: matrix.part == 'executable'
 
-  publish:
-    needs: [gate, try]
+  image-amd64:
+    needs: publish
+    # Without a condition, a skipped gate would skip this job too.
+    if: ${{ !cancelled() && needs.publish.result == 'success' }}
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
     permissions:
-      contents: write
+      contents: read
       packages: write
     steps:
       - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with:
-          name: release
+          name: linux-x64
           path: dist/release
+      - run: packaging/try_release.sh image
       - uses: docker/setup-buildx-action@v4
-      - uses: docker/login-action@v4
-        with:
-          registry: ghcr.io
-          username: ${{ github.actor }}
-          password: ${{ github.token }}
-      - name: Publish the image
-        run: |
-          image=ghcr.io/${GITHUB_REPOSITORY,,}
-          docker buildx build --push --platform linux/amd64,linux/arm64 \
-            --tag "$image:${GITHUB_REF_NAME#v}" --tag "$image:latest" \
-            --file packaging/Dockerfile dist/release
-      - name: Publish the files
+      - run: packaging/publish.sh image linux/amd64
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
+
+  # Replaces the image with one for both architectures, so it must run second.
+  image-arm64:
+    needs: [image-amd64, cross-build]
+    if: ${{ !cancelled() && needs.image-amd64.result == 'success' }}
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
+        with:
+          name: linux-x64
+          path: dist/release
+      - uses: actions/download-artifact@v8
+        with:
+          name: linux-arm64
+          path: dist/release
+      - run: packaging/try_release.sh image
+      - uses: docker/setup-buildx-action@v4
+      - run: packaging/publish.sh image linux/amd64,linux/arm64
+        env:
+          GH_TOKEN: ${{ github.token }}

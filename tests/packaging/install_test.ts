@@ -50,7 +50,7 @@ async function makeRelease(): Promise<string> {
   await runProgram("tar", ["-czf", archive, "flowmq"], folder);
   const digest = await crypto.subtle.digest("SHA-256", await Deno.readFile(`${folder}/${archive}`));
   await Deno.writeTextFile(
-    `${folder}/SHA256SUMS`,
+    `${folder}/${archive}.sha256`,
     `${"0".repeat(64)}  other.tar.gz\n${new Uint8Array(digest).toHex()}  ${archive}\n`,
   );
   return folder;
@@ -77,12 +77,25 @@ Deno.test({
         assertEquals([success, exists(`${home}/bin`)], [false, false]);
         assertMatch(stderr, /^install\.sh: checksum mismatch for flowmq-/);
       });
-      await t.step("a missing archive", async () => {
+      await t.step("an archive with an empty or missing checksum", async () => {
+        await Deno.writeTextFile(`${released}/${archive}.sha256`, "");
+        const empty = await install(released);
+        await Deno.remove(`${released}/${archive}.sha256`);
+        const missing = await install(released);
+        for (const { success, home } of [empty, missing]) {
+          homes.push(home);
+          assertEquals([success, exists(`${home}/bin`)], [false, false]);
+        }
+        assertStringIncludes(empty.stderr, `expected an entry in ${archive}.sha256`);
+        assertStringIncludes(missing.stderr, "the archive has no checksum");
+      });
+      await t.step("a platform that was not published", async () => {
         await Deno.remove(`${released}/${archive}`);
         const { success, stderr, home } = await install(released);
         homes.push(home);
         assertEquals([success, exists(`${home}/bin`)], [false, false]);
         assertMatch(stderr, /install\.sh: cannot download .*tar\.gz/);
+        assertStringIncludes(stderr, `this release has no executable for ${platform}.`);
       });
     } finally {
       for (const folder of [released, ...homes]) await Deno.remove(folder, { recursive: true });
