@@ -10,9 +10,6 @@ on:
 permissions:
   contents: read
 
-env:
-  FLAGS: ${{ inputs.flags }}
-
 jobs:
   plan:
     runs-on: ubuntu-24.04
@@ -27,7 +24,7 @@ jobs:
       - id: list
         shell: bash
         run: |
-          suites=$(deno task gate --list $FLAGS | jq -Rnc '[inputs]')
+          suites=$(deno task gate --list ${{ inputs.flags }} | jq -Rnc '[inputs]')
           echo "suites=$suites" >> "$GITHUB_OUTPUT"
           echo "seed=$(shuf -i 1-1000000000 -n 1)" >> "$GITHUB_OUTPUT"
 
@@ -57,12 +54,12 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # Hosted runners have neither cgroup v1, which Kubernetes needs here, nor FLOWMQ_TEST_DATA.
       - run: |
           git config --system --add safe.directory '*'
-          FLOWMQ_FLOWER_SOURCE=$PWD/dist/flower deno task gate ${{ matrix.suite }} $FLAGS --install \
-            --seed ${{ needs.plan.outputs.seed }} \
+          FLOWMQ_FLOWER_SOURCE=$PWD/dist/flower deno task gate ${{ matrix.suite }} ${{ inputs.flags }} \
+            --install --seed ${{ needs.plan.outputs.seed }} \
             --allow-skips kubernetes,lib/wire/format/cbor_test.ts,tests/interaction/scenarios_test.ts
       - name: Collect the logs, and the data of failed disk fault trials
         if: failure()

@@ -48,6 +48,22 @@ function simulator(name: string, first: number, count: number): Suite {
   };
 }
 
+/** A workflow job has 240 minutes, and this many seeds take about 100 on a busy machine. */
+const RANDOM_SEEDS_PER_SUITE = 2_500;
+
+function randomTests(seed: number, total: number): Suite[] {
+  return Array.from({ length: Math.ceil(total / RANDOM_SEEDS_PER_SUITE) }, (_, index) => {
+    const first = seed + RANDOM_SEEDS_PER_SUITE * index;
+    const count = Math.min(RANDOM_SEEDS_PER_SUITE, seed + total - first);
+    return {
+      name: `random:${index + 1}`,
+      command: commandOf("random", `--seed ${first} --seeds ${count} --keep-going`),
+      seeds: seedRange(first, count),
+      runs: "background",
+    };
+  });
+}
+
 /** Divides a long suite, so that an interruption loses only a part. */
 function inParts(count: number, suite: Suite): Suite[] {
   return Array.from({ length: count }, (_, index) => ({
@@ -162,14 +178,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       { length: scale },
       (_, index) => simulator(`simulator:${index + 1}`, seed + 100 * index, 100),
     ),
-    {
-      ...search(
-        "random",
-        500,
-        (n) => commandOf("random", `--seed ${seed} --seeds ${n} --keep-going`),
-      ),
-      runs: "background",
-    },
+    ...randomTests(seed, 500 * scale),
     {
       ...search("raft", 500, (n) => commandOf("raft", `--seed ${seed} --count ${n}`)),
       runs: "background",

@@ -89,3 +89,11 @@ Deno.test("CI runs the README's first two commands", () => {
   const script = ciSuites("abcdef0")[0]!.command + read("tests/gate/beside_broker.sh");
   assertEquals(commands.map((command) => script.includes(command)), [true, true]);
 });
+
+Deno.test("the nightly random test runs each seed once, in suites that fit a workflow job", () => {
+  const seedsAt = (scale: number) =>
+    releaseSuites(1, scale).filter(({ name }) => name.startsWith("random:"))
+      .map(({ command }) => /--seed (\d+) --seeds (\d+)/.exec(command)!.slice(1).join("+"));
+  assertEquals(seedsAt(20), ["1+2500", "2501+2500", "5001+2500", "7501+2500"]);
+  assertEquals(seedsAt(6), ["1+2500", "2501+500"]);
+});
