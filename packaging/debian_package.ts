@@ -16,6 +16,7 @@ import { runProgram } from "./run_program.ts";
 const PAGES: Readonly<Record<string, string>> = {
   "DEPLOYMENT.md": "docs/operations/deployment.md",
   "INSTALL.md": "docs/guide/install.md",
+  "PACKAGES.md": "docs/operations/packages.md",
   "SECURITY.md": "docs/operations/security.md",
   "UPGRADES.md": "docs/operations/upgrades.md",
 };

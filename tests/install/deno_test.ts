@@ -1,14 +1,22 @@
 /** Installing and running the program with Deno, from a checkout and from a file server. */
 
 import { assertStringIncludes } from "@std/assert";
+import { version } from "../../format/release/version.ts";
 import { serveCheckout } from "../cluster/checkout_server.ts";
 import { repositoryRoot } from "../paths.ts";
 import { longSeconds } from "../process/shell.ts";
-import { newUserTest, sendMessage } from "./new_user.ts";
+import { documented, newUserTest, sendMessage } from "./new_user.ts";
 
 newUserTest("deno install from a path", async (shell) => {
-  await shell.output(`deno install -g -A -n flowmq ${repositoryRoot}main.ts`, longSeconds);
+  const install = documented(/^deno install .* \.\/main\.ts/);
+  await shell.output(`cd ${repositoryRoot} && ${install}`, longSeconds);
   await sendMessage(shell, "flowmq");
+});
+
+newUserTest("the alias that runs the sources with npx", async (shell) => {
+  const lines = ["shopt -s expand_aliases", `cd ${repositoryRoot}`, documented(/^alias /), "cd"];
+  const output = await shell.output([...lines, "flowmq version"].join("\n"), longSeconds);
+  assertStringIncludes(output, `flowmq ${version} `);
 });
 
 newUserTest("deno install from a URL", async (shell) => {

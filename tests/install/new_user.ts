@@ -5,8 +5,9 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { exists } from "../../cli/terminal/paths.ts";
+import { blocksOf } from "../guide/steps.ts";
 import { repositoryRoot } from "../paths.ts";
 import { longSeconds, Shell } from "../process/shell.ts";
 
@@ -51,6 +52,17 @@ async function pathWithoutDeno(directory: string): Promise<string> {
     }
   }
   return places.join(":");
+}
+
+const blocks = blocksOf(Deno.readTextFileSync(`${repositoryRoot}docs/guide/install.md`));
+
+/** The only shell command or program of the install page that matches a pattern. */
+export function documented(pattern: RegExp): string {
+  const matches = blocks.filter(({ options }) => options.has("tested-by"))
+    .flatMap(({ language, text }) => language === "sh" ? text.split("\n") : [text])
+    .filter((example) => pattern.test(example));
+  assert(matches.length === 1, `${matches.length} examples match ${pattern}`);
+  return matches[0]!;
 }
 
 /** Runs the release checks on a program. */

@@ -1,12 +1,14 @@
 /** Every way to build and install the npm package, with the client on Node and the program. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { dirname } from "node:path";
+import { version } from "../../format/release/version.ts";
 import { runProgram } from "../../packaging/run_program.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { repositoryRoot } from "../paths.ts";
 import { longSeconds, type Shell } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
-import { newUserTest, sendMessage, tryProgram } from "./new_user.ts";
+import { documented, newUserTest, sendMessage, tryProgram } from "./new_user.ts";
 import { npmPackage } from "./npm_package.ts";
 
 const script = `
@@ -59,21 +61,37 @@ async function stopByNpx(shell: Shell): Promise<void> {
   assertMatch(stderr, /stopped node=1/);
 }
 
-/** Runs the global npm install of docs/guide/install.md. */
-async function installFromRelease(shell: Shell, home: string): Promise<void> {
-  const file = await Deno.readFile(
-    `${home}/${(await shell.output("ls flowmq-flowmq-*.tgz")).trim()}`,
+/** Runs the install page's worker on Node, with a broker from the same package. */
+async function runBrokerAndWorker(shell: Shell, home: string): Promise<void> {
+  await using broker = shell.start(
+    "exec node_modules/.bin/flowmq serve --data=jobs --listen=127.0.0.1:0 --peer=127.0.0.1:0",
   );
+  const [, server] = await broker.printed(/clients (\S+),/, longSeconds);
+  const worker = documented(/from "@flowmq\/flowmq"/).replace("127.0.0.1:7400", server!);
+  await Deno.writeTextFile(`${home}/worker.mjs`, worker);
+  assertEquals(await shell.output("node worker.mjs"), "hello\n");
+  broker.signal("SIGTERM");
+  assertEquals((await broker.result()).code, 0);
+}
+
+/** A development version has another file name than the last release, which the page shows. */
+function withThisVersion(command: string): string {
+  return command.replace(/[\d.]+(?=\.tgz)/, version);
+}
+
+/** Runs the global installs of docs/guide/install.md, with the files in `home` as the release. */
+async function installFromRelease(shell: Shell, home: string): Promise<void> {
   await using server = Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen: () => {} },
-    () => new Response(file),
+    async ({ url }) => new Response(await Deno.readFile(home + new URL(url).pathname)),
   );
-  const release = `http://127.0.0.1:${server.addr.port}`;
-  await shell.output(
-    `npm install -g --prefix=global --allow-remote=root ${release}/flowmq-flowmq-0.7.0.tgz`,
-    longSeconds,
-  );
+  const release = `release=http://127.0.0.1:${server.addr.port}`;
+  const npm = withThisVersion(documented(/^npm install -g/));
+  await shell.output(`${release}; npm_config_prefix=$HOME/global ${npm}`, longSeconds);
   await shell.output("global/bin/flowmq version", longSeconds);
+  const deno = documented(/^deno install .*\$release/);
+  const path = `PATH=${dirname(Deno.execPath())}:$PATH`;
+  await shell.output(`${release} ${path}; ${deno} && .deno/bin/flowmq version`, longSeconds);
 }
 
 newUserTest(
@@ -99,22 +117,26 @@ newUserTest(
       "package/testing.d.ts",
       "package/testing.js",
     ]);
-    const { code, stderr } = await shell.run("npm install ./flowmq-flowmq-*.tgz", longSeconds);
+    const install = withThisVersion(documented(/^npm install \.\//));
+    const { code, stderr } = await shell.run(install, longSeconds);
     assertEquals([code, stderr.match(/warn.*/)], [0, null]);
     await useClient(shell, home);
     await useTestBroker(shell, home);
     await sendMessage(shell, "node_modules/.bin/flowmq");
+    await runBrokerAndWorker(shell, home);
     await stopByNpx(shell);
-    await installFromRelease(shell, home);
     // A release also ships the program as a single file for Deno.
     await shell.output(`cp ${folder}/flowmq.js .`);
+    await installFromRelease(shell, home);
     await tryProgram(shell, `${Deno.execPath()} run -A --no-config flowmq.js`);
   },
   { hasDeno: false },
 );
 
 newUserTest("npm install of a git repository", async (shell, home) => {
-  await shell.output(`npm install --allow-git=root "git+file://${repositoryRoot}"`, longSeconds);
+  const install = documented(/^npm install .*git\+/);
+  await shell.output(`repository=file://${repositoryRoot}; ${install}`, longSeconds);
+  await runBrokerAndWorker(shell, home);
   await useClient(shell, home);
   await useTestBroker(shell, home);
   await tryProgram(shell, "node_modules/.bin/flowmq");

@@ -32,6 +32,7 @@ Deno.test({
         "-rw-r--r-- root/root /usr/share/bash-completion/completions/flowmq",
         "-rw-r--r-- root/root /usr/share/doc/flowmq/DEPLOYMENT.md",
         "-rw-r--r-- root/root /usr/share/doc/flowmq/INSTALL.md",
+        "-rw-r--r-- root/root /usr/share/doc/flowmq/PACKAGES.md",
         "-rw-r--r-- root/root /usr/share/doc/flowmq/SECURITY.md",
         "-rw-r--r-- root/root /usr/share/doc/flowmq/UPGRADES.md",
         "-rw-r--r-- root/root /usr/share/doc/flowmq/changelog.Debian.gz",

@@ -5,7 +5,7 @@
 fullnameOverride: ""
 
 image:
-  # The image of a release: docs/guide/install.md, "Docker".
+  # The image of a release: docs/operations/packages.md, "Docker".
   repository: ghcr.io/OWNER/NAME
   # Default: the chart's appVersion.
   tag: ""
