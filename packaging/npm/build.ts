@@ -66,16 +66,19 @@ async function bundleProgram(output: string): Promise<void> {
   await Deno.writeTextFile(entry, [...roles, `await (${load("main.ts")}).main();`].join("\nelse "));
   await bundle(entry, output);
   await Deno.remove(entry);
-  await rewriteWorkerUrls(output);
+  await rewriteUrls(output);
 }
 
-/** Makes the program start its worker threads from its own file. */
-async function rewriteWorkerUrls(program: string): Promise<void> {
+/**
+ * Makes the program start its worker threads from its own file, and load from an HTTP URL, which
+ * `createRequire()` rejects. The program requires only built-in modules, so any path will do.
+ */
+async function rewriteUrls(program: string): Promise<void> {
   const text = await Deno.readTextFile(`${folder}/${program}`);
   const named = text.replaceAll(
     /import\.meta\.resolve\("\.\/(\w+_worker\.ts)"\)/g,
     'new URL("#$1", import.meta.url).href',
-  );
+  ).replace("createRequire(import.meta.url)", 'createRequire("/flowmq.js")');
   await Deno.writeTextFile(`${folder}/${program}`, named);
 }
 

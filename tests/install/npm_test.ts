@@ -91,7 +91,8 @@ async function installFromRelease(shell: Shell, home: string): Promise<void> {
   await shell.output("global/bin/flowmq version", longSeconds);
   const deno = documented(/^deno install .*\$release/);
   const path = `PATH=${dirname(Deno.execPath())}:$PATH`;
-  await shell.output(`${release} ${path}; ${deno} && .deno/bin/flowmq version`, longSeconds);
+  await shell.output(`${release} ${path}; ${deno}`, longSeconds);
+  await tryProgram(shell, `env "${path}" .deno/bin/flowmq`);
 }
 
 newUserTest(
