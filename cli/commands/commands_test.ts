@@ -135,9 +135,9 @@ Deno.test("an invalid command line prints one line and exits with 2", async () =
 });
 
 Deno.test("flowmq version prints the version", async () => {
-  assertMatch((await flowmq(["--version"])).stdout, /^flowmq \d+\.\d+\.\d+ \(deno /);
+  assertMatch((await flowmq(["--version"])).stdout, /^flowmq \d+\.\d+\.\d+(-dev)? \(deno /);
   const { version } = JSON.parse((await flowmq(["version", "--json"])).stdout);
-  assertMatch(version, /^\d+\.\d+\.\d+$/);
+  assertMatch(version, /^\d+\.\d+\.\d+(-dev)?$/);
 });
 
 Deno.test("a command fails if no server responds", async () => {

@@ -95,8 +95,8 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * The id for `Client.job()`. It is the message id, except after a redrive, when it is the id of
-   * the message that was first published. If the publisher chose a `jobId`, it is `QUEUE/jobs/ID`.
+   * The id for `Client.job()`: `QUEUE/jobs/ID` if the publisher chose a `jobId`, and otherwise the
+   * message id. In a queue with `resultTtlMs`, a redriven job keeps the id of its first message.
    */
   get jobId(): string {
     const customId = customIdOf(this.headers);
