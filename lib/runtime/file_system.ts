@@ -27,7 +27,7 @@ export interface OpenOptions {
 }
 
 /** An open file. */
-export interface FileHandle {
+export interface FileHandle extends Disposable {
   /** Writes some of the bytes to a position of the file, and returns how many. */
   writeSync(bytes: Uint8Array, position: number): number;
   /** Reads some bytes from a position of the file, and returns how many; 0 at its end. */

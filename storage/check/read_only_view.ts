@@ -301,6 +301,8 @@ class FrozenFile implements FileHandle {
   /** The file stays open for other readers until the view is disposed. */
   close(): void {}
 
+  [Symbol.dispose](): void {}
+
   end(): void {
     this.#file.close();
   }

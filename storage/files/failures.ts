@@ -98,14 +98,10 @@ export function asCorruption(path: string, error: unknown): unknown {
  */
 export function readIntactParts(files: FileSystem, path: string): Uint8Array {
   if (!files.exists(path)) return new Uint8Array();
-  const file = attempt("open", path, () => files.open(path, { read: true }));
-  try {
-    const bytes = new Uint8Array(file.size());
-    attempt("read", path, () => readFull(withoutBadSectors(file, 0), bytes, 0));
-    return bytes;
-  } finally {
-    file.close();
-  }
+  using file = attempt("open", path, () => files.open(path, { read: true }));
+  const bytes = new Uint8Array(file.size());
+  attempt("read", path, () => readFull(withoutBadSectors(file, 0), bytes, 0));
+  return bytes;
 }
 
 /** A view of a file in which every byte of a bad sector reads as `fill`. */

@@ -214,14 +214,12 @@ export function isCovered({ next }: SegmentFile, snapshotIndex: number): boolean
 
 function headerOf(files: FileSystem, { path }: SegmentFile): Uint8Array {
   return attempt("read", path, () => {
-    const file = files.open(path, { read: true });
+    using file = files.open(path, { read: true });
     try {
       return readHeaderBytes(file);
     } catch (error) {
       if (!(asCorruption(path, error) instanceof CorruptFileError)) throw error;
       return new Uint8Array(segmentHeaderBytes);
-    } finally {
-      file.close();
     }
   });
 }

@@ -192,16 +192,13 @@ export class Journal implements SharedSync {
 
   #hasHeaderAndSize(): boolean {
     const header = new Uint8Array(journalHeaderBytes);
-    let file: FileHandle | undefined;
     try {
-      file = attempt("open", this.#path, () => this.#files.open(this.#path, { read: true }));
-      attempt("read", this.#path, () => readFull(file!, header, 0));
+      using file = attempt("open", this.#path, () => this.#files.open(this.#path, { read: true }));
+      attempt("read", this.#path, () => readFull(file, header, 0));
       return hasJournalHeader(header, this.#path) && file.size() >= createdBytesOf(header);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       return false;
-    } finally {
-      file?.close();
     }
   }
 
@@ -371,7 +368,7 @@ export class Journal implements SharedSync {
 
 /** Creates an empty, preallocated journal. Deletes the partial file if the disk is full. */
 async function makeFile(files: FileSystem, path: string, size: number): Promise<void> {
-  const file = openEmpty(files, path);
+  using file = openEmpty(files, path);
   try {
     const zeros = new Uint8Array(Math.min(pieceBytes, size));
     for (let at = 0; at < size; at += zeros.length) {
@@ -381,8 +378,6 @@ async function makeFile(files: FileSystem, path: string, size: number): Promise<
   } catch (error) {
     if (error instanceof DiskFullError) attempt("remove", path, () => files.remove(path));
     throw error;
-  } finally {
-    file.close();
   }
 }
 

@@ -164,13 +164,9 @@ async function replayWrites(
   writes: readonly JournalWrite[],
 ): Promise<void> {
   if (!files.exists(path)) return;
-  const file = attempt("open", path, () => files.open(path, { write: true }));
-  try {
-    for (const { position, parts } of writes) {
-      attempt("write", path, () => writeAll(file, parts[0]!, position));
-    }
-    await attemptAsync("sync", path, () => file.syncData());
-  } finally {
-    file.close();
+  using file = attempt("open", path, () => files.open(path, { write: true }));
+  for (const { position, parts } of writes) {
+    attempt("write", path, () => writeAll(file, parts[0]!, position));
   }
+  await attemptAsync("sync", path, () => file.syncData());
 }

@@ -227,14 +227,10 @@ export async function repairLog(
     const newest = log.segments.at(-1);
     if (newest !== undefined) {
       path = newest.path;
-      const file = files.open(path, { read: true, write: true });
-      try {
-        file.truncateSync(newest.bytes);
-        rewrite(file, log.provenBytes, newest.bytes);
-        await file.syncData();
-      } finally {
-        file.close();
-      }
+      using file = files.open(path, { read: true, write: true });
+      file.truncateSync(newest.bytes);
+      rewrite(file, log.provenBytes, newest.bytes);
+      await file.syncData();
     }
     path = directory;
     await files.syncDirectory(directory);

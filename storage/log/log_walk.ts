@@ -162,7 +162,7 @@ export function* walkLog(
   }
   for (const name of names) {
     const path = joinPath(directory, name);
-    const handle = files.open(path, { read: true });
+    using handle = files.open(path, { read: true });
     // Not zeros, which would pass for preallocated space.
     const file = options.skipsCorruption ? withoutBadSectors(handle, 0xff) : handle;
     const isNewest = name === names.at(-1);
@@ -188,8 +188,6 @@ export function* walkLog(
     } catch (error) {
       end = undefined;
       yield { kind: "damage", error: asCorruption(path, error), isReadable: false, isNewest };
-    } finally {
-      handle.close();
     }
   }
   if (end?.sparsePath === undefined) return;
@@ -244,15 +242,13 @@ function listSegments(files: FileSystem, directory: string): SegmentNames {
 }
 
 function readSparseHeader(files: FileSystem, path: string): SparseHeader | undefined {
-  const file = attempt("open", path, () => files.open(path, { read: true }));
+  using file = attempt("open", path, () => files.open(path, { read: true }));
   try {
     return decodeSparseHeader(readHeaderBytes(file), path);
   } catch (error) {
     // The walk reads the header again, and reports it.
     if (asCorruption(path, error) === error) throw error;
     return undefined;
-  } finally {
-    file.close();
   }
 }
 

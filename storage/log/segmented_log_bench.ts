@@ -20,6 +20,7 @@ const nullFiles: FileSystem = {
     tryLock: () => true,
     share: () => true,
     close: () => {},
+    [Symbol.dispose]: () => {},
   }),
   list: () => [],
   makeDirectory: () => {},

@@ -89,12 +89,8 @@ export function writeSegmentIndex(
     writeU32(header, 44, crc32c(bytes.subarray(fileHeaderBytes)));
   }));
   const path = indexPathOf(segment.path);
-  const file = openEmpty(files, path);
-  try {
-    attempt("write", path, () => writeAll(file, bytes, 0));
-  } finally {
-    file.close();
-  }
+  using file = openEmpty(files, path);
+  attempt("write", path, () => writeAll(file, bytes, 0));
 }
 
 /**

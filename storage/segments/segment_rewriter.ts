@@ -104,59 +104,55 @@ async function copy(
 ): Promise<boolean> {
   const { path, lastIndex, bytes } = source;
   // A repair treats a missing file like an empty one.
-  const file = fetch === undefined || files.exists(path)
+  using file = fetch === undefined || files.exists(path)
     ? attempt("open", path, () => files.open(path, { read: true }))
     : undefined;
-  try {
-    for (const range of source.places.ranges(lastIndex, bytes)) {
-      const expected = live.countIn(range.nextIndex, range.endIndex);
-      if (expected === 0) continue;
-      let found = 0;
-      for (const chunk of file ? readRange(file, source, range, fetch !== undefined) : []) {
-        const before = writer.records;
-        const records = compact(chunk.bytes, chunk.offsets, live);
-        copying(source, records.length);
-        writer.write(records);
-        found += writer.records - before;
-        await writer.syncSome();
-        if (isStopped()) return false;
-        await pace(chunk.bytes.length);
-        if (isStopped()) return false;
-      }
-      if (found === expected) continue;
-      if (fetch !== undefined) {
-        const first = Math.max(range.nextIndex, writer.lastIndex + 1);
-        let lost = live.from(first).take(live.countIn(first, range.endIndex)).toArray();
-        while (lost.length > 0) {
-          const entries = await fetch(lost);
-          if (isStopped()) return false;
-          if (entries.length === 0) {
-            throw new CorruptRecordError(
-              path,
-              range.position,
-              lost[0]!,
-              "no intact copy was found",
-            );
-          }
-          for (const entry of entries) {
-            writer.write(trimRecord(entry, live) ?? encodeRecords([entry]));
-          }
-          found += entries.length;
-          lost = lost.slice(entries.length);
-        }
-        await writer.syncSome();
-        if (isStopped()) return false;
-        if (found === expected) continue;
-      }
-      const reason = `${
-        expected - found
-      } of ${expected} live records from this offset on are missing`;
-      throw new CorruptRecordError(path, range.position, range.nextIndex, reason);
+  for (const range of source.places.ranges(lastIndex, bytes)) {
+    const expected = live.countIn(range.nextIndex, range.endIndex);
+    if (expected === 0) continue;
+    let found = 0;
+    for (const chunk of file ? readRange(file, source, range, fetch !== undefined) : []) {
+      const before = writer.records;
+      const records = compact(chunk.bytes, chunk.offsets, live);
+      copying(source, records.length);
+      writer.write(records);
+      found += writer.records - before;
+      await writer.syncSome();
+      if (isStopped()) return false;
+      await pace(chunk.bytes.length);
+      if (isStopped()) return false;
     }
-    return true;
-  } finally {
-    file?.close();
+    if (found === expected) continue;
+    if (fetch !== undefined) {
+      const first = Math.max(range.nextIndex, writer.lastIndex + 1);
+      let lost = live.from(first).take(live.countIn(first, range.endIndex)).toArray();
+      while (lost.length > 0) {
+        const entries = await fetch(lost);
+        if (isStopped()) return false;
+        if (entries.length === 0) {
+          throw new CorruptRecordError(
+            path,
+            range.position,
+            lost[0]!,
+            "no intact copy was found",
+          );
+        }
+        for (const entry of entries) {
+          writer.write(trimRecord(entry, live) ?? encodeRecords([entry]));
+        }
+        found += entries.length;
+        lost = lost.slice(entries.length);
+      }
+      await writer.syncSome();
+      if (isStopped()) return false;
+      if (found === expected) continue;
+    }
+    const reason = `${
+      expected - found
+    } of ${expected} live records from this offset on are missing`;
+    throw new CorruptRecordError(path, range.position, range.nextIndex, reason);
   }
+  return true;
 }
 
 /** With `endsAtDamage`, corruption ends the range instead of throwing. */

@@ -41,15 +41,11 @@ export class SpareSegments {
    */
   keep(path: string): boolean {
     if (!this.#needsSpare()) return false;
-    const file = attempt("open", path, () => this.#files.open(path, { write: true }));
-    try {
-      const size = file.size();
-      if (size < this.#fileBytes / 2 || size > this.#fileBytes * 2) return false;
-      // A file that still has a reader must not be modified.
-      if (!attempt("lock", path, () => file.tryLock())) return false;
-    } finally {
-      file.close();
-    }
+    using file = attempt("open", path, () => this.#files.open(path, { write: true }));
+    const size = file.size();
+    if (size < this.#fileBytes / 2 || size > this.#fileBytes * 2) return false;
+    // A file that still has a reader must not be modified.
+    if (!attempt("lock", path, () => file.tryLock())) return false;
     this.#paths.push(path);
     return true;
   }

@@ -105,23 +105,19 @@ export class Trash {
 
   /** Truncates a file until it is small enough to delete in one step. */
   async #shorten(path: string): Promise<void> {
-    const file = attempt("open", path, () => this.#files.open(path, { write: true }));
-    try {
-      const step = this.#stepBytes;
-      let size = file.size();
-      const mayShrink = size > step && attempt("lock", path, () => file.tryLock());
-      while (mayShrink && size > step && !this.#isStopped) {
-        // Truncate at multiples of the step to free whole blocks. A partly freed block would be
-        // rewritten.
-        const rest = (Math.ceil(size / step) - 1) * step;
-        this.freedBytes += size - rest;
-        size = rest;
-        await attemptAsync("truncate", path, () => file.truncate(size));
-        await attemptAsync("sync", path, () => file.syncData());
-      }
-      this.freedBytes += size;
-    } finally {
-      file.close();
+    using file = attempt("open", path, () => this.#files.open(path, { write: true }));
+    const step = this.#stepBytes;
+    let size = file.size();
+    const mayShrink = size > step && attempt("lock", path, () => file.tryLock());
+    while (mayShrink && size > step && !this.#isStopped) {
+      // Truncate at multiples of the step to free whole blocks. A partly freed block would be
+      // rewritten.
+      const rest = (Math.ceil(size / step) - 1) * step;
+      this.freedBytes += size - rest;
+      size = rest;
+      await attemptAsync("truncate", path, () => file.truncate(size));
+      await attemptAsync("sync", path, () => file.syncData());
     }
+    this.freedBytes += size;
   }
 }

@@ -305,7 +305,7 @@ function hasGeneration(files: FileSystem, path: string, generation: number): boo
 
 /** Reads a whole file, padded with zeros if it is too short. A bad sector reads as garbage. */
 function readSlotBytes(files: FileSystem, path: string): Uint8Array {
-  const file = files.open(path, { read: true });
+  using file = files.open(path, { read: true });
   const bytes = new Uint8Array(slotDistance + slotBytes);
   try {
     readFull(file, bytes, 0);
@@ -313,8 +313,6 @@ function readSlotBytes(files: FileSystem, path: string): Uint8Array {
   } catch (error) {
     if (!(asCorruption(path, error) instanceof CorruptFileError)) throw error;
     return bytes.fill(0xff);
-  } finally {
-    file.close();
   }
 }
 

@@ -222,15 +222,11 @@ export function checkSnapshotFile(
   path: string,
   shard: number | undefined,
 ): StoredSnapshot {
-  const file = attempt("open", path, () => files.open(path, { read: true }));
-  try {
-    const steps = checkSnapshot(file, path, shard);
-    for (;;) {
-      const { done, value } = steps.next();
-      if (done) return value;
-    }
-  } finally {
-    file.close();
+  using file = attempt("open", path, () => files.open(path, { read: true }));
+  const steps = checkSnapshot(file, path, shard);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
   }
 }
 

@@ -128,7 +128,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     breaks: "replayed writes are durable before the journal is deleted",
     edits: [{
       file: "storage/log/journal_recovery.ts",
-      find: '    await attemptAsync("sync", path, () => file.syncData());\n',
+      find: '  await attemptAsync("sync", path, () => file.syncData());\n',
       replace: "",
     }],
     foundBy: JOURNAL_TEST,
@@ -160,7 +160,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     breaks: "a restarted process syncs the data it finds before relying on it",
     edits: [{
       file: "storage/log/log_recovery.ts",
-      find: "        await file.syncData();",
+      find: "      await file.syncData();",
       replace: "",
     }],
     foundBy: { file: "storage/log/log_recovery_test.ts" },

@@ -481,6 +481,10 @@ class SimulatedFile implements FileHandle {
     this.#closed = true;
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #check(allowed: boolean | undefined): void {
     if (this.#closed || !allowed) {
       throw new SystemError("EBADF", `${this.#path} is closed, or not open for this`);

@@ -175,6 +175,10 @@ class DenoFileHandle implements FileHandle {
     this.#file[Symbol.dispose]();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #seek(position: number): void {
     if (position === this.#position) return;
     this.#position = this.#file.seekSync(position, Deno.SeekMode.Start);
