@@ -481,6 +481,10 @@ export class DataDirectory {
   close(): void {
     this.#unlock();
   }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
 }
 
 /**

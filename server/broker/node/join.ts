@@ -97,26 +97,22 @@ export async function joinCluster(
 ): Promise<void> {
   const { clock, random, processId: pid } = runtime;
   const whenLocked = lockRetry(clock, signal);
-  const directory = await DataDirectory.open(runtime.files, options.dataDirectory, {
+  using directory = await DataDirectory.open(runtime.files, options.dataDirectory, {
     nodeId: 0,
     pid,
     random,
     whenLocked,
   });
-  try {
-    const peerAddress = formatAddress(options.peerAddress);
-    const { incarnation } = directory.meta;
-    const { node, clusterId, firstShards, members } = await requestFromAny(
-      options,
-      runtime,
-      { kind: "joinCluster", peerAddress, incarnation },
-      signal,
-    );
-    await directory.join({ nodeId: node, clusterId, firstShards, members });
-    options.log?.info("The cluster assigned this node its ID", { node });
-  } finally {
-    directory.close();
-  }
+  const peerAddress = formatAddress(options.peerAddress);
+  const { incarnation } = directory.meta;
+  const { node, clusterId, firstShards, members } = await requestFromAny(
+    options,
+    runtime,
+    { kind: "joinCluster", peerAddress, incarnation },
+    signal,
+  );
+  await directory.join({ nodeId: node, clusterId, firstShards, members });
+  options.log?.info("The cluster assigned this node its ID", { node });
 }
 
 /**

@@ -46,11 +46,7 @@ export async function forkNode(
   { files, random, processId: pid }: Pick<NodeRuntime, "files" | "random" | "processId">,
   { directory: path, node: nodeId, clusterId }: Fork,
 ): Promise<void> {
-  const directory = await DataDirectory.open(files, path, { nodeId, pid, random });
-  try {
-    await directory.setCluster(clusterId, directory.meta.firstShards!);
-    await directory.setOrigin({ isCopy: false });
-  } finally {
-    directory.close();
-  }
+  using directory = await DataDirectory.open(files, path, { nodeId, pid, random });
+  await directory.setCluster(clusterId, directory.meta.firstShards!);
+  await directory.setOrigin({ isCopy: false });
 }

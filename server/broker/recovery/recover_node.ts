@@ -98,7 +98,7 @@ export async function recoverNode(
   await keepDamagedFiles(files, path, losses?.damagedFiles ?? []);
   beforeChange?.();
   const salvagesJournals = true;
-  const directory = await DataDirectory.open(files, path, {
+  using directory = await DataDirectory.open(files, path, {
     nodeId,
     pid,
     random,
@@ -169,27 +169,23 @@ export async function recoverNode(
     }, isCorrupt ? directory : undefined);
   }
 
-  try {
-    // Clear the divergence marker, which would block the next start: this node's log is
-    // authoritative from here on.
-    if (directory.meta.divergedShard !== undefined) {
-      await directory.setOrigin({ divergedShard: null });
-    }
-    // Discard the shards that were still being added: they are empty, and count the lost nodes as
-    // voters.
-    for (const shard of shardsIn(files, path)) {
-      if (shard >= sources.length) await directory.discardReplica(shard);
-    }
-    if ((directory.meta.shards ?? 0) > sources.length) await directory.setShards(sources.length);
-    // Another survivor's catalog may be newer than the one here.
-    const first = sources[0] === nodeId ? replay(0) : undefined;
-    for (const shard of [...sources.keys()].reverse()) {
-      // The node uses its own copy of the list to find its peers and reject the lost ones.
-      if (shard === 0) await directory.setMembers(members, firstShards);
-      if (sources[shard] === nodeId) await becomeSoleMember(shard, first);
-      else await directory.discardReplica(shard);
-    }
-  } finally {
-    directory.close();
+  // Clear the divergence marker, which would block the next start: this node's log is
+  // authoritative from here on.
+  if (directory.meta.divergedShard !== undefined) {
+    await directory.setOrigin({ divergedShard: null });
+  }
+  // Discard the shards that were still being added: they are empty, and count the lost nodes as
+  // voters.
+  for (const shard of shardsIn(files, path)) {
+    if (shard >= sources.length) await directory.discardReplica(shard);
+  }
+  if ((directory.meta.shards ?? 0) > sources.length) await directory.setShards(sources.length);
+  // Another survivor's catalog may be newer than the one here.
+  const first = sources[0] === nodeId ? replay(0) : undefined;
+  for (const shard of [...sources.keys()].reverse()) {
+    // The node uses its own copy of the list to find its peers and reject the lost ones.
+    if (shard === 0) await directory.setMembers(members, firstShards);
+    if (sources[shard] === nodeId) await becomeSoleMember(shard, first);
+    else await directory.discardReplica(shard);
   }
 }

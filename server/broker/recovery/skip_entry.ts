@@ -80,32 +80,28 @@ export async function skipEntry(
   format: MessageFormat,
 ): Promise<SkipResult> {
   const { shard } = request;
-  const directory = await DataDirectory.open(files, path, { nodeId, pid, random });
+  using directory = await DataDirectory.open(files, path, { nodeId, pid, random });
+  if (!directory.hasShard(shard)) throw noReplicaError(files, path, shard);
+  const shardPath = directory.shardDirectory(shard);
+  // Opening the store truncates a torn tail, syncs the rest, and ends an interrupted repair.
+  const store = await ShardStore.open(files, shardPath, {
+    shard,
+    replica: nodeId,
+    configuration: EMPTY_CONFIGURATION,
+    salt: directory.salt,
+  });
+  let plan: SkipPlan;
   try {
-    if (!directory.hasShard(shard)) throw noReplicaError(files, path, shard);
-    const shardPath = directory.shardDirectory(shard);
-    // Opening the store truncates a torn tail, syncs the rest, and ends an interrupted repair.
-    const store = await ShardStore.open(files, shardPath, {
-      shard,
-      replica: nodeId,
-      configuration: EMPTY_CONFIGURATION,
-      salt: directory.salt,
-    });
-    let plan: SkipPlan;
-    try {
-      const earlier = earlierResult(files, path, request);
-      if (earlier !== undefined) return earlier;
-      plan = planSkip(files, path, request);
-      await saveCopy(files, copyPath(path, request), plan, store, format);
-    } finally {
-      await store.close();
-    }
-    const { report: { replica }, snapshot, state } = plan;
-    await replaceState(files, shardPath, { shard, replica }, snapshot, state);
-    return resultOf(plan, path, request);
+    const earlier = earlierResult(files, path, request);
+    if (earlier !== undefined) return earlier;
+    plan = planSkip(files, path, request);
+    await saveCopy(files, copyPath(path, request), plan, store, format);
   } finally {
-    directory.close();
+    await store.close();
   }
+  const { report: { replica }, snapshot, state } = plan;
+  await replaceState(files, shardPath, { shard, replica }, snapshot, state);
+  return resultOf(plan, path, request);
 }
 
 function copyPath(path: string, { shard, index }: SkipRequest): string {
@@ -210,16 +206,12 @@ export async function writeFile(
   path: string,
   chunks: Iterable<Uint8Array>,
 ): Promise<void> {
-  const file = files.open(path, { write: true, create: true });
-  try {
-    file.truncateSync(0);
-    let position = 0;
-    for (const chunk of chunks) {
-      writeAll(file, chunk, position);
-      position += chunk.length;
-    }
-    await file.syncData();
-  } finally {
-    file.close();
+  using file = files.open(path, { write: true, create: true });
+  file.truncateSync(0);
+  let position = 0;
+  for (const chunk of chunks) {
+    writeAll(file, chunk, position);
+    position += chunk.length;
   }
+  await file.syncData();
 }

@@ -62,10 +62,6 @@ export async function undoRecovery(
 ): Promise<void> {
   if (!isStopped) return;
   const options = { nodeId, pid, random, allowsRemoved: true };
-  const directory = await DataDirectory.open(files, path, options);
-  try {
-    await directory.reinstate();
-  } finally {
-    directory.close();
-  }
+  using directory = await DataDirectory.open(files, path, options);
+  await directory.reinstate();
 }
