@@ -15,145 +15,102 @@ import { hasFeature } from "./feature_level.ts";
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
 /** The limits of one machine. When a table is full, commands are rejected with `limitReached`. */
-export interface MachineLimits {
-  /** Sessions of a shard, including ended ones that are still kept. @default {100_000} */
-  readonly sessions: number;
-  /** Consumers attached to one partition. @default {10_000} */
-  readonly consumersPerPartition: number;
+export type MachineLimits = Readonly<typeof DEFAULT_LIMITS>;
+
+export const DEFAULT_LIMITS = {
+  /** Sessions of a shard, including ended ones that are still kept. */
+  sessions: 100_000,
+  /** Consumers attached to one partition. */
+  consumersPerPartition: 10_000,
   /**
    * Rows in each table of a partition that is one array or one snapshot part. V8 cannot grow an
-   * array far beyond 100 million elements, and a part has at most 1 GiB. @default {67_108_864}
+   * array far beyond 100 million elements, and a part has at most 1 GiB.
    */
-  readonly partitionRows: number;
-  /** Partitions in one shard. @default {100_000} */
-  readonly partitionsPerShard: number;
-  /** Queues in the catalog. @default {100_000} */
-  readonly queues: number;
-  /** Subscriptions of one topic. @default {10_000} */
-  readonly subscriptionsPerTopic: number;
-  /** Subscriptions to one queue or topic, which its deletion removes at once. @default {10_000} */
-  readonly subscriptionsPerTarget: number;
-  /** The cost of one topic's patterns: see `pattern_cost.ts`. @default {65_536} */
-  readonly patternCost: number;
-  /** Subscriptions of all topics. @default {100_000} */
-  readonly subscriptions: number;
-  /** The total length of the names and filters of all subscriptions. @default {33_554_432} */
-  readonly subscriptionCharacters: number;
-  /** Partitions of one shard that a session publishes to. @default {16_384} */
-  readonly producersPerSession: number;
-  /** Batches in a producer window, up to 40 bytes each. @default {1_024} */
-  readonly windowBatches: number;
+  partitionRows: 2 ** 26,
+  /** Partitions in one shard. */
+  partitionsPerShard: 100_000,
+  /** Queues in the catalog. */
+  queues: 100_000,
+  /** Subscriptions of one topic. */
+  subscriptionsPerTopic: 10_000,
+  /** Subscriptions to one queue or topic, which its deletion removes at once. */
+  subscriptionsPerTarget: 10_000,
+  /** The cost of one topic's patterns: see `pattern_cost.ts`. */
+  patternCost: 65_536,
+  /** Subscriptions of all topics. */
+  subscriptions: 100_000,
+  /** The total length of the names and filters of all subscriptions. */
+  subscriptionCharacters: 32 * 1024 * 1024,
+  /** Partitions of one shard that a session publishes to. */
+  producersPerSession: 16_384,
+  /** Batches in a producer window, up to 40 bytes each. */
+  windowBatches: 1_024,
   /**
    * From feature level 6, a window keeps only this many batches unless they are recent. FlowMQ's
-   * clients have at most half as many in flight. @default {64}
+   * clients have at most half as many in flight.
    */
-  readonly windowBatchesKept: number;
-  /** A batch is recent while it is among this many last log entries of the shard. @default {65_536} */
-  readonly windowRecentEntries: number;
-  /** It must also be younger than this. @default {60_000} */
-  readonly windowRecentMs: number;
-  /** How long a session's producer windows are kept after it times out. @default {600_000} */
-  readonly producerRetentionMs: number;
-  /**
-   * The same for a named producer, or a session from another shard: one week. @default
-   * {604_800_000}
-   */
-  readonly namedProducerRetentionMs: number;
+  windowBatchesKept: 64,
+  /** A batch is recent while it is among this many last log entries of the shard. */
+  windowRecentEntries: 65_536,
+  /** It must also be younger than this. */
+  windowRecentMs: 60_000,
+  /** How long a session's producer windows are kept after it times out. */
+  producerRetentionMs: 600_000,
+  /** The same for a named producer, or a session from another shard: one week. */
+  namedProducerRetentionMs: 7 * DAY_MS,
   /**
    * The approximate number of due or expired messages that one command processes. Also bounds
    * expiring leases, and expiring sessions with their leased messages. From feature level 4, a
-   * command processes at most 2,048 (`bulk_change.ts`). @default {10_000}
+   * command processes at most 2,048 (`bulk_change.ts`).
    */
-  readonly dueAtOnce: number;
-  /**
-   * Tombstones of deleted partitions, which keep a late `createPartition` from recreating
-   * them. @default {65_536}
-   */
-  readonly tombstones: number;
-  /** Users of the cluster. @default {1_000} */
-  readonly users: number;
-  /** Messages in the outbox of a shard, about 200 bytes each: see `outbox.ts` for the shares. @default {100_000} */
-  readonly outboxTransfers: number;
-  /** Dead letters in the outbox of a shard, per dead-letter queue. @default {20_000} */
-  readonly outboxDeadLetters: number;
-  /** Bytes in transit from a shard to one queue, not counting fan-out copies. @default {33_554_432} */
-  readonly outboxQueueBytes: number;
-  /** Copies that wait in one topic before it rejects messages. @default {10_000_000} */
-  readonly topicCopies: number;
+  dueAtOnce: 10_000,
+  /** Tombstones of deleted partitions, which keep a late `createPartition` from recreating them. */
+  tombstones: 65_536,
+  /** Users of the cluster. */
+  users: 1_000,
+  /** Messages in the outbox of a shard, about 200 bytes each: see `outbox.ts` for the shares. */
+  outboxTransfers: 100_000,
+  /** Dead letters in the outbox of a shard, per dead-letter queue. */
+  outboxDeadLetters: 20_000,
+  /** Bytes in transit from a shard to one queue, not counting fan-out copies. */
+  outboxQueueBytes: 32 * 1024 * 1024,
+  /** Copies that wait in one topic before it rejects messages. */
+  topicCopies: 10_000_000,
   /**
    * The same for their bitset pages, of about 700 bytes each. Sparse copies need up to a page each,
-   * so their number alone does not bound the memory. @default {65_536}
+   * so their number alone does not bound the memory.
    */
-  readonly topicCopyPages: number;
-  /** Cooldowns of one partition. @default {10_000} */
-  readonly cooldownsPerPartition: number;
+  topicCopyPages: 65_536,
+  /** Cooldowns of one partition. */
+  cooldownsPerPartition: 10_000,
   /**
    * Jobs with a checkpoint in one partition. From feature level 6, the leader paces deliveries near
-   * this number, and only `partitionRows` rejects a checkpoint. @default {1_000_000}
+   * this number, and only `partitionRows` rejects a checkpoint.
    */
-  readonly checkpointsPerPartition: number;
-  /** Schedules of one partition. @default {1_000} */
-  readonly schedulesPerPartition: number;
-  /** Schedules of all partitions of a shard. @default {10_000} */
-  readonly schedulesPerShard: number;
-  /** Job batches of a shard whose completion jobs are live. @default {10_000} */
-  readonly batches: number;
-  /** Finished job batches that a shard keeps after their completion jobs have ended. @default {50_000} */
-  readonly batchRecords: number;
-  /** Job batches with members in a partition; below feature level 5, summed over a shard. @default {100_000} */
-  readonly batchSources: number;
-  /** The approximate memory limit of a history; below feature level 5, of all in a shard. @default {67_108_864} */
-  readonly historyBytes: number;
-  /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
-  readonly replaying: number;
+  checkpointsPerPartition: 1_000_000,
+  /** Schedules of one partition. */
+  schedulesPerPartition: 1_000,
+  /** Schedules of all partitions of a shard. */
+  schedulesPerShard: 10_000,
+  /** Job batches of a shard whose completion jobs are live. */
+  batches: 10_000,
+  /** Finished job batches that a shard keeps after their completion jobs have ended. */
+  batchRecords: 50_000,
+  /** Job batches with members in a partition; below feature level 5, summed over a shard. */
+  batchSources: 100_000,
+  /** The approximate memory limit of a history; below feature level 5, of all in a shard. */
+  historyBytes: 64 * 1024 * 1024,
+  /** Messages of a partition that are being replayed at one time. */
+  replaying: 1_000_000,
   /**
    * The approximate memory limit for a shard's deduplication windows below feature level 4: enough
-   * for a million keys of 50 characters. @default {268_435_456}
+   * for a million keys of 50 characters.
    */
-  readonly rememberedBytes: number;
+  rememberedBytes: 256 * 1024 * 1024,
   /**
    * Below feature level 4, the memory limit for the records of a shard's completed jobs. The limits
-   * for member lists and, below level 5, for other job state are fractions of it (`job_budget.ts`). @default {268_435_456}
+   * for member lists and, below level 5, for other job state are fractions of it (`job_budget.ts`).
    */
-  readonly jobRecordBytes: number;
-}
-
-export const DEFAULT_LIMITS: MachineLimits = {
-  sessions: 100_000,
-  consumersPerPartition: 10_000,
-  partitionRows: 2 ** 26,
-  partitionsPerShard: 100_000,
-  queues: 100_000,
-  subscriptionsPerTopic: 10_000,
-  subscriptionsPerTarget: 10_000,
-  patternCost: 65_536,
-  subscriptions: 100_000,
-  subscriptionCharacters: 32 * 1024 * 1024,
-  producersPerSession: 16_384,
-  windowBatches: 1_024,
-  windowBatchesKept: 64,
-  windowRecentEntries: 65_536,
-  windowRecentMs: 60_000,
-  producerRetentionMs: 600_000,
-  namedProducerRetentionMs: 7 * DAY_MS,
-  dueAtOnce: 10_000,
-  tombstones: 65_536,
-  users: 1_000,
-  outboxTransfers: 100_000,
-  outboxDeadLetters: 20_000,
-  outboxQueueBytes: 32 * 1024 * 1024,
-  topicCopies: 10_000_000,
-  topicCopyPages: 65_536,
-  cooldownsPerPartition: 10_000,
-  checkpointsPerPartition: 1_000_000,
-  schedulesPerPartition: 1_000,
-  schedulesPerShard: 10_000,
-  batches: 10_000,
-  batchRecords: 50_000,
-  batchSources: 100_000,
-  historyBytes: 64 * 1024 * 1024,
-  replaying: 1_000_000,
-  rememberedBytes: 256 * 1024 * 1024,
   jobRecordBytes: 256 * 1024 * 1024,
 };
 
