@@ -6,13 +6,7 @@
 
 import { formatNodeIds } from "../text/counts.ts";
 import type { NodeStatus, ReplicaIncident } from "../wire/mod.ts";
-
-/** A `Finding` of `findings.ts`. */
-export interface LossFinding {
-  readonly kind: "dataLoss" | "dataLossReported" | "replicasDiffer" | "commitMissing";
-  readonly severity: "critical" | "warning";
-  readonly message: string;
-}
+import { critical, type Finding, warning } from "./finding.ts";
 
 const MANUAL = 'Follow "A disk restored from a snapshot" in docs/operations/recovery.md.';
 
@@ -21,7 +15,7 @@ export function hasDataLoss({ shards }: NodeStatus): boolean {
   return shards.some(({ incidents = [] }) => incidents.some(({ kind }) => kind !== "clientClaim"));
 }
 
-export function dataLossFindings(statuses: readonly NodeStatus[]): LossFinding[] {
+export function dataLossFindings(statuses: readonly NodeStatus[]): Finding[] {
   const shardIds = new Set(statuses.flatMap(({ shards }) => shards.map(({ id }) => id)));
   const found = [...shardIds].flatMap((shard) => [
     ...statuses.flatMap(({ nodeId, shards }) =>
@@ -38,47 +32,43 @@ function incidentFinding(
   shard: number,
   reporter: number,
   { kind, nodeId }: ReplicaIncident,
-): LossFinding | undefined {
+): Finding | undefined {
   switch (kind) {
     case "lostEntries":
-      return {
-        kind: "dataLoss",
-        severity: "critical",
-        message:
-          `Shard ${shard} has lost confirmed data, probably because a disk was rolled back. ` +
+      return critical(
+        "dataLoss",
+        `Shard ${shard} has lost confirmed data, probably because a disk was rolled back. ` +
           `Node ${nodeId} has stopped, and may have the only copy: keep its data directory. ${MANUAL}`,
-      };
+      );
     case "stateDiffers":
-      return {
-        kind: "replicasDiffer",
-        severity: "critical",
-        message: `The replicas of shard ${shard} on ${
+      return critical(
+        "replicasDiffer",
+        `The replicas of shard ${shard} on ${
           formatNodeIds([reporter, nodeId].sort((a, b) => a - b))
         } differ. flowmq verify shows which one differs from the majority. ${MANUAL}`,
-      };
+      );
     case "clientClaim":
-      return {
-        kind: "dataLossReported",
-        severity: "warning",
-        message: `In the last 24 hours, a client reported that shard ${shard} has lost confirmed ` +
+      return warning(
+        "dataLossReported",
+        `In the last 24 hours, a client reported that shard ${shard} has lost confirmed ` +
           `data. The log of node ${nodeId} names the client. ${MANUAL}`,
-      };
+      );
     default:
       return undefined;
   }
 }
 
 /** Reports a shard whose responding replicas all lack an entry that is known to be committed. */
-function missingCommitFinding(shard: number, statuses: readonly NodeStatus[]): LossFinding[] {
+function missingCommitFinding(shard: number, statuses: readonly NodeStatus[]): Finding[] {
   const replicas = statuses.flatMap(({ shards }) => shards.filter(({ id }) => id === shard));
   const index = Math.max(0, ...replicas.map(({ missingIndex = 0 }) => missingIndex));
   if (index === 0 || replicas.some(({ lastIndex }) => lastIndex >= index)) return [];
-  return [{
-    kind: "commitMissing",
-    severity: "critical",
-    message:
+  return [
+    critical(
+      "commitMissing",
       `No reachable node has the confirmed entry ${index} of shard ${shard}, so electing a ` +
-      "leader would lose data. Start the other nodes. Only if they are permanently lost, run: " +
-      "flowmq cluster recover DIR",
-  }];
+        "leader would lose data. Start the other nodes. Only if they are permanently lost, run: " +
+        "flowmq cluster recover DIR",
+    ),
+  ];
 }

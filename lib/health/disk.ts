@@ -12,20 +12,16 @@ import {
   withLargestQueues,
 } from "../text/memory_use.ts";
 import { blockedSnapshotCause } from "../text/snapshots.ts";
-
-export interface DiskProblem {
-  readonly kind: "diskFull" | "diskNearlyFull";
-  readonly message: string;
-}
+import { critical, type Finding, warning } from "./finding.ts";
 
 /** Names the queues and tenants that fill the disks. Leaders report them only while space is short. */
-export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
+export function diskProblems(statuses: readonly NodeStatus[]): Finding[] {
   const blocked = statuses.flatMap(({ nodeId, blockedSnapshotBytes: bytes, diskFreeBytes }) =>
     bytes === undefined ? [] : [blockedSnapshotCause(nodeId, bytes, diskFreeBytes ?? 0)]
   );
   // The advice below frees no space without a snapshot.
   if (blocked.length > 0) {
-    return blocked.map((cause) => ({ kind: "diskFull", message: `${cause}.` }));
+    return blocked.map((cause) => critical("diskFull", `${cause}.`));
   }
   const leaders = statuses.filter(({ shards }) => shards.some(({ diskUse }) => diskUse));
   const shards = leaders.flatMap(({ shards }) => shards);
@@ -50,5 +46,5 @@ export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
     : `The disk space for queues is nearly used up${
       isFull ? ", and some publishes wait" : ""
     }. ${cause}.`;
-  return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
+  return [isFull ? critical("diskFull", message) : warning("diskNearlyFull", message)];
 }

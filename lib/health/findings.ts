@@ -10,7 +10,7 @@ import { writeDuration } from "../text/times.ts";
 import type { NodeInfo, NodeStatus, ShardStatus } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { corruptionProblems, describeSetAside } from "./corruption.ts";
-import { dataLossFindings, type LossFinding } from "./data_loss.ts";
+import { dataLossFindings } from "./data_loss.ts";
 import { haltProblems, partialRepairProblems, quarantineProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
@@ -18,42 +18,9 @@ import { blockedOwners, describeBlocked, scaledQuotaProblems } from "./quotas.ts
 import { transitProblems } from "./transit.ts";
 import { diskProblems } from "./disk.ts";
 import { memoryProblems } from "./memory.ts";
+import { critical, type Finding, warning } from "./finding.ts";
 
-/** One problem. */
-export interface Finding {
-  readonly kind:
-    | "split"
-    | LossFinding["kind"]
-    | "bootstrap"
-    | "halted"
-    | "partialRepair"
-    | "quarantined"
-    | "noLeader"
-    | "noQuorum"
-    | "unreachable"
-    | "disconnected"
-    | "catchingUp"
-    | "blocked"
-    | "quotasScaled"
-    | "diskLow"
-    | "diskFull"
-    | "diskNearlyFull"
-    | "memoryFull"
-    | "memoryNearlyFull"
-    | "corruptSegment"
-    | "jobRecordsFull"
-    | "jobRecordsNearlyFull"
-    | "transitBlocked"
-    | "schedulesLate"
-    | "clock"
-    | "certificate";
-  /** `critical`: something is failing, or is about to expire. `warning`: the cluster works, but is at risk. */
-  readonly severity: "critical" | "warning";
-  /** One or more complete sentences. */
-  readonly message: string;
-  /** With `blocked`: the owner, and the limit that it has reached. */
-  readonly verdict?: Verdict;
-}
+export type { Finding };
 
 const DAY_MS = 86_400_000;
 
@@ -73,9 +40,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
   const all = [
     ...splitFindings(nodes),
     ...dataLossFindings(statuses),
-    ...haltProblems(statuses).map(({ isUnavailable, message }) =>
-      (isUnavailable ? critical : warning)("halted", message)
-    ),
+    ...haltProblems(statuses),
     ...partialRepairProblems(health).map((message) => critical("partialRepair", message)),
     ...quarantineProblems(statuses).map((message) => critical("quarantined", message)),
     ...corruptionProblems(statuses).map((message) => critical("corruptSegment", message)),
@@ -94,10 +59,8 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ),
     ...connectionErrorFindings(health),
     ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
-    ...diskProblems(statuses)
-      .map(({ kind, message }) => (kind === "diskFull" ? critical : warning)(kind, message)),
-    ...memoryProblems(statuses)
-      .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
+    ...diskProblems(statuses),
+    ...memoryProblems(statuses),
     ...blockedOwners(statuses).map(blockedFinding),
     ...scaledQuotaProblems(statuses.flatMap(({ quotas = [] }) => quotas))
       .map((message) => warning("quotasScaled", message)),
@@ -301,14 +264,6 @@ function scheduleFindings({ id, lateSchedules }: ShardStatus): Finding[] {
       "If publishes to their queues are blocked, fix that first. Otherwise remove schedules, " +
       "lengthen their intervals, or move queues to other shards.",
   )];
-}
-
-function critical(kind: Finding["kind"], message: string): Finding {
-  return { kind, severity: "critical", message };
-}
-
-function warning(kind: Finding["kind"], message: string): Finding {
-  return { kind, severity: "warning", message };
 }
 
 export function capitalize(text: string): string {

@@ -8,16 +8,10 @@ import { topicNameOf } from "../../format/topic.ts";
 import { formatNodeIds } from "../text/counts.ts";
 import type { FailedEntry, NodeStatus } from "../wire/mod.ts";
 import type { ClusterHealth } from "./cluster_health.ts";
+import { critical, type Finding, warning } from "./finding.ts";
 
 /** The feature level of `quarantine`. */
 const QUARANTINE_LEVEL = 5;
-
-/** The replicas of one shard that halted at the same entry. */
-export interface HaltProblem {
-  /** Whether the shard is unavailable, because the other replicas are not a majority. */
-  readonly isUnavailable: boolean;
-  readonly message: string;
-}
 
 /** The command that skips an entry, without the data directory. */
 export function skipCommand(shard: number, entry: FailedEntry, level = 0): string {
@@ -27,7 +21,8 @@ export function skipCommand(shard: number, entry: FailedEntry, level = 0): strin
     (canFreeze ? ` --quarantine ${partitionId}` : "");
 }
 
-export function haltProblems(statuses: readonly NodeStatus[]): HaltProblem[] {
+/** Reports the replicas of a shard that halted at the same entry as one finding. */
+export function haltProblems(statuses: readonly NodeStatus[]): Finding[] {
   const replicas = statuses.flatMap(({ nodeId, shards }) =>
     shards.flatMap(({ id, failedEntry: entry, isHalted = false, featureLevel }) =>
       entry === undefined ? [] : [{ nodeId, id, entry, isHalted, featureLevel }]
@@ -51,7 +46,7 @@ export function haltProblems(statuses: readonly NodeStatus[]): HaltProblem[] {
       : hasLeader(id)
       ? 'The other replicas serve its queues. See "A halted shard" in docs/operations/recovery.md.'
       : `The others have no leader yet. If that lasts, preview a repair with: ${skip}`;
-    return { isUnavailable, message: `${problem} ${fix}` };
+    return (isUnavailable ? critical : warning)("halted", `${problem} ${fix}`);
   });
 }
 

@@ -7,26 +7,24 @@
 import { withLargestQueues } from "../text/memory_use.ts";
 import { formatBytes } from "../text/sizes.ts";
 import type { NodeStatus } from "../wire/mod.ts";
+import { critical, type Finding, warning } from "./finding.ts";
 
 /** `deploy/prometheus/alerts.yml` uses the same fractions. A single queue stops at 91%. */
 const NEARLY_FULL = 0.75;
 const FULL = 0.9;
 
-export interface MemoryProblem {
-  readonly kind: "memoryFull" | "memoryNearlyFull";
-  readonly message: string;
-}
-
 /** The problem with the memory for queues, which is the same on all nodes, and those of each node. */
-export function memoryProblems(statuses: readonly NodeStatus[]): MemoryProblem[] {
-  const low = statuses.filter(({ isMemoryLow }) => isMemoryLow).map((status): MemoryProblem => ({
-    kind: "memoryFull",
-    message: `Node ${status.nodeId} uses ${formatBytes(status.memoryBytes)} of its ` +
-      `${
-        formatBytes(status.memoryLimitBytes!)
-      } of memory. Publishes wait while it leads, or is needed for a majority. ` +
-      "Raise its --memory-limit.",
-  }));
+export function memoryProblems(statuses: readonly NodeStatus[]): Finding[] {
+  const low = statuses.filter(({ isMemoryLow }) => isMemoryLow).map((status) =>
+    critical(
+      "memoryFull",
+      `Node ${status.nodeId} uses ${formatBytes(status.memoryBytes)} of its ` +
+        `${
+          formatBytes(status.memoryLimitBytes!)
+        } of memory. Publishes wait while it leads, or is needed for a majority. ` +
+        "Raise its --memory-limit.",
+    )
+  );
   const [fullest] = statuses.toSorted((a, b) => fractionOf(b) - fractionOf(a));
   if (fullest === undefined || fractionOf(fullest) < NEARLY_FULL) return low;
   const { stateBytes, stateBytesMax, shards } = fullest;
@@ -41,7 +39,7 @@ export function memoryProblems(statuses: readonly NodeStatus[]): MemoryProblem[]
   const whole = { totalBytes: stateBytes!, isComplete: !shards.some((one) => one.hidesQueues) };
   const fix = "Free their memory, or raise --memory-limit";
   const message = `${withLargestQueues(`${use} ${effect} ${fix}`, largest, whole)}.`;
-  return [{ kind: isFull ? "memoryFull" : "memoryNearlyFull", message }, ...low];
+  return [isFull ? critical("memoryFull", message) : warning("memoryNearlyFull", message), ...low];
 }
 
 function fractionOf({ stateBytes = 0, stateBytesMax = Infinity }: NodeStatus): number {
