@@ -84,6 +84,13 @@ export function writeU64(bytes: Uint8Array, offset: number, value: number): void
   writeU32(bytes, offset + 4, Math.floor(value / two32));
 }
 
+/** Encodes integers as consecutive u64s. */
+export function encodeU64s(values: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(8 * values.length);
+  values.forEach((value, i) => writeU64(bytes, 8 * i, value));
+  return bytes;
+}
+
 /** Encodes a string as UTF-8 into a new array. */
 export function encodeUtf8(text: string): Uint8Array {
   return encoder.encode(text);

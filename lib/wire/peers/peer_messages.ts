@@ -16,7 +16,7 @@
  * @module
  */
 
-import { readU64, writeU64 } from "../format/bytes.ts";
+import { concatBytes, encodeU64s, readU64 } from "../format/bytes.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeFrame } from "../format/frame.ts";
@@ -305,16 +305,12 @@ export interface PeerClock {
 
 /** Encodes a ping. The pong echoes `mark`. */
 export function encodePing(mark: number): Uint8Array {
-  const payload = new Uint8Array(8);
-  writeU64(payload, 0, mark);
-  return encodeFrame(PeerFrameType.ping, 0, 0, payload);
+  return encodeFrame(PeerFrameType.ping, 0, 0, encodeU64s([mark]));
 }
 
 /** Encodes the frame that accepts a hello. */
 export function encodeWelcome(process: number): Uint8Array {
-  const payload = new Uint8Array(8);
-  writeU64(payload, 0, process);
-  return encodeFrame(PeerFrameType.welcome, 0, 0, payload);
+  return encodeFrame(PeerFrameType.welcome, 0, 0, encodeU64s([process]));
 }
 
 /**
@@ -332,10 +328,7 @@ export function decodeWelcome(payload: Uint8Array): number {
 /** Encodes the response to a ping. */
 export function encodePong(ping: Uint8Array, clock: PeerClock | undefined): Uint8Array {
   if (ping.length !== 8 || clock === undefined) return encodeFrame(PeerFrameType.pong, 0, 0);
-  const payload = new Uint8Array(24);
-  payload.set(ping);
-  writeU64(payload, 8, clock.clockMs);
-  writeU64(payload, 16, clock.calendarMs ?? 0);
+  const payload = concatBytes([ping, encodeU64s([clock.clockMs, clock.calendarMs ?? 0])]);
   return encodeFrame(PeerFrameType.pong, 0, 0, payload);
 }
 
@@ -351,10 +344,7 @@ export function decodePong(
 
 /** Encodes the notice that a replica has regressed from `term`. */
 export function encodeTermRegression(shard: number, { replica, term }: ReplicaTerm): Uint8Array {
-  const payload = new Uint8Array(16);
-  writeU64(payload, 0, replica);
-  writeU64(payload, 8, term);
-  return encodeFrame(PeerFrameType.forgot, shard, 0, payload);
+  return encodeFrame(PeerFrameType.forgot, shard, 0, encodeU64s([replica, term]));
 }
 
 /**
@@ -377,9 +367,7 @@ export function encodeReplicaFrame(
   shard: number,
   replica: number,
 ): Uint8Array {
-  const payload = new Uint8Array(8);
-  writeU64(payload, 0, replica);
-  return encodeFrame(PeerFrameType[type], shard, 0, payload);
+  return encodeFrame(PeerFrameType[type], shard, 0, encodeU64s([replica]));
 }
 
 /**

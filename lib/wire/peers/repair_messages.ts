@@ -12,7 +12,7 @@
  * @module
  */
 
-import { concatBytes, readU64, writeU64 } from "../format/bytes.ts";
+import { concatBytes, encodeU64s, readU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeFrame } from "../format/frame.ts";
 import { PeerFrameType } from "./peer_messages.ts";
@@ -33,14 +33,8 @@ export function encodeEntriesRequest(
   indexes: readonly number[],
   isAny = false,
 ): Uint8Array {
-  const payload = new Uint8Array(8 * indexes.length);
-  indexes.forEach((index, i) => writeU64(payload, 8 * i, index));
-  return encodeFrame(
-    PeerFrameType[isAny ? "anyEntriesRequest" : "entriesRequest"],
-    shard,
-    0,
-    payload,
-  );
+  const type = PeerFrameType[isAny ? "anyEntriesRequest" : "entriesRequest"];
+  return encodeFrame(type, shard, 0, encodeU64s(indexes));
 }
 
 /**
@@ -62,14 +56,9 @@ export function encodeEntriesResponse(
   response: EntriesResponse,
   isAny = false,
 ): Uint8Array {
-  const head = new Uint8Array(8);
-  writeU64(head, 0, response.firstIndex);
-  return encodeFrame(
-    PeerFrameType[isAny ? "anyEntriesResponse" : "entriesResponse"],
-    shard,
-    0,
-    concatBytes([head, response.records]),
-  );
+  const type = PeerFrameType[isAny ? "anyEntriesResponse" : "entriesResponse"];
+  const payload = concatBytes([encodeU64s([response.firstIndex]), response.records]);
+  return encodeFrame(type, shard, 0, payload);
 }
 
 /**

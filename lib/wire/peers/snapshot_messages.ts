@@ -26,7 +26,7 @@
  */
 
 import type { InstallSnapshot } from "../../../raft/state/messages.ts";
-import { concatBytes, readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
+import { concatBytes, encodeU64s, readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeFrame, frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { PeerFrameType } from "./peer_messages.ts";
@@ -51,9 +51,7 @@ export interface SnapshotBegin {
 }
 
 /** A piece of the stream: either state bytes or log records. */
-export interface SnapshotChunk {
-  readonly transfer: number;
-  readonly position: number;
+export interface SnapshotChunk extends SnapshotAck {
   /** A view of the payload. */
   readonly bytes: Uint8Array;
 }
@@ -142,10 +140,7 @@ export function decodeSnapshotChunk(payload: Uint8Array): SnapshotChunk {
 
 /** Encodes a snapshot ack. */
 export function encodeSnapshotAck(shard: number, ack: SnapshotAck): Uint8Array {
-  const payload = new Uint8Array(chunkHeadBytes);
-  writeU64(payload, 0, ack.transfer);
-  writeU64(payload, 8, ack.position);
-  return encodeFrame(PeerFrameType.snapshotAck, shard, 0, payload);
+  return encodeFrame(PeerFrameType.snapshotAck, shard, 0, encodeU64s([ack.transfer, ack.position]));
 }
 
 /**
@@ -160,9 +155,7 @@ export function decodeSnapshotAck(payload: Uint8Array): SnapshotAck {
 
 /** Encodes the receiver's abort of a transfer. */
 export function encodeSnapshotAbort(shard: number, transfer: number): Uint8Array {
-  const payload = new Uint8Array(8);
-  writeU64(payload, 0, transfer);
-  return encodeFrame(PeerFrameType.snapshotAbort, shard, 0, payload);
+  return encodeFrame(PeerFrameType.snapshotAbort, shard, 0, encodeU64s([transfer]));
 }
 
 /**
