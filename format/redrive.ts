@@ -9,32 +9,17 @@ import type { DeathReason } from "./transfer.ts";
 /** The state of a redrive. `failed` means that the target queue was deleted. */
 export type RedriveState = "running" | "done" | "cancelled" | "failed";
 
-/** A redrive of the dead letters in one partition. All times are in log time. */
-export interface Redrive {
+/**
+ * A redrive of the dead letters in one partition. All times are in log time. The client chooses the
+ * id, so that a retry starts no second redrive.
+ */
+export interface Redrive extends RedriveInfo {
   readonly partitionId: number;
-  /** Chosen by the client, so that a retry starts no second redrive. */
-  readonly id: string;
-  /** The target queue. By default, each message returns to its source queue. */
-  readonly to?: string;
-  /** Selects only dead letters from this source queue. */
-  readonly diedIn?: string;
-  /** The rate limit; unlimited if absent. */
-  readonly ratePerSecond?: number;
   /**
    * The user who started it, who needs publish permission on each target queue; absent without
    * authentication.
    */
   readonly user?: string;
-  readonly state: RedriveState;
-  readonly startedAtMs: number;
-  readonly endedAtMs?: number;
-  /** Why it failed. */
-  readonly reason?: string;
-  /** The number of waiting dead letters at the start, capped by `limit` and the number of `ids`. */
-  readonly total: number;
-  readonly moved: number;
-  /** The number of dead letters that were skipped. */
-  readonly left: number;
   /** All lower offsets are processed. */
   readonly nextOffset: number;
   /** Dead letters from this offset on arrived after the start, and are excluded. */
@@ -42,17 +27,13 @@ export interface Redrive {
   /** The rate limit allows no move before this time. */
   readonly restsUntilMs?: number;
 
-  // The fields below need the feature `selectiveRedrives`.
+  // `deathReason`, `limit` and the fields below need the feature `selectiveRedrives`.
 
-  /** Selects only messages that were dead-lettered for this reason. */
-  readonly deathReason?: DeathReason;
   /**
    * Selects only these messages, by original id or id in the dead-letter queue. An id is removed
    * once it is found.
    */
   readonly ids?: readonly string[];
-  /** The maximum number of messages to move. */
-  readonly limit?: number;
   /**
    * With a limit, the partition is scanned once per priority, from the highest down. This is the
    * priority being scanned.

@@ -210,11 +210,6 @@ export interface HistoryReport {
 }
 
 /** A leased message, with the data needed to resend it. */
-export interface HeldMessage {
-  readonly offset: number;
+export interface HeldMessage extends MessageLocation {
   readonly deliveryCount: number;
-  /** The log index of the entry that contains the message. */
-  readonly entryIndex: number;
-  /** Its position among the messages of that entry. */
-  readonly position: number;
 }

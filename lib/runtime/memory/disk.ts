@@ -68,7 +68,7 @@ function checkSectors({ badOffset }: FileNode, position: number, length: number)
 
 /** A disk in memory. */
 export class SimulatedDisk implements FileSystem {
-  readonly #options: Required<SimulatedDiskOptions>;
+  readonly #options: SimulatedDiskOptions;
   readonly #state: DiskState;
   #dead = false;
   #syncFailures = 0;
@@ -89,17 +89,11 @@ export class SimulatedDisk implements FileSystem {
 
   /** @param state The contents that survived from a previous disk. See {@linkcode crash}. */
   constructor(options: SimulatedDiskOptions, state: DiskState = new DiskState()) {
-    this.#options = {
-      syncMsMin: 0.5,
-      syncMsMax: 2,
-      shortWriteChance: 0,
-      capacityBytes: Infinity,
-      ...options,
-    };
-    this.capacityBytes = this.#options.capacityBytes;
-    this.syncMsMin = this.#options.syncMsMin;
-    this.syncMsMax = this.#options.syncMsMax;
-    this.shortWriteChance = this.#options.shortWriteChance;
+    this.#options = options;
+    this.capacityBytes = options.capacityBytes ?? Infinity;
+    this.syncMsMin = options.syncMsMin ?? 0.5;
+    this.syncMsMax = options.syncMsMax ?? 2;
+    this.shortWriteChance = options.shortWriteChance ?? 0;
     this.#state = state;
   }
 

@@ -15,23 +15,23 @@ const sectorBytes = 512;
 const fileBytesFirst = 1024;
 
 /** Event counts. */
-export interface DiskCounts {
-  writes: number;
-  shortWrites: number;
-  bytesWritten: number;
-  syncs: number;
-  failedSyncs: number;
-  fullErrors: number;
-  crashes: number;
+export class DiskCounts {
+  writes = 0;
+  shortWrites = 0;
+  bytesWritten = 0;
+  syncs = 0;
+  failedSyncs = 0;
+  fullErrors = 0;
+  crashes = 0;
   /** Unsynced writes and truncations that a crash kept in full, in part, or lost. */
-  changesKept: number;
-  changesTorn: number;
-  changesLost: number;
+  changesKept = 0;
+  changesTorn = 0;
+  changesLost = 0;
   /** Files that were recycled from the trash. */
-  filesReused: number;
+  filesReused = 0;
   /** Unsynced directory changes that a crash kept or lost. */
-  namesKept: number;
-  namesLost: number;
+  namesKept = 0;
+  namesLost = 0;
 }
 
 /** A change of a file that is not yet durable. */
@@ -202,7 +202,7 @@ function apply(names: Map<string, Node>, change: NameChange): void {
 /** The contents of a disk, which outlive processes and crashes. */
 export class DiskState {
   readonly root = new DirectoryNode();
-  readonly counts = newCounts();
+  readonly counts = new DiskCounts();
   usedBytes = 0;
 }
 
@@ -263,22 +263,4 @@ export function* filesOf(directory: DirectoryNode): Iterable<FileNode> {
     if (node instanceof FileNode) yield node;
     else yield* filesOf(node);
   }
-}
-
-function newCounts(): DiskCounts {
-  return {
-    writes: 0,
-    shortWrites: 0,
-    bytesWritten: 0,
-    syncs: 0,
-    failedSyncs: 0,
-    fullErrors: 0,
-    crashes: 0,
-    changesKept: 0,
-    changesTorn: 0,
-    changesLost: 0,
-    namesKept: 0,
-    namesLost: 0,
-    filesReused: 0,
-  };
 }

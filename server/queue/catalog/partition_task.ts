@@ -7,24 +7,16 @@
 import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { extrasOf, type PartitionExtras } from "./extras.ts";
-import type { QueueSettings } from "../../../format/settings.ts";
 
-export interface PartitionTask extends PartitionExtras {
+export interface PartitionTask extends Omit<CommandOf<"createPartition">, "kind">, PartitionExtras {
   readonly action: PartitionAction;
-  readonly partitionId: number;
   /** The shard that must perform it. */
   readonly shard: number;
   /** The shard that hosts the partition. */
   readonly home: number;
-  readonly queueId: number;
-  readonly queueName: string;
-  readonly partitionNumber: number;
-  readonly settings: QueueSettings;
   readonly paused: boolean;
   /** The queue revision that this task carries. */
   readonly revision: number;
-  /** For `create`: see `offset_floors.ts`. Absent if 0. */
-  readonly firstOffset?: number;
 }
 
 /** The command that performs a task. */

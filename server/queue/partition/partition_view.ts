@@ -30,7 +30,7 @@ import type {
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import type { SnapshotPart } from "../../../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
-import { type PartitionState, partsOfPartition } from "./partition_capture.ts";
+import { partsOfPartition } from "./partition_capture.ts";
 import { flowOf, type PartitionStats } from "../../../format/views/partition_stats.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
@@ -53,6 +53,7 @@ import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 import { neededOffsets } from "./retention.ts";
 import { LargeMap } from "../structures/large_collections.ts";
+import type { Partition } from "./partition.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -66,28 +67,6 @@ const EVENT_NAMES = new Map<number, HappeningName>(
 /** The states of the job listing that select messages instead of records. */
 export type MessageListState = Exclude<JobListState, FinishedState> | "any";
 
-/** The partition members that the view reads. */
-interface VisiblePartition {
-  readonly identity: PartitionIdentity;
-  readonly consumers: ReadonlySet<Consumer>;
-  readonly firstEntryIndex: number | undefined;
-  readonly delivered: number;
-  readonly growth:
-    | {
-      readonly isScanning: boolean;
-      undrainedKeys(): string[] | undefined;
-      uniqueKeys(): string[] | undefined;
-    }
-    | undefined;
-  readonly dispatcher: {
-    readonly rate: { readonly freeAtMs: number; readonly restsUntilMs: number };
-    readonly concurrencyShare: number;
-  };
-  stats(): PartitionStats;
-  fits(count: number, bytes: number): boolean;
-  capture(nowMs: number): PartitionState;
-}
-
 const VISIBLE_STATES: { readonly [State in LifecycleState]: LiveState } = {
   ready: "ready",
   delayed: "delayed",
@@ -99,7 +78,7 @@ const VISIBLE_STATES: { readonly [State in LifecycleState]: LiveState } = {
 
 /** A view of a partition, valid until the next command. */
 export class PartitionView {
-  readonly #partition: VisiblePartition;
+  readonly #partition: Partition;
   readonly #lifecycle: Lifecycle;
   readonly #nowMs: number;
   /**
@@ -109,7 +88,7 @@ export class PartitionView {
   #leased: ReadonlyMap<number, KeyBlockView> | undefined;
   #returned: ReadonlyMap<number, KeyBlockView> | undefined;
 
-  constructor(partition: VisiblePartition, lifecycle: Lifecycle, nowMs: number) {
+  constructor(partition: Partition, lifecycle: Lifecycle, nowMs: number) {
     this.#partition = partition;
     this.#lifecycle = lifecycle;
     this.#nowMs = nowMs;
