@@ -6,10 +6,15 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { Command } from "../../../format/commands.ts";
-import { NO_SHARD, type PartitionShard } from "../features/history.ts";
-import type { MachineLimits } from "../../../format/limits.ts";
+import type { PartitionShard } from "../features/history.ts";
+import { DEFAULT_LIMITS, type MachineLimits } from "../../../format/limits.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import type { Reply } from "../../../format/replies.ts";
+import { HistoryBudget } from "../features/history_budget.ts";
+import { JobBudget } from "../features/job_budget.ts";
+import { DedupBudget } from "../messages/dedup_windows.ts";
+import { NULL_TALLY } from "../messages/tally.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** Some estimates drift by a few bytes until the partition's next command. */
 const UNCHARGED_BYTES_MAX = 256;
@@ -70,6 +75,35 @@ export class TestShard {
     assertEquals(this.machine.stateHash(), hash);
   }
 }
+
+/** A stub shard, for tests of a single partition. */
+export const NO_SHARD: PartitionShard = {
+  limits: DEFAULT_LIMITS,
+  appliedIndex: 0,
+  nowMs: 0,
+  level: 0,
+  calendarAheadMs: 0,
+  historyBudget: new HistoryBudget(0, { level: 0 }),
+  dedupBudget: new DedupBudget(Infinity),
+  jobBudget: new JobBudget(Infinity),
+  throttles: new LargeMap(),
+  outbox: {
+    deadLetter: () => true,
+    admitsDeadLetter: () => true,
+    isSaturated: () => false,
+    replay: () => false,
+    copy: () => true,
+    isFullAbove: () => false,
+    isFullForCopies: false,
+  },
+  sessions: new LargeMap(),
+  tally: NULL_TALLY,
+  effects: {
+    jobsEnded: { push: () => {} },
+    canceled: { push: () => {} },
+    unresponsive: { push: () => {} },
+  },
+};
 
 /** A stub shard for a standalone partition, with a callback for dead letters. */
 export function deadLetteringShard(

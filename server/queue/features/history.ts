@@ -26,8 +26,8 @@ import {
   type HistoryEventsCapture,
 } from "./history_events.ts";
 import type { TopicShard } from "../fanout/topic_copies.ts";
-import { DEFAULT_LIMITS, type MachineLimits } from "../../../format/limits.ts";
-import { HistoryBudget } from "./history_budget.ts";
+import type { MachineLimits } from "../../../format/limits.ts";
+import type { HistoryBudget } from "./history_budget.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -41,10 +41,10 @@ import type { HistoryReport } from "../../../format/views/message_view.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts";
-import { DedupBudget } from "../messages/dedup_windows.ts";
+import type { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
-import { NULL_TALLY, type Tally } from "../messages/tally.ts";
-import { JobBudget } from "./job_budget.ts";
+import type { Tally } from "../messages/tally.ts";
+import type { JobBudget } from "./job_budget.ts";
 import { countStep, sliceOf } from "../structures/work.ts";
 import type { JobShard } from "./job_table.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
@@ -84,35 +84,6 @@ export interface PartitionShard extends TopicShard {
 
 /** This many evictions take about as long as one step of other due work. */
 const EVICTIONS_PER_STEP = 8;
-
-/** A stub shard, for tests of a single partition. */
-export const NO_SHARD: PartitionShard = {
-  limits: DEFAULT_LIMITS,
-  appliedIndex: 0,
-  nowMs: 0,
-  level: 0,
-  calendarAheadMs: 0,
-  historyBudget: new HistoryBudget(0, { level: 0 }),
-  dedupBudget: new DedupBudget(Infinity),
-  jobBudget: new JobBudget(Infinity),
-  throttles: new LargeMap(),
-  outbox: {
-    deadLetter: () => true,
-    admitsDeadLetter: () => true,
-    isSaturated: () => false,
-    replay: () => false,
-    copy: () => true,
-    isFullAbove: () => false,
-    isFullForCopies: false,
-  },
-  sessions: new LargeMap(),
-  tally: NULL_TALLY,
-  effects: {
-    jobsEnded: { push: () => {} },
-    canceled: { push: () => {} },
-    unresponsive: { push: () => {} },
-  },
-};
 
 /** A captured history. */
 export interface HistoryState {

@@ -5,12 +5,12 @@ import { type MessageDetails, SettleOperation } from "../../../format/commands.t
 import { Consumer } from "./consumer.ts";
 import { EffectBuffer } from "./effects.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
-import { NO_SHARD } from "../features/history.ts";
 import type { MessageView } from "../../../format/views/message_view.ts";
 import { Partition } from "../partition/partition.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";
 import type { PartitionContent } from "../../../format/machine_snapshot.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
+import { NO_SHARD } from "../_model/test_shard.ts";
 
 const { ack, extend, nack, reject } = SettleOperation;
 

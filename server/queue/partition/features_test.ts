@@ -6,6 +6,7 @@ import { PARKING } from "../features/parked_messages.ts";
 import { queueSettings } from "../../../format/settings.ts";
 import { LOG_DATA } from "./features.ts";
 import { Partition } from "./partition.ts";
+import { NO_SHARD } from "../_model/test_shard.ts";
 
 const IDENTITY = { id: 1, queueId: 1, queueName: "jobs", number: 0, paused: false, revision: 0 };
 const ONE = { count: 1, bytes: 1, entryIndex: 1, term: 1 };
@@ -14,7 +15,7 @@ const featuresOf = ({ features }: Partition): unknown[] =>
   features.active.map((one) => one.feature);
 
 Deno.test("a partition has a feature only while its settings enable it", () => {
-  const partition = new Partition({ ...IDENTITY, settings: queueSettings() });
+  const partition = new Partition({ ...IDENTITY, settings: queueSettings() }, NO_SHARD);
   partition.publish(ONE, 0);
   assertEquals(featuresOf(partition), []);
   const change = (settings: object) =>
@@ -28,7 +29,7 @@ Deno.test("a partition has a feature only while its settings enable it", () => {
 });
 
 Deno.test("a feature that was created on demand is discarded with its last message", () => {
-  const partition = new Partition({ ...IDENTITY, settings: queueSettings() });
+  const partition = new Partition({ ...IDENTITY, settings: queueSettings() }, NO_SHARD);
   partition.publish({ ...ONE, details: { hasOptions: true, at: () => ({ unique: "a" }) } }, 0);
   assertEquals(featuresOf(partition), [DEDUPLICATION]);
   assert(partition.lifecycle.remove(0));

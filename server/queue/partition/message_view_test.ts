@@ -6,7 +6,7 @@ import { ShardMachine } from "../machine/machine.ts";
 import type { MessagePage, ScanOptions } from "../../../format/views/message_view.ts";
 import { Partition } from "./partition.ts";
 import { queueSettings } from "../../../format/settings.ts";
-import { TestShard } from "../_model/test_shard.ts";
+import { NO_SHARD, TestShard } from "../_model/test_shard.ts";
 
 const LEASE_MS = 1_000;
 
@@ -137,7 +137,10 @@ Deno.test("scan() shows messages of one state only", () => {
 Deno.test("scan() skips a billion ended messages in large steps", () => {
   const settings = queueSettings();
   const state = { settings, paused: false, revision: 0 };
-  const partition = new Partition({ id: 1, queueId: 1, queueName: "jobs", number: 0, ...state });
+  const partition = new Partition(
+    { id: 1, queueId: 1, queueName: "jobs", number: 0, ...state },
+    NO_SHARD,
+  );
   const consumer = new Consumer(1, 1, 1, 1);
   consumer.receiving = true;
   partition.attach(consumer, 0);

@@ -16,7 +16,7 @@ import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { Debouncer } from "../features/debounce.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { Failure, NewMessages, PublishedBatch } from "../features/feature.ts";
-import { NO_SHARD, type PartitionShard } from "../features/history.ts";
+import type { PartitionShard } from "../features/history.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import { CHECKPOINT_BYTES, CHECKPOINTS } from "../features/checkpoints.ts";
 import { type JobTable, PROGRESS_BYTES } from "../features/job_table.ts";
@@ -100,7 +100,7 @@ export class Partition {
   #limits: PartitionLimits | undefined;
   #growth: PartitionGrowth | undefined;
 
-  constructor(identity: PartitionIdentity, shard: PartitionShard = NO_SHARD) {
+  constructor(identity: PartitionIdentity, shard: PartitionShard) {
     this.#identity = identity;
     this.#shard = shard;
     const [ranges, messages, consumers] = [this.#ranges, this.#messages, this.#consumers];
@@ -555,7 +555,7 @@ export class Partition {
   }
 
   /** Builds a partition from its snapshot header, without consumers or messages. */
-  static restore(part: PartitionPart, shard: PartitionShard = NO_SHARD): Partition {
+  static restore(part: PartitionPart, shard: PartitionShard): Partition {
     const { id, queueId, queueName, number, paused = false, revision = 0 } = part;
     const settings = sharedSettings(part.settings);
     const identity = { id, queueId, queueName, number, settings, paused, revision };

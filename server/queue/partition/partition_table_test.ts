@@ -3,16 +3,16 @@ import { Consumer } from "../messages/consumer.ts";
 import { Partition } from "./partition.ts";
 import { PartitionTable } from "./partition_table.ts";
 import { queueSettings, sharedSettings } from "../../../format/settings.ts";
-import { TestShard } from "../_model/test_shard.ts";
+import { NO_SHARD, TestShard } from "../_model/test_shard.ts";
 import { HISTORY } from "../features/history_feature.ts";
 
 function partitionWith(settings = queueSettings()): Partition {
   const names = { id: 1, queueId: 1, queueName: "jobs", number: 0 };
-  return new Partition({ ...names, settings, paused: false, revision: 0 });
+  return new Partition({ ...names, settings, paused: false, revision: 0 }, NO_SHARD);
 }
 
 Deno.test("PartitionTable keeps a partition in memory only while it has consumers, messages or a history", () => {
-  const table = new PartitionTable((part) => Partition.restore(part));
+  const table = new PartitionTable((part) => Partition.restore(part, NO_SHARD));
   const partition = partitionWith();
   table.put(partition);
   const consumer = new Consumer(1, 1, 1, 10);
@@ -31,14 +31,14 @@ Deno.test("PartitionTable keeps a partition in memory only while it has consumer
   );
   assertEquals(table.busy.size, 1);
 
-  const remembers = new PartitionTable((part) => Partition.restore(part));
+  const remembers = new PartitionTable((part) => Partition.restore(part, NO_SHARD));
   const other = partitionWith(queueSettings({ historyMs: 1_000 }));
   remembers.put(other);
   assert(!remembers.quiesce(other));
 });
 
 Deno.test("PartitionTable.create() stores the same idle form as a partition that was woken", () => {
-  const table = new PartitionTable((part) => Partition.restore(part));
+  const table = new PartitionTable((part) => Partition.restore(part, NO_SHARD));
   table.create(partitionWith().identity);
   assertEquals(table.busy.size, 0);
   const created = table.capture(0);

@@ -6,12 +6,12 @@ import { assertEquals } from "@std/assert";
 import { SettleOperation } from "../../../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { EffectBuffer } from "../messages/effects.ts";
-import { NO_SHARD, type PartitionShard } from "../features/history.ts";
+import type { PartitionShard } from "../features/history.ts";
 import { Partition } from "./partition.ts";
 import { partsOfPartition } from "./partition_capture.ts";
 import type { PartitionContent } from "../../../format/machine_snapshot.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
-import { deadLetteringShard } from "../_model/test_shard.ts";
+import { deadLetteringShard, NO_SHARD } from "../_model/test_shard.ts";
 
 const { ack, nack, extend } = SettleOperation;
 
