@@ -127,11 +127,6 @@ export class LogCompactor {
     return this.#archive.bytes;
   }
 
-  /** The number of archived segments, without the log. */
-  get segmentCount(): number {
-    return this.#archive.segments.length;
-  }
-
   /** The memory used by the archive's read cache, without the log. */
   get memoryBytes(): number {
     return this.#archive.memoryBytes;

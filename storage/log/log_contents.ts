@@ -77,10 +77,6 @@ export class LogContents {
     return bytes;
   }
 
-  get segmentCount(): number {
-    return this.#segments.length;
-  }
-
   /** Total size of the segments from an index onward. */
   bytesFrom(index: number): number {
     let bytes = 0;

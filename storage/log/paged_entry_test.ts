@@ -106,7 +106,7 @@ Deno.test("a sequential read takes each byte once, and leaves no file open", asy
   const seen = watch(rig);
   for (let index = 1; index <= 40; index++) log.borrowEntry(index);
   assert(seen.bytes <= log.bytes, `${seen.bytes} of ${log.bytes} bytes`);
-  assert(seen.opened <= log.segmentCount);
+  assert(seen.opened <= log.segments.length);
   assertEquals(seen.open, 4);
   await runMicrotasks();
   assertEquals(seen.open, 0);

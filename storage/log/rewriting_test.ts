@@ -147,7 +147,7 @@ Deno.test("an unacked message retains only its own record, not the log after it"
   rig.disk = rig.disk.crash();
   await rig.open([3]);
   rig.check([3, 3_000]);
-  assertEquals(rig.store.segmentCount, rig.files().length);
+  assertEquals(rig.store.segments.length, rig.files().length);
   // The message is finally acked.
   await rig.snapshot([], 3_000);
   assertEquals(rig.files().length, 1);
@@ -239,7 +239,7 @@ Deno.test("live entries survive a crash at any point of rewriting and merging", 
       rig.check(live);
       assertEquals(rig.store.lastIndex(), 120);
       assertEquals(rig.files().filter(([name]) => name.endsWith(".new")), []);
-      assertEquals(rig.store.segmentCount, rig.files().length, "nothing is left over");
+      assertEquals(rig.store.segments.length, rig.files().length, "nothing is left over");
       seen.add(`${index} ${rig.files().map(([name]) => Number.parseInt(name)).join()}`);
       crashes++;
       // The store keeps working afterward.

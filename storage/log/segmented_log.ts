@@ -159,10 +159,6 @@ export class SegmentedLog {
     return this.#contents.bytes;
   }
 
-  get segmentCount(): number {
-    return this.#contents.segmentCount;
-  }
-
   get memoryBytes(): number {
     return this.#contents.memoryBytes;
   }

@@ -318,11 +318,6 @@ export class ShardStore implements LogStorage {
     return this.#current.log.pendingBytes;
   }
 
-  /** The number of segments, including the archive. */
-  get segmentCount(): number {
-    return this.#current.compactor.segmentCount + this.#current.log.segmentCount;
-  }
-
   /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return this.#current.compactor.segments;

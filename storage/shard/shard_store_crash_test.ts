@@ -281,9 +281,9 @@ class History {
     if (!saved) return;
     this.savedIndex = Math.max(this.savedIndex, index);
     this.snapshots++;
-    const before = store.segmentCount;
+    const before = store.segments.length;
     const done = store.compact(index);
-    this.segmentsDropped += before - store.segmentCount;
+    this.segmentsDropped += before - store.segments.length;
     await done;
     if (!this.closing) await this.rewrite(store);
     if (!this.closing) await this.roll(store, index);

@@ -150,7 +150,7 @@ Deno.test("ShardStore.compact() frees the space that a log write is waiting for"
   await runMicrotasks();
   await rig.clock.run(store.compact(40));
   await rig.clock.run(written);
-  assertEquals([store.durableIndex, store.segmentCount < 4], [49, true]);
+  assertEquals([store.durableIndex, store.segments.length < 4], [49, true]);
   await rig.clock.run(store.close());
 });
 
@@ -159,7 +159,7 @@ Deno.test("ShardStore always keeps the newest segment", async () => {
   const store = await rig.filled();
   await rig.snapshot(store, 40);
   await rig.clock.run(store.compact(40));
-  assertEquals(store.segmentCount, 1);
+  assertEquals(store.segments.length, 1);
   assertEquals(store.lastIndex(), 40);
   await rig.clock.run(store.persist(undefined, entriesFrom(41, 50)));
   rig.disk = rig.disk.crash();

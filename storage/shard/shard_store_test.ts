@@ -358,7 +358,7 @@ Deno.test("ShardStore.persist() changes nothing if it finds corruption at the tr
     () => again.persist({ term: 2, vote: 0, commit: 0 }, entriesFrom(2, 4, 2)),
     CorruptRecordError,
   );
-  assertEquals([again.lastIndex(), again.term(9), again.segmentCount], [
+  assertEquals([again.lastIndex(), again.term(9), again.segments.length], [
     9,
     1,
     rig.segments().length,

@@ -104,11 +104,6 @@ export class SnapshotFileWriter {
     return this.#metadata.index;
   }
 
-  /** How much of the state has been written. */
-  get bytes(): number {
-    return this.#file.bodyBytes;
-  }
-
   /** Appends a chunk of the state. The caller may reuse the buffer afterward. */
   write(bytes: Uint8Array): void {
     this.#checkOpen();

@@ -84,11 +84,6 @@ export class StagedShard {
     return this.#directory.slice(this.#directory.lastIndexOf("/") + 1);
   }
 
-  /** The number of bytes of snapshot state received so far. */
-  get stateBytes(): number {
-    return this.#writer.bytes;
-  }
-
   /** The snapshot, once the transfer is complete and durable. */
   get stored(): StoredSnapshot | undefined {
     return this.#stored;

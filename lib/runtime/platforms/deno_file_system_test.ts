@@ -81,7 +81,7 @@ withDirectory("DataDirectory and ShardStore work on a real disk", async (path) =
   const calls = [store.persist({ term: 1, vote: 1, commit: 0 }, [])];
   for (const entry of entries) calls.push(store.persist(undefined, [entry]));
   await Promise.all(calls);
-  assert(store.segmentCount > 5);
+  assert(store.segments.length > 5);
   await store.persist({ term: 2, vote: 0, commit: 0 }, entriesFrom(100, 102, 2));
   await store.close();
   const again = await open();
