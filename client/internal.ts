@@ -32,7 +32,6 @@ export {
 export { type Extent, mayLimit } from "./common/option_names.ts";
 export { ignoredTags } from "./common/reserved_tags.ts";
 export { randomHex } from "./common/secure_random.ts";
-export { isUpgradeDeferred } from "./common/upgrade_error.ts";
 export type { ConsumerChange, ConsumerShare } from "./consume/attachment.ts";
 export { DeliveryBuffer } from "./consume/delivery_buffer.ts";
 export { reasonOf } from "./consume/failure_reason.ts";
@@ -76,7 +75,7 @@ export type { Completion } from "./publish/completions.ts";
 export { hasDedupWindow } from "./publish/find_dedup_window.ts";
 export { parseLeaseId } from "./receive/lease_id.ts";
 export { REPLY_QUEUE_SETTINGS, SECRET_BYTES } from "./request/reply_queue.ts";
-export { asTopicError, routedHeaders } from "./topics/routing_key.ts";
+export { routedHeaders } from "./topics/routing_key.ts";
 export { blockedLines, topicCountsLine } from "./topics/topic_explanation.ts";
 export { listSubscriptions, topicRequest } from "./topics/topic_requests.ts";
 export { graceMsDefault } from "./worker/work_options.ts";

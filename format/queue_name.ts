@@ -40,13 +40,26 @@ export function nameProblem(what: string, name: unknown): string | undefined {
   return undefined;
 }
 
+/** How many bytes text takes as UTF-8. Lone surrogates count as the replacement character. */
 export function utf8Length(text: string): number {
-  let bytes = 0;
-  for (const character of text) {
-    const code = character.codePointAt(0)!;
-    bytes += code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x1_0000 ? 3 : 4;
+  let length = text.length;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit < 0x80) continue;
+    if (unit < 0x800) {
+      length += 1;
+    } else if (unit >= 0xd800 && unit < 0xdc00 && isLowSurrogate(text.charCodeAt(i + 1))) {
+      length += 2; // four bytes for two code units
+      i++;
+    } else {
+      length += 2;
+    }
   }
-  return bytes;
+  return length;
+}
+
+function isLowSurrogate(unit: number): boolean {
+  return unit >= 0xdc00 && unit < 0xe000;
 }
 
 const DEAD_LETTER_SUFFIX = ".dead";

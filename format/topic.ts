@@ -144,6 +144,12 @@ export function topicNameOf(target: string): string | undefined {
   return target.startsWith(TOPIC_PREFIX) ? target.slice(TOPIC_PREFIX.length) : undefined;
 }
 
+/** `queue "jobs"`, or `topic "events"` for the catalog name of a topic. */
+export function describeName(name: string): string {
+  const topic = topicNameOf(name);
+  return `${topic === undefined ? "queue" : "topic"} ${JSON.stringify(topic ?? name)}`;
+}
+
 /** The stored form of a topic's options. */
 export function topicSettings(
   { fallback = "", autoDelete, maxPendingBytes = 0, evictStalled }: TopicOptions,

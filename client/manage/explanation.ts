@@ -19,7 +19,7 @@ import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import type { Resource, Verdict } from "../../format/resources.ts";
 import { LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
-import { describeName } from "../../lib/health/transit.ts";
+import { describeName } from "../../format/topic.ts";
 
 /**
  * - `empty`: there is nothing to deliver;

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { topicNameOf } from "../../format/topic.ts";
+import { describeName } from "../../format/topic.ts";
 import { describeCorruptTransit } from "../text/corruption_advice.ts";
 import { formatMany } from "../text/counts.ts";
 import type { TransitBacklog, TransitStatus } from "../wire/mod.ts";
@@ -47,10 +47,4 @@ export function describeBacklog(
   }
   return `${subject} ${count === 1 ? "is" : "are"} ` +
     `blocked by ${describeName(queue)}. ${obstacle}. They arrive once it accepts messages again.`;
-}
-
-/** `queue "jobs"`, or `topic "events"` for the catalog name of a topic. */
-export function describeName(name: string): string {
-  const topic = topicNameOf(name);
-  return `${topic === undefined ? "queue" : "topic"} ${JSON.stringify(topic ?? name)}`;
 }

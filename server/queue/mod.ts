@@ -78,8 +78,7 @@
  */
 
 export { lastAdminExpiryMs } from "./tables/access.ts";
-export type { StoredUser, UserChanges, UserRecord } from "../../format/users.ts";
-export type { AccessKey } from "../../format/users.ts";
+export type { AccessKey, StoredUser, UserChanges, UserRecord } from "../../format/users.ts";
 export type { Verb } from "../../format/rules/permissions.ts";
 export { batchesIn } from "./structures/batch_index.ts";
 export { indexByName } from "./catalog/catalog_queue.ts";
@@ -98,7 +97,7 @@ export { DEFAULT_LIMITS, type MachineLimits } from "../../format/limits.ts";
 export { LiveEntries } from "./partition/live_entries.ts";
 export { type MachineRestorer, type PartitionMove, ShardMachine } from "./machine/machine.ts";
 export { type DryRunResult, RestoreDryRun } from "./machine/restore_dry_run.ts";
-export type { SnapshotPart } from "../../format/machine_snapshot.ts";
+export type { RetiredPartition, SnapshotPart } from "../../format/machine_snapshot.ts";
 export type { LiveCounts } from "./partition/live_counts.ts";
 export { replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./catalog/queue_links.ts";
 export { columnsOf, type DedupWindow, EVERY_PLACE } from "./messages/dedup_windows.ts";
@@ -118,7 +117,6 @@ export {
   sourceQueueOf,
 } from "../../format/queue_name.ts";
 export { areReplyQueueSettings, isReplyQueue } from "../../format/reply_queue.ts";
-export type { RetiredPartition } from "../../format/machine_snapshot.ts";
 export type { Duplicate, ProducerPosition, Reply } from "../../format/replies.ts";
 export type * from "../../format/redrive.ts";
 export type * from "../../format/schedule.ts";
@@ -147,7 +145,6 @@ export type { StoredResult } from "../../format/job_record.ts";
 export { type JobMemory, visibleJobMemory } from "../../format/resources.ts";
 export { ANY_JOB } from "./features/job_table.ts";
 export { batchBytes, ROW_BYTES } from "./memory/memory_costs.ts";
-export type { QueueMemory } from "../../format/queue_info.ts";
 export { POLICIES_MAX } from "./policies/policies.ts";
 export { Tenants } from "./policies/tenants.ts";
 export type { TableUse } from "./memory/table_shares.ts";

@@ -102,11 +102,7 @@ function startOf(kind: string, version: string): string {
 
 /** The CRC-32C of the start of the line and of the body. */
 function checksum(start: string, body: Uint8Array): number {
-  const head = new TextEncoder().encode(start);
-  const bytes = new Uint8Array(head.length + body.length);
-  bytes.set(head);
-  bytes.set(body, head.length);
-  return crc32c(bytes);
+  return crc32c(body, crc32c(new TextEncoder().encode(start)));
 }
 
 function hex(crc: number): string {

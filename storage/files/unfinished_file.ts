@@ -7,7 +7,7 @@
 
 import { crc32c } from "./crc32c.ts";
 import { CorruptFileError } from "./errors.ts";
-import { attempt, attemptAsync, openEmpty } from "./failures.ts";
+import { attempt, attemptAsync, openEmpty, removeIfPresent } from "./failures.ts";
 import {
   type FileHandle,
   type FileSystem,
@@ -121,7 +121,6 @@ export class UnfinishedFile {
    */
   remove(): void {
     this.close();
-    if (!this.#files.exists(this.#tempPath)) return;
-    attempt("remove", this.#tempPath, () => this.#files.remove(this.#tempPath));
+    removeIfPresent(this.#files, this.#tempPath);
   }
 }

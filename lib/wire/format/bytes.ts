@@ -10,6 +10,8 @@
 
 import { MalformedFrameError } from "./errors.ts";
 
+export { utf8Length } from "../../../format/queue_name.ts";
+
 const two32 = 0x1_0000_0000;
 const safeHighMax = 0x1f_ffff;
 const shortTextBytes = 64;
@@ -99,28 +101,6 @@ export function encodeUtf8(text: string): Uint8Array {
 /** Encodes a string as UTF-8 at `offset`. The caller must reserve three bytes per code unit. */
 export function encodeUtf8Into(text: string, bytes: Uint8Array, offset: number): number {
   return encoder.encodeInto(text, bytes.subarray(offset)).written;
-}
-
-/** How many bytes text takes as UTF-8. Lone surrogates count as the replacement character. */
-export function utf8Length(text: string): number {
-  let length = text.length;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit < 0x80) continue;
-    if (unit < 0x800) {
-      length += 1;
-    } else if (unit >= 0xd800 && unit < 0xdc00 && isLowSurrogate(text.charCodeAt(i + 1))) {
-      length += 2; // four bytes for two code units
-      i++;
-    } else {
-      length += 2;
-    }
-  }
-  return length;
-}
-
-function isLowSurrogate(unit: number): boolean {
-  return unit >= 0xdc00 && unit < 0xe000;
 }
 
 /**

@@ -19,6 +19,7 @@ import {
 } from "../../../format/machine_snapshot.ts";
 import type { PartitionRestorer } from "../partition/partition_restorer.ts";
 import { ShardTables } from "./shard_tables.ts";
+import { unpack } from "./move_commands.ts";
 
 export class TablesRestorer {
   readonly #shard: number;
@@ -129,25 +130,16 @@ export class TablesRestorer {
       case "sessions":
         for (const saved of part.sessions) tables.sessions.restore(saved);
         return;
-      case "producers":
-        for (const saved of part.producers) tables.publishers.restore(saved);
-        return;
       case "outbox":
         return tables.outbox.restoreNextId(part.nextId);
       case "transfers":
         for (const saved of part.transfers) tables.outbox.restore(saved);
         return;
+      case "producers":
       case "transferMarks":
-        for (const { partitionId, sourceShard, id } of part.marks) {
-          tables.transferMarks.set(partitionId, sourceShard, id);
-        }
-        return;
       case "schedules":
-        for (const saved of part.schedules) tables.schedules.put(saved);
-        return;
       case "redrives":
-        for (const saved of part.redrives) tables.redrives.put(saved);
-        return;
+        return unpack(tables, part);
       case "partition":
         return this.#beginPartition(tables, part);
       case "moved":

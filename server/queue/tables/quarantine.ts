@@ -14,7 +14,7 @@ import type {
   QuarantineSnapshot,
 } from "../../../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
-import { topicNameOf } from "../../../format/topic.ts";
+import { describeName } from "../../../format/topic.ts";
 import { refused, type Reply } from "../../../format/replies.ts";
 
 /** The first of these that a command has narrows its pause. Without one, its whole kind is paused. */
@@ -67,7 +67,7 @@ export class Quarantine {
   rejectionFor(partitionId: number): Reply | undefined {
     const identity = this.#frozen.get(partitionId)?.partition.identity;
     if (identity === undefined) return undefined;
-    const partition = `Partition ${identity.number} of ${nameOf(identity.queueName)}`;
+    const partition = `Partition ${identity.number} of ${describeName(identity.queueName)}`;
     return refused("shardHalted", `${partition} is quarantined ${ADVICE}`);
   }
 
@@ -91,13 +91,8 @@ export class Quarantine {
 
 /** The response to a change of a queue or topic that the quarantine affects. */
 export function quarantinedQueueReply(name: string): Reply {
-  const problem = `The ${nameOf(name)} is quarantined, or has a paused command,`;
+  const problem = `The ${describeName(name)} is quarantined, or has a paused command,`;
   return refused("shardHalted", `${problem} ${ADVICE}`);
-}
-
-function nameOf(name: string): string {
-  const topic = topicNameOf(name);
-  return `${topic === undefined ? "queue" : "topic"} ${JSON.stringify(topic ?? name)}`;
 }
 
 function subjectOf(command: object): string | number | undefined {
