@@ -9,7 +9,7 @@ import { assert } from "@std/assert";
 import { TYPE_CHECK_FLAGS } from "../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "./paths.ts";
 
-const PAGES = ["../README", "clients/deno-kv", "operations/security"];
+const PAGES = ["../README", "clients/deno-kv", "operations/security", "reference/jobs"];
 
 /** The names that a sample may use without declaring them. */
 const GLOBALS = `
@@ -40,7 +40,7 @@ Deno.test("the samples outside the guide type-check", async () => {
       await Deno.writeTextFile(
         `${folder}/${name}`,
         code.replace(
-          /"(@flowmq\/flowmq|https:\S+\/client\/\S+)"/,
+          /"(@flowmq\/flowmq|https?:\S+\/client[./]\S+)"/,
           `"file://${repositoryRoot}mod.ts"`,
         )
           .replace('"zod"', '"npm:zod@4"'),
