@@ -10,7 +10,8 @@
 import * as z from "npm:zod@4";
 import { connect, UnrecoverableError } from "http://127.0.0.1:7401/client.js";
 
-const Hook = z.object({ url: z.url(), event: z.object({ type: z.string(), order: z.number() }) });
+const HookEvent = z.object({ id: z.string(), type: z.string(), order: z.number() });
+const Hook = z.object({ url: z.url(), event: HookEvent });
 
 await using client = await connect();
 // Five attempts, with delays of 1, 4, 16 and 64 seconds. After that, the webhook is dead-lettered.
@@ -32,9 +33,11 @@ await hooks.work(async (job, signal) => {
   const { url, event } = job.value;
   const response = await fetch(url, {
     method: "POST",
+    // A redirect can turn the POST into a GET, which succeeds without delivering the event.
+    redirect: "error",
     // If this process crashes before the ack, the webhook is sent twice. The receiver can
     // deduplicate by this id.
-    headers: { "content-type": "application/json", "idempotency-key": job.id },
+    headers: { "content-type": "application/json", "idempotency-key": event.id },
     body: JSON.stringify(event),
     signal,
   });
@@ -44,7 +47,9 @@ await hooks.work(async (job, signal) => {
   if (response.status === 429) {
     // No worker gets this customer's jobs until then. It does not count as a failed attempt.
     const after = response.headers.get("retry-after") ?? ""; // A number of seconds, or a date.
-    const forMs = /^\d+$/.test(after) ? Number(after) * 1_000 : Date.parse(after) - Date.now();
+    const forMs = /^\d+(\.\d+)?$/.test(after)
+      ? Number(after) * 1_000
+      : Date.parse(after) - Date.now();
     await job.cooldown({ forMs: Number.isNaN(forMs) ? 30_000 : forMs, reason: answer });
   } else if (!response.ok) {
     throw new Error(`the endpoint returned ${response.status}`);
@@ -66,7 +71,8 @@ async function startDemo(): Promise<Deno.HttpServer> {
   });
   for (const key of ["busy", "gone"]) {
     const url = `http://127.0.0.1:${server.addr.port}/${key}`;
-    await hooks.publish({ url, event: { type: "order.paid", order: 17 } }, { key });
+    const event = { id: crypto.randomUUID(), type: "order.paid", order: 17 };
+    await hooks.publish({ url, event }, { key });
   }
   return server;
 }

@@ -64,7 +64,10 @@ processTest("examples/web_hooks.ts honors Retry-After through a leader kill", {}
   const hooks = Array.from({ length: 240 }, (_, order) => {
     const key = "abc"[order % 3]!;
     const url = `http://127.0.0.1:${endpoint.addr.port}/${key}`;
-    return { key, body: JSON.stringify({ url, event: { type: "paid", order } }) };
+    return {
+      key,
+      body: JSON.stringify({ url, event: { id: `paid-${order}`, type: "paid", order } }),
+    };
   });
   await queue.publishBatch(hooks);
   await until("a cooldown runs", () => periods.size > 0);
