@@ -12,7 +12,7 @@ import { CalmTenant } from "../calm_tenant.ts";
 import { AMQP_SAMPLES } from "./amqp_samples.ts";
 import { Application } from "./application.ts";
 import { HTTP_SAMPLES } from "./http_samples.ts";
-import { isChargeAccurate, MemoryMeter } from "./memory_meter.ts";
+import { MemoryMeter } from "./memory_meter.ts";
 import { NATIVE_SAMPLES } from "./native_samples.ts";
 import { SQS_SAMPLES } from "./sqs_samples.ts";
 import { despiteElections, inMiB, LIMIT_MIB, type Stage, Trial } from "./trial.ts";
@@ -123,7 +123,7 @@ async function run(): Promise<string[]> {
       const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
       printRow([backlog, count, end, inMiB(live), inMiB(charged), peakMiB, seconds], name);
       // Memory that an earlier trial frees late makes the growth look smaller than the charge.
-      if (!isNew && failures.length === 1 && charged > live && !isChargeAccurate(trial.growth)) {
+      if (!isNew && failures.length === 1 && charged > live && !trial.isChargeAccurate) {
         console.log("    The charge looks too high, so a new cluster repeats the measurement");
         pending.unshift({ name, sample, index, backlog });
         break;

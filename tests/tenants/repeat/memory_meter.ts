@@ -29,10 +29,14 @@ export function growthOf(before: readonly Memory[], after: readonly Memory[]): M
   }));
 }
 
-/** Whether the two are within a factor of two, given that `live` may be off by the noise. */
-export function isChargeAccurate({ live, charged }: Memory): boolean {
+/**
+ * Whether the two are within a factor of two, given that `live` may be off by the noise.
+ *
+ * @param reserved The part of the charge that is made in advance, and need not be in use.
+ */
+export function isChargeAccurate({ live, charged }: Memory, reserved: number): boolean {
   return live - NOISE_BYTES <= 2 * Math.max(0, charged) &&
-    charged <= 2 * (Math.max(0, live) + NOISE_BYTES);
+    charged - reserved <= 2 * (Math.max(0, live) + NOISE_BYTES);
 }
 
 export class MemoryMeter implements Disposable {

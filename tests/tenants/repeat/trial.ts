@@ -5,8 +5,10 @@
  */
 
 import { sleep } from "../../../cli/terminal/waiting.ts";
+import { ifQueueExists } from "../../../client/internal.ts";
 import { blockedOwners } from "../../../lib/health/quotas.ts";
 import type { Verdict } from "../../../format/resources.ts";
+import { PROGRESS_BYTES } from "../../../server/queue/features/job_table.ts";
 import { until, within } from "../../waiting.ts";
 import type { CalmTenant } from "../calm_tenant.ts";
 import type { SharedCluster, Tenant } from "../shared_cluster.ts";
@@ -45,6 +47,7 @@ export class Trial {
   end = "failed";
   /** On a node that charged wrongly, or else on the one that grew most. */
   growth: Memory = { live: 0, charged: 0, state: 0 };
+  isChargeAccurate = true;
   peakMiB = 0;
   /** Whether the next trial can use the same cluster. */
   isClean = false;
@@ -204,15 +207,30 @@ export class Trial {
 
   async #checkCharge(before: Memory[], after: Memory[]): Promise<void> {
     let growths = growthOf(before, after);
-    for (let i = 0; i < SETTLE_SECONDS && !growths.every(isChargeAccurate); i += 2) {
+    const reserved = growths.every((one) => isChargeAccurate(one, 0)) ? 0 : await this.#reserved();
+    const isWrong = (one: Memory): boolean => !isChargeAccurate(one, reserved);
+    for (let i = 0; i < SETTLE_SECONDS && growths.some(isWrong); i += 2) {
       await sleep(2_000);
       growths = growthOf(before, await this.#measure());
     }
-    const wrong = growths.find((one) => !isChargeAccurate(one));
+    const wrong = growths.find(isWrong);
     this.growth = wrong ?? growths.reduce((a, b) => b.live > a.live ? b : a);
     if (wrong === undefined) return;
+    this.isChargeAccurate = false;
     const figures = growths.map(({ live, charged }) => `${inMiB(charged)} for ${inMiB(live)}`);
     this.failures.push(`the nodes charged ${figures.join(", ")} MiB`);
+  }
+
+  /** The memory that the tenant's leases reserve for the progress of their jobs. */
+  async #reserved(): Promise<number> {
+    const { cluster: { admin }, noisy } = this.#stage;
+    const withJobs = (await admin.queues())
+      .filter(({ name, settings }) => name.includes(noisy.name) && settings.resultTtlMs > 0);
+    let leased = 0;
+    for (const { name } of withJobs) {
+      leased += (await ifQueueExists(admin.queue(name).info(), undefined))?.leased ?? 0;
+    }
+    return leased * PROGRESS_BYTES;
   }
 
   async #recover(repetition: Repetition, text: string, isFirst = true): Promise<void> {
