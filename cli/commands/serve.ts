@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { NodeConfig } from "../../server/broker/common/config.ts";
 import {
   DEFAULT_SHARDS,
   MESSAGE_BYTES_MAX,
+  type NodeConfig,
   SHARDS_MAX,
   THREADS_MAX,
 } from "../../server/broker/common/config.ts";
@@ -23,11 +23,11 @@ import { logCrashes } from "../node/crashes.ts";
 import { describeError, fileFailure, nameFileOnce } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
-import type { FlagValues } from "../flags/flags.ts";
 import {
   addressFlag,
   choiceFlag,
   clusterFlag,
+  type FlagValues,
   integerFlag,
   originsFlag,
   pathFlag,
@@ -38,13 +38,13 @@ import {
 import { adoptCorrectedToken, joinCredential } from "../node/join_token.ts";
 import { bootstrapDelayMs, resolveAddressing } from "../node/node_addressing.ts";
 import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
-import { keepFreedMemory } from "../../lib/runtime/platforms/deno_libc.ts";
+import { keepFreedMemory, sendDatagram } from "../../lib/runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";
 import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { safeLine } from "../terminal/safe_text.ts";
-import { systemdNotifier, watchdogMs } from "../node/systemd.ts";
+import type { Logger } from "../../server/broker/common/logger.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
 import { MEMORY_LIMIT_MIN } from "../../server/broker/common/memory_budgets.ts";
@@ -396,3 +396,37 @@ export const serve = defineCommand({
     });
   }),
 });
+
+/**
+ * Reports a node's state to systemd, for units with `Type=notify`, with an optional line for
+ * `systemctl status`. See sd_notify(3).
+ */
+type NotifySystemd = (state: "READY" | "WATCHDOG" | "STOPPING", status?: string) => void;
+
+/**
+ * Returns the interval between watchdog pings, or `undefined` if the watchdog is off.
+ *
+ * @param limitMicroseconds The value of `WATCHDOG_USEC`. systemd kills a node that sends no ping
+ *   for this long.
+ */
+function watchdogMs(limitMicroseconds: string | undefined): number | undefined {
+  return Number(limitMicroseconds) / 4_000 || undefined;
+}
+
+/**
+ * Returns the notification function, which does nothing without a service manager.
+ *
+ * @param socketName The value of `NOTIFY_SOCKET`.
+ */
+function systemdNotifier(socketName: string | undefined, log: Logger): NotifySystemd {
+  return (state, status) => {
+    if (socketName === undefined || socketName === "") return;
+    try {
+      // Escape newlines, which would inject another directive.
+      const line = status === undefined ? "" : `\nSTATUS=${safeLine(status)}`;
+      sendDatagram(socketName, `${state}=1${line}`);
+    } catch (error) {
+      log.warn("Cannot notify systemd of this node's state", { error });
+    }
+  };
+}

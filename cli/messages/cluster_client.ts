@@ -9,6 +9,9 @@ import {
   connect,
   ConnectionLostError,
   FlowMQError,
+  parseMessageId,
+  type QueueInfo,
+  QueueNotFoundError,
   RequestTimeoutError,
   type TlsSettings,
 } from "../../mod.ts";
@@ -19,7 +22,11 @@ import { ErrorCode, MalformedFrameError } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatMs } from "../terminal/format.ts";
-import { withQueueSuggestion } from "./missing_queue.ts";
+import { deadLetterQueueOf } from "../../format/queue_name.ts";
+import { closestWord } from "../../lib/text/edit_distance.ts";
+import { describeError } from "../terminal/describe_error.ts";
+import { describeRoute } from "../../format/rules/dead_letter_route.ts";
+import { intendedTopic, topicHint } from "./topic_lookup.ts";
 import { readCertificates, readKey } from "../node/pem_files.ts";
 import { readSecret } from "../node/secret_file.ts";
 import { SecureFile } from "../node/secure_folder.ts";
@@ -41,6 +48,44 @@ const interruptedCloseMs = 500;
 
 /** The retry delay when the nodes are at their client limit. */
 const clientLimitRetryMs = 500;
+
+/** Timeout for looking up a hint, which is not worth a longer wait. */
+const hintTimeoutMs = 1_000;
+
+/** Adds a suggestion to a queue-not-found error. Returns other errors unchanged. */
+async function withQueueSuggestion(error: unknown, client: Client): Promise<unknown> {
+  if (!(error instanceof QueueNotFoundError)) return error;
+  // The user may lack the permission to list queues.
+  const [queues, topic] = await Promise.all([
+    client.queues({ timeoutMs: hintTimeoutMs }).catch(() => []),
+    intendedTopic(client, error.queue),
+  ]);
+  const hint = topic === undefined ? missingQueueHint(error.queue, queues) : topicHint(topic.name);
+  if (hint === undefined) return error;
+  const { exitCode } = describeError(error);
+  const line = `queue ${JSON.stringify(error.queue)} not found: ${hint}`;
+  return new CommandError(line, exitCode, { cause: error });
+}
+
+function missingQueueHint(missing: string, queues: readonly QueueInfo[]): string | undefined {
+  const names = queues.map(({ name }) => name);
+  const message = parseMessageId(missing);
+  if (message !== undefined && names.includes(message.queue)) {
+    return `this is the ID of a message in queue ${JSON.stringify(message.queue)}; use it with ` +
+      "flowmq msg get or flowmq explain";
+  }
+  const origin = queues.find(({ name, settings }) => deadLetterQueueOf(name, settings) === missing);
+  if (origin !== undefined) {
+    const route = describeRoute(origin.settings);
+    if (route !== undefined) {
+      return `the dead letters of queue ${JSON.stringify(origin.name)} are ${route}`;
+    }
+    return `no message of queue ${JSON.stringify(origin.name)} has been dead-lettered yet`;
+  }
+  const suggestion = closestWord(missing, names);
+  return suggestion &&
+    `did you mean ${JSON.stringify(suggestion)}? (flowmq queue ls lists them all)`;
+}
 
 /**
  * Connects a client. Throws a {@linkcode CommandError} if no node accepts the connection in time.

@@ -4,8 +4,12 @@
  * @module
  */
 
-import type { NodeConfig } from "../../server/broker/common/config.ts";
-import { CLIENTS_MAX, connectionsMax, memoryLimitOf } from "../../server/broker/common/config.ts";
+import {
+  CLIENTS_MAX,
+  connectionsMax,
+  memoryLimitOf,
+  type NodeConfig,
+} from "../../server/broker/common/config.ts";
 import { memoryBudgets, shardMemoryWarning } from "../../server/broker/common/memory_budgets.ts";
 import {
   advertisedAddress,
@@ -43,8 +47,9 @@ import { heapFlag } from "../../lib/runtime/platforms/v8_flags.ts";
 import { openFilesWanted } from "./open_files.ts";
 import { formatReadyLine } from "./ready_line.ts";
 import type { StderrLogger } from "./stderr_logger.ts";
-import { aborted } from "../terminal/waiting.ts";
-import { runWatchdog, type Watchdog } from "./watchdog.ts";
+import { aborted, sleep } from "../terminal/waiting.ts";
+import { allChecksPass, liveness } from "../../server/ports/http/health/readiness.ts";
+import { anySignal } from "../../lib/runtime/abort_signals.ts";
 
 export { RaftTrace } from "../../server/broker/mod.ts";
 
@@ -337,4 +342,27 @@ function logAdvertisedAddress(config: NodeConfig, node: RunningNode): void {
   if (cluster.length === 1 || !advertisesDialedAddress(config, node.clientAddress)) return;
   const address = formatAddress(advertisedAddress(config, node.clientAddress));
   log?.info(`Advertising ${address} to clients: set another address with --advertise`);
+}
+
+interface Watchdog {
+  readonly intervalMs: number;
+  readonly ping: () => void;
+}
+
+/**
+ * Pings the watchdog after each passing liveness check, until the node fails or `ended` is aborted.
+ * If the pings stop, the service manager restarts the node.
+ */
+async function runWatchdog(
+  node: RunningNode,
+  { intervalMs: everyMs, ping: tell }: Watchdog,
+  ended: AbortSignal,
+): Promise<void> {
+  const failed = new AbortController();
+  void node.failed.then(() => failed.abort());
+  using stopped = anySignal(ended, failed.signal);
+  while (!stopped.signal.aborted) {
+    if (allChecksPass(await liveness(node))) tell();
+    await sleep(everyMs, stopped.signal);
+  }
 }

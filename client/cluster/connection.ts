@@ -38,7 +38,6 @@ import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
-import { StepWindow } from "./step_window.ts";
 
 /** Handles the response to one request. */
 export interface ReplyHandler {
@@ -98,6 +97,36 @@ interface Pending {
    * The bytes that the request occupies in its shard's `StepWindow`; 0 if it bypasses the window.
    */
   stepBytes: number;
+}
+
+/**
+ * Limits the unanswered steps of running jobs (checkpoints, progress and settles) that a connection
+ * has sent to one shard.
+ *
+ * A node reads a connection in order, so a lease extension waits for all bytes that precede it.
+ * Extensions bypass this window, and so overtake the steps that wait here.
+ */
+class StepWindow {
+  /** In order, so that a job's settle follows its last checkpoint. */
+  readonly #waiting: Uint8Array[] = [];
+  #inFlightBytes = 0;
+
+  constructor(readonly writer: Pick<FrameWriter, "send">) {}
+
+  send(frame: Uint8Array): void {
+    this.#waiting.push(frame);
+    this.release(0);
+  }
+
+  /** Frees the bytes of an answered step, and sends the steps that fit. */
+  release(bytes: number): void {
+    this.#inFlightBytes -= bytes;
+    while (this.#waiting.length > 0 && this.#inFlightBytes < clientLimits.stepBytesInFlightSoft) {
+      const frame = this.#waiting.shift()!;
+      this.#inFlightBytes += frame.length;
+      this.writer.send(frame);
+    }
+  }
 }
 
 /** A connection that has completed the hello handshake. */

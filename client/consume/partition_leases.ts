@@ -65,7 +65,7 @@ import {
   type SettleOptions,
   unsettled,
 } from "./settle_batch.ts";
-import { traceSettleAll } from "./settle_spans.ts";
+import type { Tracing } from "../tracing/tracing.ts";
 import { Settler, type SettlerEvents } from "./settler.ts";
 
 /** Callbacks from the leases to the queue consumer. */
@@ -726,4 +726,20 @@ export function asQueueError(queue: string, error: FlowMQError): FlowMQError {
     error.code === ErrorCode.queueNotFound;
   if (!isDeleted) return error;
   return new QueueNotFoundError(queue, { maybeApplied: error.maybeApplied, cause: error });
+}
+
+/** Traces the settles of one partition, and records the first failure. */
+function traceSettleAll(
+  tracing: Tracing,
+  queue: string,
+  operation: SettleOperation,
+  parts: readonly SettlePart[],
+): void {
+  const count = parts.reduce((sum, { deliveries }) => sum + deliveries.length, 0);
+  tracing.startSettleAll(queue, count, operation).endWith(async () => {
+    for (const { deliveries, position, outcome } of parts) {
+      const { isComplete, resultOf } = await outcome;
+      if (!isComplete) deliveries.forEach((_delivery, at) => resultOf(position + at));
+    }
+  }).catch(() => {});
 }

@@ -22,9 +22,8 @@ import { checkLog, checkRepair, checkSnapshot, extentOf } from "./consistency.ts
 import { CorruptFileError, type CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../lib/runtime/file_system.ts";
 import { afterSends } from "../../lib/runtime/soon.ts";
-import { isIntact } from "../files/checked_file.ts";
+import { isIntact, readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
 import { HardStateFiles, hardStateNames, readHardState } from "./hard_state.ts";
-import { IncidentFile } from "./incident_file.ts";
 import { invariant } from "../files/invariant.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import type { RepairWork, RewriteWork } from "../log/log_compactor.ts";
@@ -87,6 +86,39 @@ interface Group {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
+}
+
+/** In version 1 of a checked file, the checksum does not cover the header. */
+const version = 2;
+
+/**
+ * A shard's `incidents` file: the signs of data loss that this replica has seen. It exists only
+ * after the first one.
+ */
+class IncidentFile {
+  readonly #files: FileSystem;
+  readonly #path: string;
+  /** Resolves when all writes so far have ended. */
+  idle: Promise<void> = Promise.resolve();
+
+  constructor(files: FileSystem, directory: string) {
+    this.#files = files;
+    this.#path = joinPath(directory, "incidents");
+  }
+
+  /** @throws {CorruptFileError} when the file is corrupt. */
+  read(): unknown {
+    return readCheckedFile(this.#files, this.#path, "incidents", version) ?? [];
+  }
+
+  /** @throws {StorageFailedError} when the file system fails. */
+  write(incidents: readonly unknown[]): Promise<void> {
+    const written = this.idle.then(() =>
+      writeCheckedFile(this.#files, this.#path, "incidents", version, incidents)
+    );
+    this.idle = written.catch(() => {});
+    return written;
+  }
 }
 
 /** A shard's on-disk state. */

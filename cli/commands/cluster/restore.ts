@@ -5,7 +5,7 @@
  */
 
 import type { Restorer } from "../../../server/broker/restore/restoration.ts";
-import type { RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
+import type { PlannedQueue, RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
 import { coreOf, hasCode, Restoration } from "../../../client/internal.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
@@ -20,7 +20,9 @@ import {
   skippedWarning,
   total,
 } from "../../backup/messages_in_transit.ts";
-import { policyWarnings } from "../../backup/policy_warnings.ts";
+import { namesOf } from "../../../server/broker/restore/name_list.ts";
+import type { Policy } from "../../../format/queue_info.ts";
+import { Policies } from "../../../server/queue/policies/policies.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
 import { tokenId } from "../../../server/ports/http/common/json_forms.ts";
@@ -415,4 +417,40 @@ async function restoreUsers(client: Client, users: Users, isOpen: boolean): Prom
     // request succeeded.
     if (!isOpen || !hasCode(error, ErrorCode.loginRequired)) throw error;
   }
+}
+
+/**
+ * Warns of restored queues that are above a policy, which does not block a restore. The warnings
+ * are computed locally, so that a dry run has them too.
+ *
+ * @param all The policies of the cluster after the restore.
+ * @param current The queues and topics of the cluster before it.
+ */
+function policyWarnings(
+  all: readonly Policy[],
+  current: readonly QueueInfo[],
+  restored: readonly PlannedQueue[],
+): string[] {
+  const names = new Set(restored.map(({ name }) => name));
+  const kept = current.filter(({ name, state }) => !names.has(name) && state !== "deleting");
+  const entries = [...kept, ...restored];
+  const policies = new Policies(() => entries);
+  for (const policy of all) policies.restore(policy);
+  const covering = new Set(names.values().flatMap((name) => policies.of(name)));
+  return policies.list().filter((one) => covering.has(one)).flatMap(({ name, maxQueues }) => {
+    const above = [...policies.exceeding(name).intersection(names)].sort();
+    const { queues } = policies.info(name)!;
+    return [
+      ...above.length === 0 ? [] : [
+        `warning: restored queues keep settings above the limits of policy ${name}: ` +
+        `${namesOf(above.map((name) => ({ name })))}. See flowmq policy info ${name}, and lower ` +
+        "them with flowmq queue edit",
+      ],
+      ...maxQueues === 0 || queues <= maxQueues ? [] : [
+        `warning: with the restore, policy ${name} covers ${queues} queues and topics, above its ` +
+        `limit of ${maxQueues}. No more can be created, not even dead-letter queues, until you ` +
+        "delete some or raise --max-queues",
+      ],
+    ];
+  });
 }

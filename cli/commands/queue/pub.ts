@@ -4,8 +4,14 @@
  * @module
  */
 
-import { type PublishMessageOptions, type Queue, QueueNotFoundError } from "../../../mod.ts";
-import { routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
+import {
+  type MessageHeaders,
+  type PublishMessageOptions,
+  type Queue,
+  QueueNotFoundError,
+  type Topic,
+} from "../../../mod.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
 import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
@@ -37,7 +43,6 @@ import {
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
-import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "../../flags/id_arguments.ts";
 import { jobIdProblem, withPermission } from "../../../client/internal.ts";
@@ -120,6 +125,51 @@ const flags = {
 };
 
 type Values = ClusterValues<typeof flags>;
+
+/** The number of distinct sets of headers that are checked, which bounds the cost for a stream. */
+const CHECKS_MAX = 1_000;
+
+/**
+ * Warns when `flowmq pub` sends a message to a topic that has no queue for it. Such a publish
+ * succeeds, so a misspelled routing key would otherwise go unnoticed.
+ */
+class UnmatchedWarning {
+  readonly #checks = new Map<string, Promise<void>>();
+  #isDone = false;
+
+  constructor(readonly topic: Topic, readonly terminal: Pick<Terminal, "stderr">) {}
+
+  /** Checks a message in the background. Only the first unmatched one is reported. */
+  check(headers: MessageHeaders = {}): void {
+    if (this.#isDone || this.#checks.size >= CHECKS_MAX) return;
+    const key = JSON.stringify(headers);
+    if (!this.#checks.has(key)) this.#checks.set(key, this.#route(headers));
+  }
+
+  /** Waits for the checks that have started. */
+  async finish(): Promise<void> {
+    await Promise.all(this.#checks.values());
+  }
+
+  async #route(headers: MessageHeaders): Promise<void> {
+    const routingKey = headers[ROUTING_KEY_HEADER];
+    // The warning is advice. If the topic is missing, the publish reports that.
+    const route = await this.topic.route([{ routingKey, headers }]).then(
+      ({ routes }) => routes[0],
+      () => undefined,
+    );
+    if (this.#isDone || route !== undefined && route.queues.length + route.unlisted > 0) return;
+    this.#isDone = true;
+    if (route === undefined) return;
+    const message = routingKey === undefined
+      ? "a message without --routing-key"
+      : `routing key ${JSON.stringify(routingKey)}`;
+    this.terminal.stderr.line(
+      `no subscription of topic ${JSON.stringify(this.topic.name)} matches ${message}, so the ` +
+        "message is dropped (list the subscriptions with: flowmq topic info)",
+    );
+  }
+}
 
 function publishOptions(values: Values, terminal: Terminal): PublishMessageOptions {
   const { key, header, delay, at, ttl, priority, unique, uniqueFor, uniqueUntil, noCreate } =

@@ -27,13 +27,12 @@ import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.
 import { FramePool } from "./frame_pool.ts";
 import { LeaseNotices } from "./lease_notices.ts";
 import { MessageCopier } from "./message_copier.ts";
-import { OutdatedConsumers } from "./outdated_consumers.ts";
+import type { RunningShard } from "../common/running_shard.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
 import type { SilentConsumers } from "./silent_consumers.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
-import type { RunningShard } from "../common/running_shard.ts";
 
 /** A frame that has reached this size is sent and another one begun. */
 const FRAME_BYTES_SOFT = 1 << 20;
@@ -70,6 +69,51 @@ interface Barrier {
   /** The epoch that it ends, and the client's sessions that had deliveries then. */
   readonly epoch: number;
   readonly sessionIds: readonly number[];
+}
+
+/** The most errors that wait for one client. A consumer whose error is lost gets a new one. */
+const ERRORS_MAX = 1_024;
+
+function keyOf({ sessionId, consumerId, partitionId }: ConsumerRef): string {
+  return `${sessionId}/${consumerId}/${partitionId}`;
+}
+
+/**
+ * Ends the consumers of clients before 0.5.0 at a message that is too large for their frames.
+ *
+ * The only error that such a client passes on to a running consumer is that of an attach. So the
+ * leader detaches the consumer, makes the client reattach its session, and rejects that consumer. Its
+ * messages are released without a failed attempt, and other consumers get them.
+ */
+class OutdatedConsumers {
+  readonly #shard: RunningShard;
+  readonly #errors = new WeakMap<ClientLink, Map<string, string>>();
+
+  constructor(shard: RunningShard) {
+    this.#shard = shard;
+  }
+
+  end(link: ClientLink, consumer: ConsumerRef, message: string): void {
+    const { sessionId, consumerId, partitionId } = consumer;
+    let errors = this.#errors.get(link);
+    if (errors === undefined || errors.size >= ERRORS_MAX) {
+      this.#errors.set(link, errors = new Map());
+    }
+    errors.set(keyOf(consumer), message);
+    const command = encodeCommand({ kind: "detachConsumer", sessionId, consumerId, partitionId });
+    this.#shard.propose(command, () => {
+      const notice = { kind: "sessionEnded", sessionId, reason: "messageTooLarge" } as const;
+      link.send(encodePush(notice, this.#shard.id));
+    });
+  }
+
+  /** The error for a consumer's attach, if it was ended. */
+  takeError(link: ClientLink, consumer: ConsumerRef): string | undefined {
+    const errors = this.#errors.get(link);
+    const message = errors?.get(keyOf(consumer));
+    errors?.delete(keyOf(consumer));
+    return message;
+  }
 }
 
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */

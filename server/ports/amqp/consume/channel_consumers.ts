@@ -10,19 +10,23 @@ import {
   type FlowMQError,
   QueueNotFoundError,
 } from "../../../../client/mod.ts";
-import { hasCode } from "../../../../client/internal.ts";
+import {
+  hasCode,
+  randomHex,
+  REPLY_QUEUE_SETTINGS,
+  SECRET_BYTES,
+} from "../../../../client/internal.ts";
 import { withTimeout } from "../../../../lib/runtime/waiting.ts";
-import type { QueueInfo } from "../../../../lib/wire/mod.ts";
+import { type QueueInfo, replyQueueOf } from "../../../../lib/wire/mod.ts";
 import type { Method, MethodOf } from "../codec/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";
-import { REPLY_TO } from "../common/direct_reply.ts";
+import { REPLY_TO, ReplyAddress } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { AbandonedQueues, consumersExpired } from "../topology/lost_sessions.ts";
 import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
 import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
-import { DirectReplies } from "./direct_replies.ts";
 import type { PartitionReader, ReaderHost } from "./partition_reader.ts";
 import { PendingSettles } from "./pending_settles.ts";
 import { QueuePoller } from "./queue_poller.ts";
@@ -38,6 +42,46 @@ const LATE = Symbol("late");
 interface AmqpConsumer extends Recipient {
   readonly queue: QueueReader;
   readonly isForReplies: boolean;
+}
+
+/**
+ * Creates and deletes the reply queue of a channel that uses direct reply-to.
+ */
+class DirectReplies {
+  readonly #channel: ChannelContext;
+  #deleting: Promise<unknown> | undefined;
+
+  constructor(channel: ChannelContext) {
+    this.#channel = channel;
+  }
+
+  /** Creates the queue for a `basic.consume` of the pseudo-queue. */
+  async open({ noAck }: MethodOf<"basic.consume">): Promise<QueueInfo> {
+    const channel = this.#channel;
+    const { client, connection: { core } } = channel;
+    const address = channel.part(ReplyAddress);
+    if (address.queue !== undefined) {
+      throw new AmqpError("PRECONDITION_FAILED", "reply consumer already set");
+    }
+    if (!noAck) throw new AmqpError("PRECONDITION_FAILED", "reply consumer cannot acknowledge");
+    const { user } = await client.whoAmI();
+    const name = replyQueueOf(randomHex(core.runtime, SECRET_BYTES), user);
+    const queue = await core.queues.create(name, REPLY_QUEUE_SETTINGS, false);
+    address.queue = name;
+    if (!channel.isOpen) await this.close();
+    return queue;
+  }
+
+  /** Deletes the queue, so that late replies are dropped. If that fails, it expires. */
+  async close(): Promise<void> {
+    const { client } = this.#channel;
+    const address = this.#channel.part(ReplyAddress);
+    if (address.queue !== undefined) {
+      this.#deleting = client.deleteQueue(address.queue).catch(() => {});
+      address.queue = undefined;
+    }
+    await this.#deleting;
+  }
 }
 
 export class ChannelConsumers {

@@ -19,7 +19,6 @@ import type { NodeStatus } from "../../../../lib/wire/mod.ts";
 import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
-import { transitMetrics } from "./transit_metrics.ts";
 import type { JobMemoryPool } from "../../../../format/resources.ts";
 
 /** The inputs of a node's metrics. */
@@ -61,6 +60,36 @@ const MESSAGE_GAUGES = [
 ] as const;
 
 const AGE_HELP = "Longest time that a ready message has waited for a consumer";
+
+const GAUGES = [
+  ["outbox_messages", "Messages in a shard's outbox, in transit to other queues", "messages"],
+  ["outbox_waiting_copies", "Copies that wait for room in a shard's outbox", "waitingCopies"],
+  ["outbox_blocked_queues", "Queues that reject a shard's transfers", "blockedQueues"],
+] as const;
+
+/** @param isRestricted Whether the reader may see only some queues. Their names are then omitted. */
+function transitMetrics({ shards }: NodeStatus, isRestricted: boolean): Metric[] {
+  const blocked = (isRestricted ? [] : shards).flatMap(({ id, transit }) =>
+    transit?.blocked.map(({ queue, count }) => ({ value: count, labels: { shard: id, queue } })) ??
+      []
+  );
+  return [
+    ...GAUGES.map(([name, help, field]) =>
+      labeled(
+        name,
+        "gauge",
+        help,
+        shards.map(({ id, transit }) => ({ value: transit?.[field] ?? 0, labels: { shard: id } })),
+      )
+    ),
+    labeled(
+      "outbox_blocked_messages",
+      "gauge",
+      "Messages in transit that a queue rejects",
+      blocked,
+    ),
+  ];
+}
 
 /** Builds the metrics of a node as a whole. */
 export function nodeMetrics(

@@ -7,8 +7,14 @@
 
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { onlyGetAllowed, rejectionResponse } from "../common/problem.ts";
-import { clientModules } from "./versions.ts";
+import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
 import type { ClientModules, ServedModule } from "../../../../format/release/embedded_files.ts";
+
+/**
+ * This node's version and all earlier releases, so that a cluster upgrade does not affect programs
+ * that import one of them.
+ */
+const clientModules = new EmbeddedArtifact<ClientModules>("$ClientModules$", "client_module.ts");
 
 /** Creates the request handler. */
 export function moduleHandler({ log }: HttpHost): Handler {
@@ -18,7 +24,7 @@ export function moduleHandler({ log }: HttpHost): Handler {
     const path = pathOf(request);
     const isTestBroker = path.startsWith("/testing.");
     try {
-      if (!isTestBroker) return clientResponse(path, await clientModules(log));
+      if (!isTestBroker) return clientResponse(path, await clientModules.get(log));
       const { testBroker } = await import("./test_broker.ts");
       return fileResponse(path, await testBroker.get(log), "no-cache");
     } catch (error) {
