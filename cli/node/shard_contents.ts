@@ -14,19 +14,13 @@ import {
   readShardRecords,
   type ShardSummary,
 } from "../../storage/mod.ts";
+import type { SegmentSummary } from "../../storage/check/inspect.ts";
 
 /** One segment file of the log. */
-export interface SegmentContents {
-  readonly path: string;
-  readonly firstIndex: number;
-  /** `firstIndex - 1` if the segment is empty. */
-  readonly lastIndex: number;
-  /** Whether the segment was compacted to the records that were still needed. */
-  readonly sparse: boolean;
+export interface SegmentContents extends SegmentSummary {
   records: number;
   /** The Raft terms of the first and last record, or `null` if the segment is empty. */
   terms: readonly [number, number] | null;
-  readonly bytes: number;
   /** Bytes of the records that are still needed, such as those with an unacked message. */
   liveBytes: number;
 }

@@ -32,6 +32,7 @@ export interface SegmentSummary {
   readonly lastIndex: number;
   /** The length of the valid part of the file. */
   readonly bytes: number;
+  /** Whether the segment was compacted to the records that were still needed. */
   readonly sparse: boolean;
 }
 

@@ -5,14 +5,7 @@
  * @module
  */
 
-export interface Delivered {
-  readonly offset: number;
-  readonly deliveryCount: number;
-  readonly entryIndex: number;
-  readonly position: number;
-}
-
-/** The numbers per delivery: those of {@linkcode Delivered}, in that order, and its epoch. */
+/** The numbers per delivery: those of `ReceivedMessage`, in that order, and its epoch. */
 const FIELDS = 5;
 
 /** Deliveries in the order in which they are sent. */

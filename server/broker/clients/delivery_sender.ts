@@ -23,7 +23,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
-import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
+import { DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
 import { FramePool } from "./frame_pool.ts";
 import { LeaseNotices } from "./lease_notices.ts";
 import { MessageCopier } from "./message_copier.ts";
@@ -33,6 +33,7 @@ import type { SilentConsumers } from "./silent_consumers.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
+import type { ReceivedMessage } from "../../../format/replies.ts";
 
 /** A frame that has reached this size is sent and another one begun. */
 const FRAME_BYTES_SOFT = 1 << 20;
@@ -171,7 +172,7 @@ export class DeliverySender {
   }
 
   /** Queues a resend for a consumer that has reattached. */
-  addOne(sessionId: number, consumerId: number, partitionId: number, one: Delivered): void {
+  addOne(sessionId: number, consumerId: number, partitionId: number, one: ReceivedMessage): void {
     const batch = this.#batch(sessionId, consumerId, partitionId);
     batch.repeats = true;
     batch.add(one.offset, one.deliveryCount, one.entryIndex, one.position, this.#epoch);

@@ -38,15 +38,8 @@ const ENDED_SESSION_BYTES = 300;
 type ByUser = Counts<string | undefined>;
 
 /** A description of a session, for the broker and for display. */
-export interface SessionInfo {
-  readonly sessionId: number;
-  readonly clientName: string;
-  /** Its producer name, if any. */
-  readonly producer?: string;
-  /** The user who opened it; absent without authentication. */
-  readonly user?: string;
-  readonly timeoutMs: number;
-  readonly state: SessionState;
+export interface SessionInfo
+  extends Omit<SessionSnapshot, "deadlineMs" | "attachIndex" | "settles"> {
   /** When a detached session ends, or an ended one is deleted. */
   readonly deadlineMs?: number;
   /** The number of consumers: one for each partition that it consumes from. */
