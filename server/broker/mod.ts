@@ -4,29 +4,19 @@
  * @module
  */
 
-export { ReplicaLostError, RestartError } from "./node/node_failure.ts";
+export { RestartError } from "./node/node_failure.ts";
 export { startNode } from "./node/start_node.ts";
 export type { RunningNode } from "./node/running_node.ts";
-export {
-  checkConfig,
-  type ClusterMember,
-  DEFAULT_LIMITS,
-  DEFAULT_TIMINGS,
-  type NodeConfig,
-  type RaftTimings,
-  type ShardLimits,
-  SHARDS_MAX,
-} from "./common/config.ts";
+export type { NodeConfig, RaftTimings, ShardLimits } from "./common/config.ts";
 export { ListenError } from "./common/listen_error.ts";
-export { type LogFields, type Logger, silentLogger } from "./common/logger.ts";
+export { type Logger, silentLogger } from "./common/logger.ts";
 export type { ShardObserver } from "./common/observer.ts";
 export { NODE_ID_MAX, nodeOf } from "./common/replica_id.ts";
 export { RaftTrace, type WriteLine } from "./shard/raft_trace.ts";
 export type { Shard } from "./shard/shard.ts";
 export type { LatencyCounts } from "./common/latency_histogram.ts";
 export type { RejectionReason } from "./shard/shard_counters.ts";
-export type { MeasureRequest, PartitionMeasures, ShardMeasures } from "./shard/shard_measures.ts";
+export type { PartitionMeasures, ShardMeasures } from "./shard/shard_measures.ts";
 export type { ThreadMeasures } from "./threads/node_thread.ts";
-export { version } from "../../format/release/version.ts";
 export type { BufferAccount, BufferMeasures, BufferPool } from "./listeners/buffer_pool.ts";
 export type { PortConnection, PortMeasures } from "./listeners/port.ts";

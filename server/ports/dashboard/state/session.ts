@@ -8,14 +8,7 @@
 import { signal } from "@preact/signals";
 import { covers, parsePermission, type Verb } from "../../../../format/rules/permissions.ts";
 import { topicTarget } from "../../../../format/topic.ts";
-import {
-  ApiError,
-  endpoint,
-  fetchJson,
-  hasToken,
-  loginReason,
-  storeToken,
-} from "../api/request.ts";
+import { ApiError, endpoint, fetchJson, loginReason, storeToken } from "../api/request.ts";
 import type { Identity, LiveQueueStats } from "../../http/common/shapes.ts";
 
 /** `undefined` until the node has responded. */
@@ -48,8 +41,6 @@ export function logOut(): void {
   storeToken(undefined);
   location.reload();
 }
-
-export { hasToken };
 
 /**
  * Whether the user has a permission.
