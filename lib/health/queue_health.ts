@@ -160,3 +160,17 @@ export function needsAttention(
   return ["noConsumer", "stalled", "failing", "halted", "quarantined"].includes(condition) ||
     condition === "paused" && ready > 0;
 }
+
+/** The fields of a queue report that live statistics copy, and compare to detect a change. */
+export const LIVE_COUNTS = [
+  "paused",
+  "ready",
+  "leased",
+  "delayed",
+  "retrying",
+  "failedAttempts",
+  "dead",
+  "consumers",
+  "published",
+  "acked",
+] as const;

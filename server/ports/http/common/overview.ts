@@ -28,6 +28,7 @@ import {
   consumersOf,
   isFailing,
   isFull,
+  LIVE_COUNTS,
 } from "../../../../lib/health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
 import { describeRoute, routeTargetOf } from "../../../../format/rules/dead_letter_route.ts";
@@ -61,19 +62,6 @@ const QUEUES_TIMEOUT_MS = 5_000;
  * Rates are reported as 0 if the previous statistics are older than this many refresh intervals.
  */
 const RATE_INTERVALS_MAX = 10;
-
-const COUNTS = [
-  "paused",
-  "ready",
-  "leased",
-  "delayed",
-  "retrying",
-  "failedAttempts",
-  "dead",
-  "consumers",
-  "published",
-  "acked",
-] as const;
 
 export interface Overview extends LiveClusterStats {
   /** The creation time, by the wall clock and by the monotonic `performance.now()`. */
@@ -339,7 +327,7 @@ function isSteady({ rates: { published, acked, failed = 0 }, condition }: LiveQu
 }
 
 function isSame(one: LiveQueueStats, other: LiveQueueStats): boolean {
-  return COUNTS.every((name) => one[name] === other[name]) &&
+  return LIVE_COUNTS.every((name) => one[name] === other[name]) &&
     one.condition === other.condition && one.oldestAt === other.oldestAt &&
     one.deadLetterQueue === other.deadLetterQueue &&
     one.deadLetterRoute === other.deadLetterRoute &&

@@ -11,7 +11,11 @@ import { userLimits } from "../../../../lib/wire/messages/access_messages.ts";
 import type * as client from "../../../../client/mod.ts";
 import type { NodeState } from "../../../../lib/health/cluster_health.ts";
 import type { Finding } from "../../../../lib/health/findings.ts";
-import { QUEUE_CONDITIONS, type QueueCondition } from "../../../../lib/health/queue_health.ts";
+import {
+  LIVE_COUNTS,
+  QUEUE_CONDITIONS,
+  type QueueCondition,
+} from "../../../../lib/health/queue_health.ts";
 import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
 import { metadata, nodeInfo, nodeStatus } from "../../../../lib/wire/messages/cluster_messages.ts";
 import { departure } from "../../../../lib/wire/messages/incoming_messages.ts";
@@ -450,20 +454,7 @@ export const node = named("Node", {
 
 export type LiveQueueStats = TypeOf<typeof liveQueueStats>;
 const liveQueueStats = {
-  ...pick(
-    queue,
-    "name",
-    "paused",
-    "ready",
-    "leased",
-    "delayed",
-    "retrying",
-    "failedAttempts",
-    "dead",
-    "consumers",
-    "published",
-    "acked",
-  ),
+  ...pick(queue, "name", ...LIVE_COUNTS),
   condition: annotate(openEnum<QueueCondition>(), QUEUE_CONDITIONS.join(", ")),
   "oldestAt?": annotate(timestamp, "When its oldest message was published."),
   "deadLetterQueue?": annotate(text, "Its dead-letter queue, if that is not the default."),
