@@ -16,7 +16,7 @@
  * @module
  */
 
-import type { RecordRange, RecordsPause } from "./job_record.ts";
+import type { JobNote, RecordRange, RecordsPause } from "./job_record.ts";
 import type { StoredUser } from "./users.ts";
 import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
@@ -25,7 +25,6 @@ import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Subscription } from "./topic.ts";
 import type { DeathCause, Transfer } from "./transfer.ts";
-import type { JobNote } from "./job_record.ts";
 
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;

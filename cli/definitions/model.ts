@@ -5,13 +5,12 @@
  * @module
  */
 
-import type { UserLimits } from "../../format/users.ts";
+import type { StoredToken, UserLimits } from "../../format/users.ts";
 import type { Policy } from "../../format/queue_info.ts";
 import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
 import type { QueueSettings } from "../../format/settings.ts";
 import type { Tags } from "../../format/tags.ts";
 import type { Subscription, TopicOptions } from "../../format/topic.ts";
-import type { StoredToken } from "../../format/users.ts";
 
 /** The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line. */
 export type Path = readonly (string | number)[];

@@ -8,10 +8,9 @@
  */
 
 import type { NodeStatus } from "../../mod.ts";
-import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import type { NodeView } from "../../lib/health/cluster_health.ts";
 import { formatNodeIds } from "../../lib/text/counts.ts";
-import { hasFeature } from "../../format/feature_level.ts";
 
 /** A node that blocks or defers the next feature level. */
 export interface UpgradeBlocker {

@@ -47,9 +47,8 @@ import {
   roundBytesOf,
   roundHeaderBytes,
 } from "./journal_format.ts";
-import type { SegmentedLogOptions } from "../segments/log_options.ts";
+import type { LogWrite, SegmentedLogOptions, SharedSync } from "../segments/log_options.ts";
 import { recordAlignment } from "../files/record.ts";
-import type { LogWrite, SharedSync } from "../segments/log_options.ts";
 
 interface PendingWrite extends JournalWrite, LogWrite {
   /** Encoded size within a round. */

@@ -18,8 +18,7 @@ import type {
 import type { ShardStore, StagedShard } from "../../../storage/mod.ts";
 import type { FailedEntry } from "../../../lib/wire/mod.ts";
 import type { Demand, Refusal } from "./demand.ts";
-import type { ReplicaId } from "./replica_id.ts";
-import type { ReplicaName } from "./replica_id.ts";
+import type { ReplicaId, ReplicaName } from "./replica_id.ts";
 
 /** The outcome of a proposal. */
 export type Outcome =

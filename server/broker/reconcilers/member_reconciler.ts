@@ -15,7 +15,7 @@
  * @module
  */
 
-import type { MemberList } from "../../queue/mod.ts";
+import { hasFeature, type MemberList } from "../../queue/mod.ts";
 import { type Configuration, members, type NodeId } from "../../../raft/mod.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -30,7 +30,6 @@ import {
 } from "../replication/member_plan.ts";
 import { mayLead } from "../replication/successor.ts";
 import { Reconciler } from "./reconciler.ts";
-import { hasFeature } from "../../queue/mod.ts";
 import { listedNode } from "../cluster/members.ts";
 
 /** The interval between the steps of a change. */

@@ -16,12 +16,11 @@ import {
   storageLimits,
 } from "../common/config.ts";
 import { isCorruption } from "../replication/damage.ts";
-import { newReplica, type ReplicaId } from "../common/replica_id.ts";
+import { newReplica, type ReplicaId, type ReplicaName } from "../common/replica_id.ts";
 import type { NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
-import type { ReplicaName } from "../common/replica_id.ts";
 
 export class ReplicaOpener {
   readonly #config: NodeConfig;

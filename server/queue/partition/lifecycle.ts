@@ -43,8 +43,7 @@ import {
 } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import { appliedDelayMs } from "../../../format/rules/exchange_delay.ts";
-import type { JobResult } from "../../../format/job_record.ts";
-import { jobOrigin } from "../../../format/job_record.ts";
+import { jobOrigin, type JobResult } from "../../../format/job_record.ts";
 import { COMMAND_BOUNDS, rowsMaxOf } from "../../../format/limits.ts";
 import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";

@@ -6,8 +6,14 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { Body } from "../../http/common/shapes.ts";
-import type { BodyFormat } from "../format/bodies.ts";
-import { bytesOf, escapeControls, formatsOf, hexDump, indented } from "../format/bodies.ts";
+import {
+  type BodyFormat,
+  bytesOf,
+  escapeControls,
+  formatsOf,
+  hexDump,
+  indented,
+} from "../format/bodies.ts";
 import { bytes } from "../format/numbers.ts";
 
 /** The display limit in characters. Longer bodies are slow to render. */

@@ -5,7 +5,7 @@
  */
 
 import type { JSX } from "preact";
-import { hasSizeLimit } from "../format/settings.ts";
+import { hasSizeLimit } from "../../../../format/settings.ts";
 import { endpoint } from "../api/request.ts";
 import { useResource } from "../state/resource.ts";
 import { live } from "../state/live.ts";

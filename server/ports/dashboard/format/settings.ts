@@ -16,8 +16,6 @@ import { parseTags, writeTags } from "../../../../lib/text/tags.ts";
 import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
 import { pluralize } from "./numbers.ts";
 
-export { hasSizeLimit } from "../../../../format/settings.ts";
-
 /** The ports maintain their settings, so those cannot be edited here. */
 export type SettingName = Exclude<keyof QueueSettings, PortSettingName>;
 

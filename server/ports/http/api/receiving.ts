@@ -31,9 +31,8 @@ import {
 } from "../common/json_schema.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import * as shapes from "../common/shapes.ts";
-import type { Warn } from "./warnings.ts";
+import { type Warn, warnOfMissingTopics } from "./warnings.ts";
 import { countOwnCommands, readSettles, settleJson, SettleTurns } from "./settling.ts";
-import { warnOfMissingTopics } from "./warnings.ts";
 
 /** By the client of a token. */
 const settleTurns = new WeakMap<object, SettleTurns>();
