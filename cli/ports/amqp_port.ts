@@ -5,8 +5,7 @@
  */
 
 import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
-import type { NodeConfig } from "../../server/broker/common/config.ts";
-import type { Logger, RunningNode } from "../../server/broker/mod.ts";
+import type { Logger, NodeConfig, RunningNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { NodeConfig } from "../../server/broker/common/config.ts";
-import type { Logger, RunningNode } from "../../server/broker/mod.ts";
+import type { Logger, NodeConfig, RunningNode } from "../../server/broker/mod.ts";
 import type { HttpOptions, HttpServer } from "../../server/ports/http/mod.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";

@@ -4,10 +4,9 @@
  * @module
  */
 
-import { argumentRangeError, argumentTypeError } from "../../lib/wire/mod.ts";
+import { argumentRangeError, argumentTypeError, COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import type { ClientRuntime, TlsSettings } from "../../lib/runtime/runtime.ts";
-import { COMMAND_BOUNDS } from "../../lib/wire/format/limits.ts";
 import { checkOptionNames, type OptionNames } from "./option_names.ts";
 import { checkTelemetry, type Telemetry } from "./telemetry.ts";
 

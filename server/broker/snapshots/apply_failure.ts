@@ -7,8 +7,7 @@
 
 import type { Command, CommandMeta, Reply, ShardMachine } from "../../queue/mod.ts";
 import { asError } from "../../../lib/runtime/thrown.ts";
-import { LaterVersionError } from "../../../lib/wire/format/errors.ts";
-import { decodeCommand, type FailedEntry } from "../../../lib/wire/mod.ts";
+import { decodeCommand, type FailedEntry, LaterVersionError } from "../../../lib/wire/mod.ts";
 
 /** Stands for the kind of a command that cannot be decoded. */
 export const UNDECODABLE = "undecodable";

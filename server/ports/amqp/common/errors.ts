@@ -7,8 +7,7 @@
 import { ErrorCode, FlowMQError } from "../../../../client/mod.ts";
 import { withoutSizes } from "../../../../lib/text/memory_use.ts";
 import { inPortTerms, type PortTerms } from "../../../../lib/text/policy_terms.ts";
-import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
-import { isRetryable } from "../../../../lib/wire/mod.ts";
+import { isArgumentError, isRetryable } from "../../../../lib/wire/mod.ts";
 import { AmqpError } from "../codec/amqp_error.ts";
 
 export { AmqpError };

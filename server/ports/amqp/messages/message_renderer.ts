@@ -10,8 +10,7 @@
 import type { MessageHeaders } from "../../../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../../../format/topic.ts";
 import { appliedDelayMs } from "../../../../format/rules/exchange_delay.ts";
-import { newBytes } from "../../../../lib/wire/format/new_bytes.ts";
-import { type MessageOptions, utf8Length } from "../../../../lib/wire/mod.ts";
+import { type MessageOptions, newBytes, utf8Length } from "../../../../lib/wire/mod.ts";
 import {
   type BasicProperties,
   ByteReader,
