@@ -22,6 +22,7 @@ export { parseServer } from "./cluster/servers.ts";
 export { createTemporaryQueue, ownerChecked, ownsQueue } from "./cluster/temporary_queues.ts";
 export { Deadline } from "./common/deadline.ts";
 export { hasCode, ifQueueExists, isForbidden, withPermission } from "./common/errors.ts";
+export { ignoreCodes } from "./manage/ignore_codes.ts";
 export {
   jobIdProblem,
   type JobTarget,

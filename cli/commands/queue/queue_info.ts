@@ -13,7 +13,7 @@ import {
   type PolicyInfo,
   type QueueReport,
 } from "../../../mod.ts";
-import { deadLetterLocationVia, hasCode } from "../../../client/internal.ts";
+import { deadLetterLocationVia, ignoreCodes } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { formatBytes, formatCount, formatMs, formatTable, right } from "../../terminal/format.ts";
@@ -135,12 +135,7 @@ export const queueInfo = clusterCommand({
 
 /** A cluster that has not finished its upgrade to 0.5.0 has no policies. */
 async function policiesOf(client: Client, queue: string): Promise<readonly PolicyInfo[]> {
-  try {
-    return await client.policies.list({ queue });
-  } catch (error) {
-    if (hasCode(error, ErrorCode.unknownRequest)) return [];
-    throw error;
-  }
+  return await client.policies.list({ queue }).catch(ignoreCodes(ErrorCode.unknownRequest)) ?? [];
 }
 
 function policyLine(policies: readonly PolicyInfo[]): string[] {

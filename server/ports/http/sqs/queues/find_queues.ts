@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf, hasCode, ifQueueExists } from "../../../../../client/internal.ts";
+import { coreOf, ifQueueExists, ignoreCodes } from "../../../../../client/internal.ts";
 import { ErrorCode, type QueueInfo } from "../../../../../client/mod.ts";
 import type { Verb } from "../../../../../format/rules/permissions.ts";
 import type { ReplyTo } from "../../../../../lib/wire/mod.ts";
@@ -88,12 +88,7 @@ async function* queuesFrom(call: Call, name: string): AsyncGenerator<QueueInfo> 
 
 /** Finds a queue; `undefined` if it does not exist or the caller may not see it. */
 async function findVisible(call: Call, name: string): Promise<QueueInfo | undefined> {
-  try {
-    return await findQueue(call, name);
-  } catch (error) {
-    if (hasCode(error, ErrorCode.permissionDenied)) return undefined;
-    throw error;
-  }
+  return await findQueue(call, name).catch(ignoreCodes(ErrorCode.permissionDenied));
 }
 
 async function* queuesAfter(call: Call, name: string): AsyncGenerator<QueueInfo> {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf, hasCode } from "../../../../../client/internal.ts";
+import { coreOf, hasCode, ignoreCodes } from "../../../../../client/internal.ts";
 import { ErrorCode, type QueueInfo } from "../../../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../../../format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
@@ -134,14 +134,11 @@ async function isPlaceholder(
 /** The settings that policies supply, for a queue that may be a placeholder. */
 async function suppliedSettings(call: Call, queue: QueueInfo): Promise<string[]> {
   if (!queue.settings.forDeadLetters || isCreatedBySqs(queue)) return [];
-  try {
-    const policies = await call.client.policies.list({ queue: queue.name, ...call.wait });
-    return policies.flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }));
-  } catch (error) {
-    // Below feature level 4, there are no policies.
-    if (hasCode(error, ErrorCode.unknownRequest)) return [];
-    throw error;
-  }
+  // Below feature level 4, there are no policies.
+  const policies = await call.client.policies.list({ queue: queue.name, ...call.wait }).catch(
+    ignoreCodes(ErrorCode.unknownRequest),
+  ) ?? [];
+  return policies.flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }));
 }
 
 /** Validates the name of a new queue. Queues created outside the SQS API may have other names. */
