@@ -86,6 +86,38 @@ export function WideTable({ label, children }: { label: string; children: Compon
   );
 }
 
+/** A column heading: its text, or its content and CSS class. */
+type Heading = string | { readonly title: ComponentChildren; readonly class?: string };
+
+/** The heading of a column of buttons, which only screen readers announce. */
+export function actionsHeading(): Heading {
+  return { title: <span class="unseen">Actions</span> };
+}
+
+/** The headings of columns that contain numbers. */
+export function numeric(...titles: string[]): Heading[] {
+  return titles.map((title) => ({ title, class: "number" }));
+}
+
+/** A {@linkcode WideTable} with one row of headings. Its children are the rows. */
+export function ListTable(
+  { label, columns, children }: { label: string; columns: Heading[]; children: ComponentChildren },
+) {
+  const headings = columns.map((one): Exclude<Heading, string> =>
+    typeof one === "string" ? { title: one } : one
+  );
+  return (
+    <WideTable label={label}>
+      <thead>
+        <tr>
+          {headings.map((one, at) => <th scope="col" class={one.class} key={at}>{one.title}</th>)}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </WideTable>
+  );
+}
+
 /** A page section with a heading. */
 export function Card(
   { title, side, id, children }: {

@@ -12,7 +12,7 @@ import { endpoint } from "../api/request.ts";
 import { clusterStats } from "../state/live.ts";
 import { useResource } from "../state/resource.ts";
 import { link } from "../state/route.ts";
-import { Card, WideTable } from "./common.tsx";
+import { Card, ListTable } from "./common.tsx";
 
 /** Lists blocked tenants first, then the fullest. */
 export function Tenants() {
@@ -31,33 +31,26 @@ export function Tenants() {
   if (tenants.length === 0) return null;
   return (
     <Card title="Tenants" id="tenants" side={<a href={link("policies")}>Policies</a>}>
-      <WideTable label="Use of quotas">
-        <thead>
-          <tr>
-            <th scope="col">Tenant</th>
-            <th scope="col">Status</th>
-            <th scope="col">Memory, of quota</th>
-            <th scope="col">Disk, of quota</th>
+      <ListTable
+        label="Use of quotas"
+        columns={["Tenant", "Status", "Memory, of quota", "Disk, of quota"]}
+      >
+        {tenants.map(({ name, usage = [] }) => (
+          <tr key={name}>
+            <th scope="row">{name}</th>
+            <td>
+              <span class={`dot ${blocked.has(name) ? "bad" : "good"}`} aria-hidden="true" />
+              {blocked.has(name)
+                ? "Blocked"
+                : usage.some(({ used, quota }) => quota > 0 && used > quota)
+                ? "Borrowing"
+                : "Within quota"}
+            </td>
+            <UseCell use={usage.find(({ resource }) => resource === "memory")} />
+            <UseCell use={usage.find(({ resource }) => resource === "disk")} />
           </tr>
-        </thead>
-        <tbody>
-          {tenants.map(({ name, usage = [] }) => (
-            <tr key={name}>
-              <th scope="row">{name}</th>
-              <td>
-                <span class={`dot ${blocked.has(name) ? "bad" : "good"}`} aria-hidden="true" />
-                {blocked.has(name)
-                  ? "Blocked"
-                  : usage.some(({ used, quota }) => quota > 0 && used > quota)
-                  ? "Borrowing"
-                  : "Within quota"}
-              </td>
-              <UseCell use={usage.find(({ resource }) => resource === "memory")} />
-              <UseCell use={usage.find(({ resource }) => resource === "disk")} />
-            </tr>
-          ))}
-        </tbody>
-      </WideTable>
+        ))}
+      </ListTable>
     </Card>
   );
 }

@@ -6,7 +6,7 @@
 
 import type { Cluster, Node } from "../../http/common/shapes.ts";
 import { Health } from "../components/health.tsx";
-import { Badge, Card, RelativeTime, WideTable } from "../components/common.tsx";
+import { Badge, Card, ListTable, numeric, RelativeTime } from "../components/common.tsx";
 import { clusterStats } from "../state/live.ts";
 import { cluster, useNodes } from "../state/nodes.ts";
 import { hasPermission } from "../state/session.ts";
@@ -39,56 +39,51 @@ export function ClusterPage() {
 function Members({ nodes }: { nodes: readonly Node[] }) {
   return (
     <Card title="Nodes">
-      <WideTable label="Nodes">
-        <thead>
-          <tr>
-            <th scope="col">Node</th>
-            <th scope="col">Address</th>
-            <th scope="col">Version</th>
-            <th scope="col" class="number">Uptime</th>
-            <th scope="col" class="number">Memory</th>
-            <th scope="col" class="number">Log</th>
-            <th scope="col" class="number">Disk free</th>
-            <th scope="col">Certificate</th>
-          </tr>
-        </thead>
-        <tbody>
-          {nodes.map((node) => (
-            <tr key={node.nodeId}>
-              <th scope="row">
-                {node.nodeId} <Membership {...node} />
-              </th>
-              <td>{node.address ?? "–"}</td>
-              {node.obstacle !== undefined
-                ? (
-                  <td colSpan={6}>
-                    <Badge mood="bad">unreachable</Badge> {node.obstacle}
+      <ListTable
+        label="Nodes"
+        columns={[
+          "Node",
+          "Address",
+          "Version",
+          ...numeric("Uptime", "Memory", "Log", "Disk free"),
+          "Certificate",
+        ]}
+      >
+        {nodes.map((node) => (
+          <tr key={node.nodeId}>
+            <th scope="row">
+              {node.nodeId} <Membership {...node} />
+            </th>
+            <td>{node.address ?? "–"}</td>
+            {node.obstacle !== undefined
+              ? (
+                <td colSpan={6}>
+                  <Badge mood="bad">unreachable</Badge> {node.obstacle}
+                </td>
+              )
+              : (
+                <>
+                  <td>{node.version}</td>
+                  <td class="number">{formatDuration(node.uptimeMs ?? 0)}</td>
+                  <td class="number">{bytes(node.memoryBytes ?? 0)}</td>
+                  <td class="number">
+                    {bytes((node.shards ?? []).reduce((sum, { logBytes }) => sum + logBytes, 0))}
                   </td>
-                )
-                : (
-                  <>
-                    <td>{node.version}</td>
-                    <td class="number">{formatDuration(node.uptimeMs ?? 0)}</td>
-                    <td class="number">{bytes(node.memoryBytes ?? 0)}</td>
-                    <td class="number">
-                      {bytes((node.shards ?? []).reduce((sum, { logBytes }) => sum + logBytes, 0))}
-                    </td>
-                    <td class="number">
-                      {size(node.diskFreeBytes)}
-                    </td>
-                    <td>
-                      {node.certificateEndsAt === undefined ? "none" : (
-                        <>
-                          expires <RelativeTime at={node.certificateEndsAt} isAhead />
-                        </>
-                      )}
-                    </td>
-                  </>
-                )}
-            </tr>
-          ))}
-        </tbody>
-      </WideTable>
+                  <td class="number">
+                    {size(node.diskFreeBytes)}
+                  </td>
+                  <td>
+                    {node.certificateEndsAt === undefined ? "none" : (
+                      <>
+                        expires <RelativeTime at={node.certificateEndsAt} isAhead />
+                      </>
+                    )}
+                  </td>
+                </>
+              )}
+          </tr>
+        ))}
+      </ListTable>
     </Card>
   );
 }
@@ -108,28 +103,22 @@ function Shards({ cluster, nodes }: { cluster: Cluster; nodes: readonly Node[] }
         Queues are stored in shards. Every node has a replica of each shard, and one replica is the
         leader. A message is durable once a majority has written it to disk.
       </p>
-      <WideTable label="Shards">
-        <thead>
-          <tr>
-            <th scope="col">Shard</th>
-            {cluster.nodes.map(({ id }) => <th scope="col" key={id}>Node {id}</th>)}
-            <th scope="col" class="number">Term</th>
+      <ListTable
+        label="Shards"
+        columns={["Shard", ...cluster.nodes.map(({ id }) => `Node ${id}`), ...numeric("Term")]}
+      >
+        {cluster.shards.map(({ id, leader, term }) => (
+          <tr key={id}>
+            <th scope="row">{id}</th>
+            {cluster.nodes.map((node) => (
+              <td key={node.id}>
+                <Replica shard={id} node={node.id} leader={leader} nodes={nodes} />
+              </td>
+            ))}
+            <td class="number">{count(term)}</td>
           </tr>
-        </thead>
-        <tbody>
-          {cluster.shards.map(({ id, leader, term }) => (
-            <tr key={id}>
-              <th scope="row">{id}</th>
-              {cluster.nodes.map((node) => (
-                <td key={node.id}>
-                  <Replica shard={id} node={node.id} leader={leader} nodes={nodes} />
-                </td>
-              ))}
-              <td class="number">{count(term)}</td>
-            </tr>
-          ))}
-        </tbody>
-      </WideTable>
+        ))}
+      </ListTable>
     </Card>
   );
 }

@@ -6,7 +6,7 @@
 
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ActionButton } from "../components/buttons.tsx";
-import { Card, RelativeTime, WideTable } from "../components/common.tsx";
+import { Card, ListTable, RelativeTime } from "../components/common.tsx";
 import { escapeControls } from "../format/bodies.ts";
 import { pluralize } from "../format/numbers.ts";
 import { notify } from "../state/notices.ts";
@@ -29,26 +29,17 @@ export function Cooldowns({ queue: { name: queue } }: QueueProps) {
   };
   return (
     <Card title="Cooldowns" side={liftButton(undefined, "Lift all")}>
-      <WideTable label="Cooldowns">
-        <thead>
-          <tr>
-            <th scope="col">Paused</th>
-            <th scope="col">Ends</th>
-            <th scope="col">Action</th>
+      <ListTable label="Cooldowns" columns={["Paused", "Ends", "Action"]}>
+        {value.cooldowns.map(({ key, until }) => (
+          <tr key={JSON.stringify([key])}>
+            <th scope="row">
+              {key === undefined ? "The whole queue" : <code>{escapeControls(key)}</code>}
+            </th>
+            <td>{until && <RelativeTime at={until} isAhead />}</td>
+            <td>{key && liftButton(key, "Lift")}</td>
           </tr>
-        </thead>
-        <tbody>
-          {value.cooldowns.map(({ key, until }) => (
-            <tr key={JSON.stringify([key])}>
-              <th scope="row">
-                {key === undefined ? "The whole queue" : <code>{escapeControls(key)}</code>}
-              </th>
-              <td>{until && <RelativeTime at={until} isAhead />}</td>
-              <td>{key && liftButton(key, "Lift")}</td>
-            </tr>
-          ))}
-        </tbody>
-      </WideTable>
+        ))}
+      </ListTable>
       {value.unlisted > 0 && <p class="hint">… and {pluralize(value.unlisted, "more key")}.</p>}
     </Card>
   );

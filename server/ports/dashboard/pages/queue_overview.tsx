@@ -14,8 +14,9 @@ import {
   Card,
   ErrorMessage,
   Figure,
+  ListTable,
+  numeric,
   RelativeTime,
-  WideTable,
 } from "../components/common.tsx";
 import { DeadLetterRoute } from "../components/dead_letter_route.tsx";
 import { ExplanationLine, HowToConsume } from "../components/explanation.tsx";
@@ -213,23 +214,20 @@ function Consumers({ queue, partitions }: PartitionsProps) {
             </p>
           )
           : (
-            <WideTable label="Consumers">
-              <thead>
-                <tr>
-                  <th scope="col">Client</th>
-                  <th scope="col">Host</th>
-                  <th scope="col" class="number">Instances</th>
-                  <th scope="col" class="number">Leased</th>
-                  <th scope="col">Oldest lease renewal</th>
-                  <th scope="col">Connection</th>
-                </tr>
-              </thead>
-              <tbody>
-                {groups.map((group) => (
-                  <ConsumerRow key={`${group.clientName} ${group.hosts}`} {...group} />
-                ))}
-              </tbody>
-            </WideTable>
+            <ListTable
+              label="Consumers"
+              columns={[
+                "Client",
+                "Host",
+                ...numeric("Instances", "Leased"),
+                "Oldest lease renewal",
+                "Connection",
+              ]}
+            >
+              {groups.map((group) => (
+                <ConsumerRow key={`${group.clientName} ${group.hosts}`} {...group} />
+              ))}
+            </ListTable>
           )}
       </Card>
     </div>
@@ -272,45 +270,38 @@ function Partitions({ queue, partitions }: PartitionsProps) {
   const leaders = new Map(cluster?.shards.map(({ id, leader }) => [id, leader]));
   return (
     <Card title="Partitions">
-      <WideTable label="Partitions">
-        <thead>
-          <tr>
-            <th scope="col">Partition</th>
-            <th scope="col">Shard</th>
-            <th scope="col">Leader</th>
-            <th scope="col" class="number">Ready</th>
-            <th scope="col" class="number">Leased</th>
-            <th scope="col" class="number">Delayed</th>
-            <th scope="col" class="number">In</th>
-            <th scope="col" class="number">Out</th>
-            <th scope="col" class="number">Oldest</th>
-          </tr>
-        </thead>
-        <tbody>
-          {partitions.map(({ partition, shard, rates, oldestAt, now }) => {
-            const counts = info?.partitions.find((one) => one.partition === partition);
-            const leader = leaders.get(shard);
-            return (
-              <tr key={partition}>
-                <th scope="row">{partition}</th>
-                <td>
-                  {shard}
-                  {counts?.moving && <>{" "}→ {counts.moving.shard} ({counts.moving.percent} %)</>}
-                </td>
-                <td>{leader ? `node ${leader}` : leader === 0 ? "none" : "–"}</td>
-                <td class="number">{compactCount(counts?.ready ?? 0)}</td>
-                <td class="number">{compactCount(counts?.leased ?? 0)}</td>
-                <td class="number">{compactCount(counts?.delayed ?? 0)}</td>
-                <td class="number">{rate(rates.published)}</td>
-                <td class="number">{rate(rates.acked)}</td>
-                <td class="number">
-                  {age(oldestAt, Date.parse(now))}
-                </td>
-              </tr>
-            );
-          })}
-        </tbody>
-      </WideTable>
+      <ListTable
+        label="Partitions"
+        columns={[
+          "Partition",
+          "Shard",
+          "Leader",
+          ...numeric("Ready", "Leased", "Delayed", "In", "Out", "Oldest"),
+        ]}
+      >
+        {partitions.map(({ partition, shard, rates, oldestAt, now }) => {
+          const counts = info?.partitions.find((one) => one.partition === partition);
+          const leader = leaders.get(shard);
+          return (
+            <tr key={partition}>
+              <th scope="row">{partition}</th>
+              <td>
+                {shard}
+                {counts?.moving && <>{" "}→ {counts.moving.shard} ({counts.moving.percent} %)</>}
+              </td>
+              <td>{leader ? `node ${leader}` : leader === 0 ? "none" : "–"}</td>
+              <td class="number">{compactCount(counts?.ready ?? 0)}</td>
+              <td class="number">{compactCount(counts?.leased ?? 0)}</td>
+              <td class="number">{compactCount(counts?.delayed ?? 0)}</td>
+              <td class="number">{rate(rates.published)}</td>
+              <td class="number">{rate(rates.acked)}</td>
+              <td class="number">
+                {age(oldestAt, Date.parse(now))}
+              </td>
+            </tr>
+          );
+        })}
+      </ListTable>
     </Card>
   );
 }

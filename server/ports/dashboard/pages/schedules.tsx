@@ -8,7 +8,13 @@ import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import type { Schedule } from "../../http/common/shapes.ts";
 import { ActionButton, ConfirmButton, FormButton } from "../components/buttons.tsx";
-import { Badge, ErrorMessage, RelativeTime, WideTable } from "../components/common.tsx";
+import {
+  actionsHeading,
+  Badge,
+  ErrorMessage,
+  ListTable,
+  RelativeTime,
+} from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";
 import { hasPermission } from "../state/session.ts";
 import { bytes, count, formatTime } from "../format/numbers.ts";
@@ -42,26 +48,22 @@ export function ScheduleList({ name, isTopic = false }: { name: string; isTopic?
       )}
       {schedules.length > 0 && (
         <div class="card">
-          <WideTable label="List of schedules">
-            <thead>
-              <tr>
-                <th scope="col">Schedule</th>
-                <th scope="col">When</th>
-                <th scope="col">Next run</th>
-                <th scope="col" class="wide">Last run</th>
-                <th scope="col" class="number wide">Published</th>
-                <th scope="col" class="number wide">Body</th>
-                <th scope="col">
-                  <span class="unseen">Actions</span>
-                </th>
-              </tr>
-            </thead>
-            <tbody>
-              {schedules.map((one) => (
-                <Row key={one.id} queue={name} schedule={one} reload={reload} />
-              ))}
-            </tbody>
-          </WideTable>
+          <ListTable
+            label="List of schedules"
+            columns={[
+              "Schedule",
+              "When",
+              "Next run",
+              { title: "Last run", class: "wide" },
+              { title: "Published", class: "number wide" },
+              { title: "Body", class: "number wide" },
+              actionsHeading(),
+            ]}
+          >
+            {schedules.map((one) => (
+              <Row key={one.id} queue={name} schedule={one} reload={reload} />
+            ))}
+          </ListTable>
         </div>
       )}
     </section>

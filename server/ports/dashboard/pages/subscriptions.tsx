@@ -15,7 +15,7 @@ import {
 } from "../../../../lib/text/subscriptions.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
-import { Card, ErrorMessage, WideTable } from "../components/common.tsx";
+import { actionsHeading, Card, ErrorMessage, ListTable } from "../components/common.tsx";
 import { count, pluralize } from "../format/numbers.ts";
 import { live } from "../state/live.ts";
 import { useResource } from "../state/resource.ts";
@@ -140,30 +140,21 @@ function SubscriptionTable({ list, title, cell }: TableProps) {
         <p class="nothing">{search === "" ? "No subscriptions." : "No matching subscriptions."}</p>
       )}
       {subscriptions.length > 0 && (
-        <WideTable label="List of subscriptions">
-          <thead>
-            <tr>
-              <th scope="col">{title}</th>
-              <th scope="col">Filter</th>
-              <th scope="col" class="wide">Name</th>
-              <th scope="col">
-                <span class="unseen">Actions</span>
-              </th>
+        <ListTable
+          label="List of subscriptions"
+          columns={[title, "Filter", { title: "Name", class: "wide" }, actionsHeading()]}
+        >
+          {subscriptions.map((one) => (
+            <tr key={JSON.stringify(one)}>
+              <th scope="row">{cell(one)}</th>
+              <td>{describeFilter(one)}</td>
+              <td class="wide">{one.name || "–"}</td>
+              <td class="choices">
+                {mayChange(one) && <Unsubscribe subscription={one} onRemoved={reload} />}
+              </td>
             </tr>
-          </thead>
-          <tbody>
-            {subscriptions.map((one) => (
-              <tr key={JSON.stringify(one)}>
-                <th scope="row">{cell(one)}</th>
-                <td>{describeFilter(one)}</td>
-                <td class="wide">{one.name || "–"}</td>
-                <td class="choices">
-                  {mayChange(one) && <Unsubscribe subscription={one} onRemoved={reload} />}
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </WideTable>
+          ))}
+        </ListTable>
       )}
     </>
   );
