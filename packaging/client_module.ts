@@ -70,14 +70,12 @@ export async function bundleTypes(entry = "mod.ts", external: string[] = []): Pr
     return (await types.generate({ banner })).output[0].code;
   };
   const path = await Deno.makeTempFile({ prefix: "flowmq-types-", suffix: ".d.ts" });
-  try {
-    await Deno.writeTextFile(path, withoutInternalMembers(await bundle(repositoryRoot + entry)));
-    // The second pass drops the types that only internal members used. `await using` needs the
-    // banner, because TypeScript loads its types only on request.
-    return await bundle(path, `${moduleComment(entry)}/// <reference lib="esnext.disposable" />`);
-  } finally {
-    await Deno.remove(path);
-  }
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => Deno.remove(path));
+  await Deno.writeTextFile(path, withoutInternalMembers(await bundle(repositoryRoot + entry)));
+  // The second pass drops the types that only internal members used. `await using` needs the
+  // banner, because TypeScript loads its types only on request.
+  return await bundle(path, `${moduleComment(entry)}/// <reference lib="esnext.disposable" />`);
 }
 
 /** Without it, `deno doc` shows the comment of the first declaration as the module's. */

@@ -35,13 +35,11 @@ export interface DebianPackage {
 
 export async function makeDebianPackage(contents: DebianPackage, output: string): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-debian-" });
-  try {
-    await fill(folder, contents);
-    const compression = `-Z${contents.compression ?? "xz"}`;
-    await runProgram("dpkg-deb", ["--root-owner-group", compression, "--build", folder, output]);
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
+  await fill(folder, contents);
+  const compression = `-Z${contents.compression ?? "xz"}`;
+  await runProgram("dpkg-deb", ["--root-owner-group", compression, "--build", folder, output]);
 }
 
 async function fill(folder: string, contents: DebianPackage): Promise<void> {

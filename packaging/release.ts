@@ -123,13 +123,11 @@ async function packPlatforms(settings: Settings): Promise<void> {
   console.error(`Compiling with ${compileCommand().description}`);
   console.error("Bundling the sources");
   const modules = await bundle();
-  try {
-    for (const [at, name] of settings.names.entries()) {
-      console.error(`Building ${name} (${at + 1} of ${settings.names.length})`);
-      await pack(name, modules, settings);
-    }
-  } finally {
-    await Deno.remove(modules, { recursive: true });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => Deno.remove(modules, { recursive: true }));
+  for (const [at, name] of settings.names.entries()) {
+    console.error(`Building ${name} (${at + 1} of ${settings.names.length})`);
+    await pack(name, modules, settings);
   }
 }
 
