@@ -40,6 +40,7 @@ import type { QueueSettings } from "../../../format/settings.ts";
 import type { NumberRange } from "../structures/range_index.ts";
 import type { Tally } from "../messages/tally.ts";
 import { rowsMaxOf } from "../../../format/limits.ts";
+import type { PartitionTables } from "./partition_capture.ts";
 
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {
@@ -53,12 +54,7 @@ export type ReceiveRequest = Pick<
   "countMax" | "leaseMs" | "shared" | "keyRuns"
 >;
 
-interface DispatcherTables {
-  readonly ranges: MessageRanges;
-  readonly messages: Messages;
-  readonly consumers: PartitionConsumers;
-  readonly lifecycle: Lifecycle;
-}
+type DispatcherTables = Pick<PartitionTables, "ranges" | "messages" | "consumers" | "lifecycle">;
 
 type DispatcherPart = Pick<PartitionPart, "redelivered" | "delivered"> & RatePart;
 

@@ -10,6 +10,7 @@ import { consumersOf } from "../../../../lib/health/queue_health.ts";
 import type { PartitionCounts, QueueInfo } from "../../../../lib/wire/mod.ts";
 import type { HttpRequest } from "../common/host.ts";
 import { RequestError } from "../common/problem.ts";
+import type { QueueReport } from "../../../../client/mod.ts";
 
 /** The timeout for each request to a shard, and for a moving partition to arrive. */
 const TIMEOUT_MS = 5_000;
@@ -22,12 +23,8 @@ const PARTITIONS_MAX = 1_000;
 
 export type QueueRef = Pick<QueueInfo, "id" | "name" | "partitions">;
 
-export interface CountedQueue {
+export interface CountedQueue extends Pick<QueueReport, "name" | "ready" | "leased" | "consumers"> {
   readonly id: number;
-  readonly name: string;
-  readonly ready: number;
-  readonly leased: number;
-  readonly consumers: number;
   /** Lifetime totals. A leader before 0.5.0 does not report deliveries. */
   readonly published: number;
   readonly delivered: number | undefined;
