@@ -17,7 +17,7 @@ import {
 } from "../../format/settings.ts";
 import { withoutReservedTags } from "../../format/rules/reserved_tags.ts";
 import type { QueueSettings } from "../../mod.ts";
-import { parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
+import { isFeeds, parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
 import { writeRate } from "../../lib/text/rates.ts";
 import { writeTags } from "../../lib/text/tags.ts";
 import { writeDuration } from "../../lib/text/times.ts";
@@ -280,10 +280,6 @@ function formatFlagValue(name: Name, value: QueueSettings[Name]): string {
   if (name.endsWith("PerSecond")) return writeRate(value as number);
   const isDuration = name.endsWith("Ms") && typeof value === "number" && value > 0;
   return isDuration ? writeDuration(value) : String(value);
-}
-
-function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings["feeds"] {
-  return Array.isArray(value);
 }
 
 /** Converts the flags that were given to queue settings. */

@@ -61,3 +61,8 @@ export function writeFeeds(feeds: readonly FanOutTarget[]): string {
     return conditions.size === 0 ? name : `${name}?${query}`;
   }).join(",");
 }
+
+/** Distinguishes the `feeds` setting from `tags`, the other setting whose value is an object. */
+export function isFeeds(value: object): value is readonly FanOutTarget[] {
+  return Array.isArray(value);
+}

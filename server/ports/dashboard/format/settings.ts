@@ -10,7 +10,7 @@ import {
   QUEUE_SETTINGS,
   type QueueSettings,
 } from "../../../../format/settings.ts";
-import { parseFeeds, writeFeeds } from "../../../../lib/text/feeds.ts";
+import { isFeeds, parseFeeds, writeFeeds } from "../../../../lib/text/feeds.ts";
 import { parseRate, writeRate } from "../../../../lib/text/rates.ts";
 import { parseTags, writeTags } from "../../../../lib/text/tags.ts";
 import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
@@ -121,10 +121,6 @@ export function formatSetting(name: SettingName, value: QueueSettings[SettingNam
   if (typeof value !== "number" || value === 0) return String(value);
   if (name.endsWith("PerSecond")) return writeRate(value);
   return name.endsWith("Ms") ? writeDuration(value) : String(value);
-}
-
-function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings["feeds"] {
-  return Array.isArray(value);
 }
 
 /**
