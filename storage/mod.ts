@@ -67,7 +67,6 @@ export { Ballast } from "./files/ballast.ts";
 export {
   CorruptFileError,
   CorruptRecordError,
-  DataDirectoryLockedError,
   DataDirectoryMismatchError,
   DiskFullError,
   ForeignStateError,
@@ -75,7 +74,6 @@ export {
   ForgottenTermError,
   LeftOutNodeError,
   MalformedRecordError,
-  RemovedNodeError,
   StorageFailedError,
 } from "./files/errors.ts";
 export type { Finding } from "./check/findings.ts";

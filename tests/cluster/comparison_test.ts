@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import type { Shard, ShardObserver } from "../../server/broker/mod.ts";
+import type { Shard } from "../../server/broker/shard/shard.ts";
+import type { ShardObserver } from "../../server/broker/common/observer.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { TestClient, TestCluster } from "./test_cluster.ts";

@@ -5,16 +5,26 @@
  * @module
  */
 
-import { RaftTrace, RestartError, startNode } from "../../server/broker/mod.ts";
-import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../server/broker/mod.ts";
+import {
+  type NodeConfig,
+  type RaftTimings,
+  RaftTrace,
+  RestartError,
+  type RunningNode,
+  type ShardLimits,
+  startNode,
+} from "../../server/broker/mod.ts";
 import { joinCluster } from "../../server/broker/node/join.ts";
 import { DuplicateNodeError } from "../../server/broker/peers/duplicates.ts";
 import { inspectExcluded, undoRecovery } from "../../server/broker/recovery/undo_recovery.ts";
 import { INCIDENT_LOG_MESSAGES } from "../../server/broker/replication/incidents.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
-import { type AdminRequest, clusterIdOf } from "../../server/broker/common/config.ts";
-import type { StorageLimits } from "../../server/broker/common/config.ts";
+import {
+  type AdminRequest,
+  clusterIdOf,
+  type StorageLimits,
+} from "../../server/broker/common/config.ts";
 import type { ShardObserver } from "../../server/broker/common/observer.ts";
 import type { Shard } from "../../server/broker/shard/shard.ts";
 import { runShardThread } from "../../server/broker/threads/shard_thread.ts";
@@ -23,12 +33,13 @@ import {
   type DataDirectoryMeta,
   LeftOutNodeError,
   readMeta,
-  RemovedNodeError,
 } from "../../storage/mod.ts";
+import { RemovedNodeError } from "../../storage/files/errors.ts";
 import { isJournal } from "../../storage/log/journal_recovery.ts";
 import type { Logger } from "../../server/broker/common/logger.ts";
 import { hashToken } from "../../lib/wire/mod.ts";
-import { type DiskCounts, SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
+import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
+import type { DiskCounts } from "../../lib/runtime/memory/disk_state.ts";
 import { damage, type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
 import { BoundsChecker } from "./checkers/bounds_checker.ts";
 import { Network } from "./world/network.ts";

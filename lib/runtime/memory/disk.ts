@@ -28,8 +28,6 @@ import {
   type Node,
 } from "./disk_state.ts";
 
-export type { DiskCounts };
-
 /** Schedules the completion of simulated syncs. */
 export interface DiskClock {
   setTimeout(callback: () => void, ms: number): number;

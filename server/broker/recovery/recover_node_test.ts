@@ -5,7 +5,7 @@ import { sleep } from "../../../cli/terminal/waiting.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
 import { denoClientRuntime } from "../../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../../lib/runtime/runtime.ts";
-import { DataDirectoryLockedError, RemovedNodeError } from "../../../storage/mod.ts";
+import { DataDirectoryLockedError, RemovedNodeError } from "../../../storage/files/errors.ts";
 import { until } from "../../../tests/waiting.ts";
 import { each, Machines, publish, take } from "./_testing.ts";
 

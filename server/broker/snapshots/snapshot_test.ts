@@ -3,7 +3,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { type Client, connect, type NodeStatus } from "../../../client/mod.ts";
 import { TestClient, TestCluster } from "../../../tests/cluster/test_cluster.ts";
-import type { NodeConfig, ShardObserver } from "../mod.ts";
+import type { NodeConfig } from "../mod.ts";
+import type { ShardObserver } from "../common/observer.ts";
 
 /** Records the snapshot events of a cluster's nodes, by ID. */
 class Watcher {

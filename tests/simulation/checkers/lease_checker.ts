@@ -21,7 +21,7 @@
 
 import { decodeCommand } from "../../../lib/wire/mod.ts";
 import type { Entry, Ready } from "../../../raft/mod.ts";
-import type { Shard } from "../../../server/broker/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { Lease, ModelConsumer, ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { ShardModel } from "../model/queue_model.ts";

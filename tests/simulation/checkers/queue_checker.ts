@@ -18,7 +18,7 @@ import type {
   Transfer,
 } from "../../../server/queue/mod.ts";
 import { deadLetterTargetOf } from "../../../format/rules/dead_letter_route.ts";
-import type { Shard } from "../../../server/broker/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { BackupChecker } from "./backup_checker.ts";
 import { Conservation } from "./conservation.ts";

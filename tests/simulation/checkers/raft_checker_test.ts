@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { bootstrapConfiguration, type Entry, type Ready } from "../../../raft/mod.ts";
-import type { Shard } from "../../../server/broker/mod.ts";
+import type { Shard } from "../../../server/broker/shard/shard.ts";
 import { RaftChecker } from "./raft_checker.ts";
 import { HASH_STEP_MIN } from "./shard_history.ts";
 import { Violation, World } from "../world/world.ts";
