@@ -13,7 +13,6 @@ import {
   decodeRequest,
   defaultLimits,
   DeliverBuilder,
-  encodePublishCommand,
   encodePush,
   encodeReply,
   ErrorCode,
@@ -28,6 +27,7 @@ import {
   type ServerReply,
   type SettleCommand,
 } from "../lib/wire/mod.ts";
+import { encodePublishCommand } from "../lib/wire/commands/_publish_command.ts";
 import type { Address } from "../lib/runtime/runtime.ts";
 import type { FakeNetwork } from "./_testing.ts";
 

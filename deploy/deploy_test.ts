@@ -3,7 +3,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { silentLogger } from "../server/broker/mod.ts";
 import { serveHttp } from "../server/ports/http/mod.ts";
-import { isInstalled, runProgram } from "../packaging/run_program.ts";
+import { runProgram } from "../packaging/run_program.ts";
+import { isInstalled } from "../tests/is_installed.ts";
 import { formatAddress } from "../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../lib/runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../tests/cluster/test_cluster.ts";

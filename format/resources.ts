@@ -5,14 +5,8 @@
  * @module
  */
 
-/** A limited resource. The first four are in bytes, the others are counts. */
-export type Resource =
-  | "memory"
-  | "disk"
-  | "backlog"
-  | "copies"
-  | "queue"
-  | "transit"
+/** A replicated table of a fixed size, whose rows are shared among their owners. */
+export type TableResource =
   | "queues"
   | "partitions"
   | "sessions"
@@ -21,7 +15,17 @@ export type Resource =
   | "jobBatches"
   | "cooldowns"
   | "checkpoints"
-  | "waits"
+  | "waits";
+
+/** A limited resource. The first four are in bytes, the others are counts. */
+export type Resource =
+  | "memory"
+  | "disk"
+  | "backlog"
+  | "copies"
+  | "queue"
+  | "transit"
+  | TableResource
   | "connections"
   | "channels"
   | "consumers";

@@ -281,3 +281,8 @@ export function subscriptionKey(subscription: Subscription): string {
   // Names have no control characters.
   return `${topic}\0${target}\0${JSON.stringify(filter)}`;
 }
+
+/** A name or pattern without the prefix `topic:`, if it has that prefix. */
+export function withoutTopicPrefix(name: string): string {
+  return topicNameOf(name) ?? name;
+}

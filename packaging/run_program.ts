@@ -21,12 +21,3 @@ export async function runProgram(
   if (!success) throw new Error(`${path} ${args[0]} failed`);
   return new TextDecoder().decode(stdout);
 }
-
-/** Whether a program is installed. */
-export async function isInstalled(program: string): Promise<boolean> {
-  try {
-    return (await new Deno.Command(program, { args: ["--version"] }).output()).success;
-  } catch {
-    return false;
-  }
-}

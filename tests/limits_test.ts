@@ -23,7 +23,6 @@ import { DEATH_HISTORY_BOUNDS } from "../format/transfer.ts";
 import { recordBytes, recordDataBytesMax } from "../storage/files/record.ts";
 import {
   type ClientRequest,
-  encodePublishCommand,
   encodeRaftMessage,
   encodeReply,
   encodeRequest,
@@ -39,6 +38,7 @@ import {
   SettleOperation,
   uniqueBytesMax,
 } from "../lib/wire/mod.ts";
+import { encodePublishCommand } from "../lib/wire/commands/_publish_command.ts";
 
 const { u32Max } = COMMAND_BOUNDS;
 const big = Number.MAX_SAFE_INTEGER;

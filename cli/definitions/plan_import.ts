@@ -10,7 +10,7 @@ import type { Policy } from "../../format/queue_info.ts";
 import { sourceQueueOf } from "../../format/queue_name.ts";
 import { LOCAL_ROUTING_KEY } from "../../format/setting_kinds.ts";
 import type { QueueSettings } from "../../format/settings.ts";
-import { topicNameOf, topicTarget } from "../../format/topic.ts";
+import { topicTarget, withoutTopicPrefix } from "../../format/topic.ts";
 import {
   forwardPrefixOf,
   isLocalForward,
@@ -90,7 +90,7 @@ export function separateVirtualHosts(planner: Planner): Definitions {
   ];
   for (const [name, path] of [...declared, ...targets]) {
     if (!name) continue;
-    const owner = innermostFirst.find(({ prefix }) => unmarked(name).startsWith(prefix))!;
+    const owner = innermostFirst.find(({ prefix }) => withoutTopicPrefix(name).startsWith(prefix))!;
     if (virtualHosts.has(owner.name)) continue;
     planner.reject(
       path,
@@ -107,11 +107,6 @@ export function separateVirtualHosts(planner: Planner): Definitions {
   };
 }
 
-/** A name or pattern without the prefix `topic:`. */
-function unmarked(name: string): string {
-  return topicNameOf(name) ?? name;
-}
-
 function virtualHostsOf(users: readonly Pick<UserDefinition, "allow">[]): Set<string> {
   const start = `login=${AMQP_LOGIN_PREFIX}`;
   const logins = users.flatMap(({ allow }) => allow).filter((one) => one.startsWith(start));
@@ -125,7 +120,7 @@ function checkIsFree(
   foreign: readonly string[],
   otherUsers: readonly Pick<UserDefinition, "name" | "allow">[],
 ): void {
-  const taken = foreign.find((one) => unmarked(one).startsWith(prefix));
+  const taken = foreign.find((one) => withoutTopicPrefix(one).startsWith(prefix));
   if (taken !== undefined) {
     planner.reject(
       ["vhosts"],
@@ -138,7 +133,7 @@ function checkIsFree(
   const intruder = otherUsers.filter((user) => virtualHostsOf([user]).size > 0).find(({ allow }) =>
     allow.map(parsePermission).some(({ verb, isLocal, pattern }) =>
       verb !== "login" && !isLocal && pattern !== undefined &&
-      overlaps(unmarked(pattern), `${prefix}*`)
+      overlaps(withoutTopicPrefix(pattern), `${prefix}*`)
     )
   );
   if (intruder !== undefined) {

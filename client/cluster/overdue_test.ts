@@ -2,13 +2,13 @@ import { assertEquals, assertGreater } from "@std/assert";
 import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import {
   DeliverBuilder,
-  encodePublishCommand,
   ErrorCode,
   FrameParser,
   messageEnd,
   messageStart,
   SettleOperation,
 } from "../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../lib/wire/commands/_publish_command.ts";
 import { errorReply, type FakeServer, type ReceivedRequest } from "../_server_testing.ts";
 import { startClient } from "../_testing.ts";
 

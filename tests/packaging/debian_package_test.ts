@@ -3,7 +3,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { makeDebianPackage } from "../../packaging/debian_package.ts";
-import { isInstalled, runProgram } from "../../packaging/run_program.ts";
+import { runProgram } from "../../packaging/run_program.ts";
+import { isInstalled } from "../is_installed.ts";
 
 Deno.test({
   name: "the Debian package contains a service, its settings and shell completions",

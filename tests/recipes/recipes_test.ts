@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isInstalled } from "../../packaging/run_program.ts";
+import { isInstalled } from "../is_installed.ts";
 import { withAmqp } from "../amqp/programs.ts";
 import { hasConda, installFromConda } from "../process/client_programs.ts";
 import { processTest } from "../process/process_test_case.ts";

@@ -10,7 +10,7 @@ import { MemoryTerminal } from "../../cli/terminal/_memory_terminal.ts";
 import { coreOf, Restoration } from "../../client/internal.ts";
 import { queueSettings } from "../../server/queue/mod.ts";
 import { DEFAULT_LIMITS } from "../../format/limits.ts";
-import { encodePublishCommand } from "../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../lib/wire/commands/_publish_command.ts";
 import { connect } from "../../mod.ts";
 import { NO_PROPERTIES } from "../../server/ports/amqp/codec/mod.ts";
 import { framesOf, publishTo } from "../cluster/raw_amqp.ts";

@@ -23,7 +23,8 @@ import {
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
-import { topicArgument, topicName } from "./topic_arguments.ts";
+import { withoutTopicPrefix } from "../../../format/topic.ts";
+import { topicArgument } from "./topic_arguments.ts";
 
 const headerFilterFlag: ListFlag<readonly [string, string | null]> = {
   ...headersFlag({
@@ -103,7 +104,7 @@ const topicSubscribe = clusterCommand({
   },
 
   async answer({ flags, positionals: [name, target] }, withCluster) {
-    const [topic, filter] = [topicName(name!), filterOf(flags)];
+    const [topic, filter] = [withoutTopicPrefix(name!), filterOf(flags)];
     const created = await withCluster((client) => client.topic(topic).subscribe(target!, filter));
     const done = created ? `subscribed ${target}` : `${target} is already subscribed`;
     return {
@@ -130,7 +131,7 @@ const topicUnsubscribe = clusterCommand({
   },
 
   async answer({ flags, positionals: [name, target] }, withCluster) {
-    const [topic, filter] = [topicName(name!), filterOf(flags)];
+    const [topic, filter] = [withoutTopicPrefix(name!), filterOf(flags)];
     const removed = await withCluster((client) => client.topic(topic).unsubscribe(target!, filter));
     return {
       json: { topic, target, ...filter, removed },
@@ -159,7 +160,7 @@ const topicRoute = clusterCommand({
   async answer({ flags: { routingKey, header }, positionals: [name] }, withCluster, terminal) {
     const message = { routingKey, headers: collectHeaders(header, terminal) };
     const { routes } = await withCluster((client) =>
-      client.topic(topicName(name!)).route([message])
+      client.topic(withoutTopicPrefix(name!)).route([message])
     );
     const { queues, unlisted } = routeJson(routes[0]!);
     return {

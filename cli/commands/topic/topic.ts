@@ -20,7 +20,8 @@ import { describeOptions, subscriptionTable } from "../../messages/topic_report.
 import { listOutput } from "../../terminal/command_output.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
-import { topicArgument, topicName } from "./topic_arguments.ts";
+import { withoutTopicPrefix } from "../../../format/topic.ts";
+import { topicArgument } from "./topic_arguments.ts";
 import { blockedLines, topicCountsLine } from "../../../client/internal.ts";
 
 const optionFlags = {
@@ -63,7 +64,7 @@ const topicAdd = clusterCommand({
     return await withCluster(async (client) => {
       const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
       const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, evictStalled, tags });
-      const topic = await client.topics.create(topicName(name!), options);
+      const topic = await client.topics.create(withoutTopicPrefix(name!), options);
       return {
         json: topic,
         text: `topic ${topic.name} is ready: ${describeOptions(topic)}`,
@@ -86,7 +87,7 @@ const topicEdit = clusterCommand({
   },
 
   async answer({ flags: { tag, untag, ...flags }, positionals: [text] }, withCluster) {
-    const name = topicName(text!);
+    const name = withoutTopicPrefix(text!);
     const changes = [...tag, ...untag.map((name) => [name, null] as const)];
     const changeTags = changes.length === 0 ? undefined : Object.fromEntries(changes);
     const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
@@ -150,7 +151,7 @@ const topicInfo = clusterCommand({
 
   async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
     const [topic, subscriptionList, warning] = await withCluster(async (client) => {
-      const topic = client.topic(topicName(name!));
+      const topic = client.topic(withoutTopicPrefix(name!));
       const [info, subscriptions] = await Promise.all([topic.info(), topic.subscriptions()]);
       return [info, subscriptions, await fallbackWarning(client, info)] as const;
     });
@@ -184,7 +185,7 @@ const topicRm = clusterCommand({
   examples: { "flowmq topic rm orders": "Delete topic orders." },
 
   async answer({ flags: { ifUnused, force }, positionals: [text] }, withCluster) {
-    const name = topicName(text!);
+    const name = withoutTopicPrefix(text!);
     const removed = await withCluster((client) =>
       client.topics.delete(name, { ifUnused, force }).then(() => true, (error) => {
         if (error instanceof TopicNotFoundError) return false;

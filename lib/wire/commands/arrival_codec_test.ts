@@ -17,13 +17,8 @@ import { decodeCommand } from "./command_codec.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { decodeMessage } from "./message_record.ts";
 import { decodePart, encodePart, partBytesAt } from "./part_codec.ts";
-import {
-  encodePublishCommand,
-  messageEnd,
-  messageStart,
-  PublishArena,
-  PublishBatch,
-} from "./publish_batch.ts";
+import { messageEnd, messageStart, PublishArena, PublishBatch } from "./publish_batch.ts";
+import { encodePublishCommand } from "./_publish_command.ts";
 
 const TIME = 1_700_000_000_000;
 

@@ -8,7 +8,8 @@ import { encodeArriveMessages, encodeArriveResults, encodeArriveState } from "./
 import { decodeCommand, type EncodableCommand, encodeCommand } from "./command_codec.ts";
 import { commandPartitionId, commandTimestampMs, stampCommand } from "./command_header.ts";
 import { encodePart } from "./part_codec.ts";
-import { encodePublishCommand, PublishArena, PublishBatch } from "./publish_batch.ts";
+import { PublishArena, PublishBatch } from "./publish_batch.ts";
+import { encodePublishCommand } from "./_publish_command.ts";
 import { encodeFireSchedule } from "./schedule_codec.ts";
 import { encodeSettleGroup } from "./settle_codec.ts";
 import { encodeSettleAndPublish, encodeTransfer } from "./transfer_codec.ts";

@@ -26,7 +26,6 @@ import { COMMANDS } from "../../../format/command_table.ts";
 import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
 import {
   concatBytes,
-  encodeUtf8,
   encodeUtf8Into,
   readU16,
   readU32,
@@ -39,12 +38,9 @@ import { commandHeaderBytes, commandLayoutVersion, writeCommandHeader } from "./
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { COMMAND_BOUNDS, keyBytesMax, type WireLimits } from "../format/limits.ts";
-import { encodeMessageOptions, type MessageOptions } from "./message_options.ts";
 import {
   checkMessage,
-  encodeHeaders,
   messageContentBytes,
-  type MessageHeaders,
   messagePriority,
   readMessageDetails,
   RecordFlag,
@@ -628,33 +624,4 @@ class CommandDetails implements PublishDetails {
     if (time?.uniqueForMs === undefined) return { ...details, ...time };
     return { ...details, ...time, placeHash: fnv1a(details.key ?? details.unique!) };
   }
-}
-
-/**
- * Encodes a publish command for tools and tests. Clients use {@linkcode PublishBatch}.
- *
- * @param messages At least one.
- */
-export function encodePublishCommand(
-  target: Omit<PublishTarget, "shard">,
-  messages: readonly {
-    readonly body: string | Uint8Array;
-    readonly key?: string;
-    readonly headers?: MessageHeaders;
-    readonly options?: MessageOptions;
-    readonly time?: DedupWindowOptions;
-  }[],
-): Uint8Array {
-  const batch = new PublishBatch(new PublishArena());
-  for (const message of messages) {
-    const headers = message.headers === undefined ? undefined : encodeHeaders(message.headers);
-    batch.add(
-      typeof message.body === "string" ? encodeUtf8(message.body) : message.body,
-      message.key,
-      headers,
-      message.options === undefined ? undefined : encodeMessageOptions(message.options),
-      message.time,
-    );
-  }
-  return batch.encodeCommand({ ...target, shard: 0 });
 }

@@ -28,7 +28,6 @@ import {
 } from "./message_record.ts";
 import {
   checkPublishCommand,
-  encodePublishCommand,
   hasDedupWindows,
   messageBounds,
   messageEnd,
@@ -43,6 +42,7 @@ import {
   publishSessionId,
   publishTableOffset,
 } from "./publish_batch.ts";
+import { encodePublishCommand } from "./_publish_command.ts";
 import { fnv1a } from "./partition_of_key.ts";
 import type { DedupWindowOptions } from "./dedup_window_codec.ts";
 

@@ -10,6 +10,7 @@
 
 import { MalformedFrameError } from "./errors.ts";
 
+export { viewOf } from "../../../format/job_record.ts";
 export { utf8Length } from "../../../format/queue_name.ts";
 
 const two32 = 0x1_0000_0000;
@@ -38,11 +39,6 @@ export function readU32(bytes: Uint8Array, offset: number): number {
  */
 export function readU64(bytes: Uint8Array, offset: number): number {
   return joinHalves(readU32(bytes, offset), readU32(bytes, offset + 4));
-}
-
-/** Makes a view for {@linkcode getU64} and {@linkcode setU64}. */
-export function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** The same as {@linkcode readU64}, from a view. */

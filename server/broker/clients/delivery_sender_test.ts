@@ -11,10 +11,10 @@ import {
   decodeFrame,
   decodePush,
   encodeCommand,
-  encodePublishCommand,
   PushType,
   visitDeliveries,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "../shard/shard.ts";

@@ -10,7 +10,6 @@ import {
   decodeRequest,
   DeliverBuilder,
   encodeError,
-  encodePublishCommand,
   encodePublished,
   encodePush,
   encodeReply,
@@ -25,6 +24,7 @@ import {
   type ServerReply,
   visitDeliveries,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { type ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import type { ClusterClient } from "../cluster/internal_client.ts";

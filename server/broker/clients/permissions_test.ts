@@ -4,12 +4,8 @@ import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { namedPermission } from "../../../tests/cluster/named_permissions.ts";
 import type { GivenSettings } from "../../../format/settings.ts";
-import {
-  type ClientRequest,
-  encodePublishCommand,
-  replyQueueOf,
-  RequestType,
-} from "../../../lib/wire/mod.ts";
+import { type ClientRequest, replyQueueOf, RequestType } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
 import { orders, requestsOf, settleAndPublish } from "../requests/_testing.ts";
 import { denialText } from "./denial_text.ts";

@@ -5,11 +5,11 @@ import {
   decodeReply,
   type EncodableCommand,
   encodeFrame,
-  encodePublishCommand,
   encodeRequest,
   ErrorCode,
   RequestType,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { AccessTable } from "../../queue/tables/access.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { Authorizer } from "../clients/authorizer.ts";

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { denoClock } from "../../../lib/runtime/platforms/deno_client_runtime.ts";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
-import { encodePublishCommand } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { type Caller, peek } from "./peek.ts";
 import type { Shard } from "../shard/shard.ts";
 

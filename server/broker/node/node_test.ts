@@ -7,12 +7,12 @@ import { formatAddress } from "../../../lib/runtime/address.ts";
 import { type NodeConfig, startNode } from "../mod.ts";
 import {
   encodeCbor,
-  encodePublishCommand,
   ErrorCode,
   PushType,
   RequestType,
   visitDeliveries,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { TestClient, TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";
 import { queueSettings } from "../../queue/mod.ts";

@@ -16,10 +16,10 @@ import {
   decodeCommand,
   decodeMessage,
   type EncodableCommand,
-  encodePublishCommand,
   messageEnd,
   messageStart,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import type { ArrivalProgress, ClusterClient } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { MoveReconciler } from "./move_reconciler.ts";

@@ -11,7 +11,6 @@ import {
   decodeCommand,
   decodeMessage,
   type EncodableCommand,
-  encodePublishCommand,
   messageEnd,
   type MessageHeaders,
   messageStart,
@@ -19,6 +18,7 @@ import {
   PublishArena,
   PublishBatch,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
 import { until } from "../../../tests/waiting.ts";
 import type { ClusterClient, TransferResponse } from "../cluster/internal_client.ts";

@@ -17,9 +17,9 @@ import {
   decodeMessage,
   type EncodableCommand,
   encodeCommand,
-  encodePublishCommand,
   messageBoundsIn,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
 import { type Bug, BUGS, plantBug, sampleOf } from "../../../tests/cluster/command_samples.ts";

@@ -8,11 +8,11 @@ import { type QueueSettings, queueSettings } from "../../queue/mod.ts";
 import {
   type ClientRequest,
   encodeCommand,
-  encodePublishCommand,
   encodeSettleAndPublish,
   PublishArena,
   PublishBatch,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 
 /** The partition of the queue orders. */
 export const orders = 1;

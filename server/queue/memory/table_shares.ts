@@ -5,22 +5,14 @@
  * @module
  */
 
+import type { TableResource } from "../../../format/resources.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
 
 /** One owner's part of a table. */
 export interface TableUse {
-  readonly resource:
-    | "queues"
-    | "partitions"
-    | "sessions"
-    | "schedules"
-    | "subscriptions"
-    | "jobBatches"
-    | "cooldowns"
-    | "checkpoints"
-    | "waits";
+  readonly resource: TableResource;
   /** For errors: the rows as a plural, and their owner. */
   readonly rows: string;
   readonly subject: string;

@@ -12,10 +12,10 @@ import {
   decodeCommand,
   type EncodableCommand,
   encodeCommand,
-  encodePublishCommand,
   type MessageOptions,
   stampCommand,
 } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { KeyOrderChecker } from "../checkers/key_order_checker.ts";
 import { newClusterModel, ShardModel } from "./queue_model.ts";
 import { Violation, World } from "../world/world.ts";

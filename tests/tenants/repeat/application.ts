@@ -15,11 +15,8 @@ import {
 } from "../../../server/ports/http/sqs/protocol/shapes.ts";
 import { type Client, connect } from "../../../mod.ts";
 import type { QueueSettings } from "../../../format/settings.ts";
-import {
-  type ClientRequest,
-  encodePublishCommand,
-  visitDeliveries,
-} from "../../../lib/wire/mod.ts";
+import { type ClientRequest, visitDeliveries } from "../../../lib/wire/mod.ts";
+import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { RawAmqp } from "../../cluster/raw_amqp.ts";
 import type { Tenant } from "../shared_cluster.ts";
 import { AmqpChannel, type NativeReply, NativeSocket, Rejection, rejectionOf } from "./ports.ts";

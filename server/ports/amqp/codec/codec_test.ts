@@ -8,7 +8,6 @@ import {
   ByteWriter,
   checkProperties,
   Decimal,
-  decodeProperties,
   decodeTable,
   editProperties,
   encodedPropertyOf,
@@ -32,6 +31,7 @@ import {
   writeFields,
   writeMethod,
 } from "./mod.ts";
+import { decodeProperties } from "./_decode_properties.ts";
 
 const text = unicodeText({ maxLength: 20 });
 const bytes = fc.uint8Array({ maxLength: 20 });

@@ -73,16 +73,6 @@ export function encodedPropertyOf(
   return properties.subarray(start, cursor.at);
 }
 
-export function decodeProperties(properties: Uint8Array): BasicProperties {
-  const reader = new ByteReader(properties);
-  const flags = reader.short();
-  const decoded: Record<string, unknown> = {};
-  for (let i = 0; i < TYPES.length; i++) {
-    if ((flags & flagOf(i)) !== 0) decoded[PROPERTY_FIELDS[i]![0]] = read(reader, TYPES[i]!);
-  }
-  return decoded;
-}
-
 export function encodeProperties(properties: BasicProperties): Uint8Array {
   return editProperties(NO_PROPERTIES, properties);
 }

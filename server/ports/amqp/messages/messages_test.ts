@@ -5,12 +5,12 @@ import {
   AmqpError,
   type BasicProperties,
   BinaryString,
-  decodeProperties,
   EncodedValue,
   encodeProperties,
   type FieldValue,
   Timestamp,
 } from "../codec/mod.ts";
+import { decodeProperties } from "../codec/_decode_properties.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
 import { keyOfView, MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
 import { nativePriority } from "./priority.ts";

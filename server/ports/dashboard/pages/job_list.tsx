@@ -5,6 +5,7 @@
  */
 
 import { useLayoutEffect, useState } from "preact/hooks";
+import { isRecordedState } from "../../../../format/job_status.ts";
 import { deadLetterQueueOf } from "../../../../format/queue_name.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import { endpoint } from "../api/request.ts";
@@ -86,11 +87,6 @@ export function Jobs({ queue, state }: JobsProps) {
   );
 }
 
-/** Whether only a record is left of a job in this state. A record has no body, and no actions. */
-function hasRecord(state: State): boolean {
-  return state === "completed" || state === "canceled";
-}
-
 function keyOf({ messageId }: ListedJob): string {
   return messageId;
 }
@@ -144,7 +140,7 @@ function JobList({ queue, state, queueIds }: JobsProps & { queueIds: QueueIds })
   const maySelect = jobs.every((job) => queueIdOf(job) !== undefined) &&
     (state === "failed"
       ? mayRedrive(queue) || mayCancel(deadLetterQueueNameOf(queue))
-      : !hasRecord(state) && mayCancel(name));
+      : !isRecordedState(state) && mayCancel(name));
   const actions = state === "failed"
     ? (
       <DeadLetterActions
@@ -236,9 +232,9 @@ function columnsFor(state: State, selection: Selection<ListedJob> | undefined) {
     { name: "Key", width: 120, cell: ({ key }) => oneLine(key ?? "–") },
     { name: "Attempts", width: 80, isNumber: true, cell: ({ attempts }) => count(attempts) },
     { name: time, width: 110, cell: timeOf },
-    hasRecord(state) && { name: "Duration", width: 90, cell: durationOf },
+    isRecordedState(state) && { name: "Duration", width: 90, cell: durationOf },
     detail !== undefined && { name: detail, cell: detailOf },
-    !hasRecord(state) && { name: "Body", cell: bodyOf },
+    !isRecordedState(state) && { name: "Body", cell: bodyOf },
   ];
   const wide = others.filter((one) => one !== false).map((one) => ({ ...one, isWide: true }));
   return [{ name: "Job", width: 200, cell: nameOf }, ...wide];

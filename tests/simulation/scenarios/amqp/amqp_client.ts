@@ -7,7 +7,6 @@
 
 import {
   type BasicProperties,
-  decodeProperties,
   EMPTY_TABLE,
   encodeProperties,
   type FieldValue,
@@ -18,6 +17,7 @@ import {
   PROTOCOL_HEADER,
   readMethod,
 } from "../../../../server/ports/amqp/codec/mod.ts";
+import { decodeProperties } from "../../../../server/ports/amqp/codec/_decode_properties.ts";
 import type { ByteStream } from "../../../../lib/runtime/runtime.ts";
 import { CLOSE, framesOf, publishTo } from "../../../cluster/raw_amqp.ts";
 
