@@ -38,7 +38,8 @@ type Target =
 
 /**
  * The commands that start without the command list: the node, and those that scripts and health
- * checks run in a loop. Each one splits the bundle into more files, which slows all commands a little.
+ * checks run in a loop. Each one splits the bundle into more files, which slows all commands a
+ * little.
  */
 export const standaloneCommands: ReadonlyMap<string, () => Promise<Command>> = new Map([
   ["serve", async (): Promise<Command> => (await import("./commands/serve.ts")).serve],

@@ -56,7 +56,8 @@ export interface JobBatches {
   open(ticket: string): JobBatch;
 
   /**
-   * Returns the state and counts of a job batch. In a handler: `client.batches.status(job.batchId!)`.
+   * Returns the state and counts of a job batch. In a handler:
+   * `client.batches.status(job.batchId!)`.
    *
    * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options Timeout and abort signal.

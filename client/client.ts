@@ -128,7 +128,10 @@ export let coreOf: (client: Client) => ClientCore;
 /** Exposes a client's publishers to the AMQP port, which publishes without promises. */
 export let hostOf: (client: Client) => QueueHost;
 
-/** Drops a client's cached location of a queue that another client in this process has changed or deleted. */
+/**
+ * Drops a client's cached location of a queue that another client in this process has changed or
+ * deleted.
+ */
 export let invalidateQueue: (client: Client, name: string) => void;
 
 /** A connection to a cluster. Create one with {@linkcode connect}. */
@@ -218,8 +221,9 @@ export class Client implements AsyncDisposable {
   /**
    * Returns a handle for publishing to or consuming from a queue, without contacting the cluster.
    *
-   * `client.queue<Mail>("mails")` types the bodies and values for the compiler only: without a schema, nothing is validated.
-   * Strings are still sent as they are, so use `text()` rather than `value` to read one that may look like JSON.
+   * `client.queue<Mail>("mails")` types the bodies and values for the compiler only: without a
+   * schema, nothing is validated. Strings are still sent as they are, so use `text()` rather than
+   * `value` to read one that may look like JSON.
    *
    * @param name The queue name.
    * @returns The queue handle.
@@ -245,8 +249,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a queue. Creating it again with the same settings does nothing. {@linkcode ensureQueue} also
-   * accepts a queue that has other settings, and changes them.
+   * Creates a queue. Creating it again with the same settings does nothing. {@linkcode ensureQueue}
+   * also accepts a queue that has other settings, and changes them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
    * @param options Settings of the queue, timeout and abort signal.
@@ -260,9 +264,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a queue, or changes the settings of one that exists: the first publish may have created it with
-   * the default settings. Settings that you do not name stay as they are. `partitions` is a minimum: a queue that
-   * already has more keeps them.
+   * Creates a queue, or changes the settings of one that exists: the first publish may have created
+   * it with the default settings. Settings that you do not name stay as they are. `partitions` is a
+   * minimum: a queue that already has more keeps them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
    * @param options Settings of the queue, timeout and abort signal.
@@ -481,7 +485,8 @@ export class Client implements AsyncDisposable {
    * Needs the `cancel` or `manage` permission.
    *
    * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts. `QUEUE/jobs/ID` cancels all
-   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived, or one is in transit.
+   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived, or one is in
+   *   transit.
    * @param options Timeout and abort signal.
    * @returns Whether this call canceled the job, and in which state.
    * @throws {TypeError} when the string is not a job id.
@@ -502,7 +507,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs a delayed message now, or skips its retry backoff. Rate limits, key order and a pause still apply.
+   * Runs a delayed message now, or skips its retry backoff. Rate limits, key order and a pause
+   * still apply.
    *
    * @param message The id, `QUEUE/PARTITION/OFFSET` or `QUEUE/jobs/ID`, or the parts of the first.
    * @param options Timeout and abort signal.
@@ -512,7 +518,8 @@ export class Client implements AsyncDisposable {
    *   delayed message of its key, `messageNotFound` when it was never published. The call also
    *   fails while any node is older than 0.4.0.
    * @throws {QueueNotFoundError} when the queue does not exist.
-   * @throws {RequestTimeoutError} when no response arrives in time; the message may have been promoted.
+   * @throws {RequestTimeoutError} when no response arrives in time; the message may have been
+   *   promoted.
    *
    * @example Usage
    * ```ts ignore
@@ -570,7 +577,8 @@ export class Client implements AsyncDisposable {
 
   /**
    * Starts a transactional outbox relay, which publishes each row of a PostgreSQL or SQLite table
-   * once, and then deletes it. docs/patterns/database-outbox.md defines the table and the guarantee.
+   * once, and then deletes it. docs/patterns/database-outbox.md defines the table and the
+   * guarantee.
    *
    * @param options The application's query function, the SQL dialect, and optional settings.
    * @returns A promise that resolves when `signal` or {@linkcode close} has stopped the relay. Its
@@ -588,9 +596,10 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Closes the client. Its workers shut down first, as if their signals were aborted, and the client stays usable
-   * until their running jobs have ended. Then it rejects new publishes, waits until pending publishes and acks are
-   * confirmed, releases the messages of its consumers, and closes its connections. Calls still pending at the timeout fail.
+   * Closes the client. Its workers shut down first, as if their signals were aborted, and the
+   * client stays usable until their running jobs have ended. Then it rejects new publishes, waits
+   * until pending publishes and acks are confirmed, releases the messages of its consumers, and
+   * closes its connections. Calls still pending at the timeout fail.
    *
    * @param options How long to wait. A repeated call can shorten the wait, but not extend it.
    */
@@ -603,7 +612,8 @@ export class Client implements AsyncDisposable {
     return this.close();
   }
 
-  // Deprecated aliases. Those for batches use `#batches`, because a spy may have replaced `batches`.
+  // Deprecated aliases. Those for batches use `#batches`, because a spy may have replaced
+  // `batches`.
 
   /** @deprecated Use `client.cluster.metadata()`. */
   metadata(options?: WaitOptions): Promise<ClusterMetadata> {

@@ -39,8 +39,8 @@ export class JobBatch {
   /** The id of the batch, and of its completion job. */
   readonly id: string;
   /**
-   * Whether `client.batches.create()` found a sealed or finished batch with its `unique` key, and created
-   * nothing. Such a batch accepts no members, and has no ticket.
+   * Whether `client.batches.create()` found a sealed or finished batch with its `unique` key, and
+   * created nothing. Such a batch accepts no members, and has no ticket.
    */
   readonly duplicate: boolean;
   readonly #ticket: string;
@@ -91,7 +91,8 @@ export class JobBatch {
    *
    * @param queue A queue name, or a handle, whose schema validates the body.
    * @param body The body, as for `Queue.publish()`.
-   * @param options The message properties, timeout and abort signal. `unique` is scoped to the batch.
+   * @param options The message properties, timeout and abort signal. `unique` is scoped to the
+   *   batch.
    * @returns The receipt of the job.
    * @throws {FlowMQError} with code `batchSealed` after `seal()` or for a `duplicate`, and the
    *   errors of `Queue.publish()`.

@@ -101,7 +101,8 @@ export class Policies {
    * @param name The policy.
    * @param options Timeout and abort signal.
    * @returns The policy and its counts.
-   * @throws {FlowMQError} with code `policyNotFound` when it does not exist, or the user may not see it.
+   * @throws {FlowMQError} with code `policyNotFound` when it does not exist, or the user may not
+   *   see it.
    */
   async info(name: string, options: WaitOptions = {}): Promise<PolicyInfo> {
     const request = { kind: "listPolicies", name } as const;

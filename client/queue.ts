@@ -157,9 +157,9 @@ export class Queue<
   /**
    * Publishes several messages. Messages without a key all go to one partition.
    *
-   * The call is atomic per partition, up to 65,536 messages and 8 MiB, with two exceptions. A message
-   * over the queue's `messageBytesMax` fails the call, but the others are still stored. With
-   * `failWhenFull`, the batch may also be stored in part.
+   * The call is atomic per partition, up to 65,536 messages and 8 MiB, with two exceptions. A
+   * message over the queue's `messageBytesMax` fails the call, but the others are still stored.
+   * With `failWhenFull`, the batch may also be stored in part.
    *
    * @param messages The messages, in the order to store them.
    * @param options Timeout and abort signal.
@@ -308,15 +308,18 @@ export class Queue<
    * Runs a worker, which calls a handler for each message. This is the simplest way to consume; use
    * {@linkcode consume} to write the loop yourself.
    *
-   * If the handler returns, the message is acked, and a request gets the return value as its reply. If it throws, the
-   * job is retried with the queue's backoff, and dead-lettered after `maxDeliveries` attempts; an
-   * {@linkcode UnrecoverableError} dead-letters it at once. A job whose signal was aborted is not acked by returning.
-   * A handler can also settle the message itself, for example with `job.nack({ delayMs })`.
+   * If the handler returns, the message is acked, and a request gets the return value as its reply.
+   * If it throws, the job is retried with the queue's backoff, and dead-lettered after
+   * `maxDeliveries` attempts; an {@linkcode UnrecoverableError} dead-letters it at once. A job
+   * whose signal was aborted is not acked by returning. A handler can also settle the message
+   * itself, for example with `job.nack({ delayMs })`.
    *
-   * The worker leases no more messages than it runs jobs, and extends each lease while its job runs. It survives
-   * outages and failovers. Abort `signal` or close the client to shut it down gracefully.
+   * The worker leases no more messages than it runs jobs, and extends each lease while its job
+   * runs. It survives outages and failovers. Abort `signal` or close the client to shut it down
+   * gracefully.
    *
-   * @param handler Runs a job, in the async context of this call. Its second argument is the job's abort signal.
+   * @param handler Runs a job, in the async context of this call. Its second argument is the job's
+   *   abort signal.
    * @param options Concurrency, timeouts, and when to stop.
    * @returns The number of jobs by outcome, once the running jobs have finished or were released.
    * @throws {TypeError} when the handler is not a function, or an option has the wrong type or is
@@ -533,8 +536,8 @@ export class Queue<
    * @param options The state, and filters.
    * @returns The jobs, which are fetched page by page.
    * @throws {QueueNotFoundError} when the queue does not exist.
-   * @throws {FlowMQError} with code `noJobRecords` for `completed` and `canceled` jobs, if the queue
-   *   has no `resultTtlMs`.
+   * @throws {FlowMQError} with code `noJobRecords` for `completed` and `canceled` jobs, if the
+   *   queue has no `resultTtlMs`.
    *
    * @example Usage
    * ```ts ignore
@@ -588,7 +591,8 @@ export class Queue<
    * is atomic. A dead letter stays if its source queue is deleted, full or unknown, and does not
    * block the others.
    *
-   * The cluster runs the redrive, and this call waits for it. Aborting `signal` cancels it; closing the client does not.
+   * The cluster runs the redrive, and this call waits for it. Aborting `signal` cancels it; closing
+   * the client does not.
    *
    * @param options Which dead letters, how many, and the target queue.
    * @returns The number of dead letters moved, and the ones that stayed, each with the reason.

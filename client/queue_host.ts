@@ -16,7 +16,9 @@ import { LeaseSettler } from "./receive/lease_settler.ts";
 import { Receiver } from "./receive/receiver.ts";
 import { Requester } from "./request/requester.ts";
 
-/** A publisher with its cached queue, or the consumer of one partition, which grows as it closes. */
+/**
+ * A publisher with its cached queue, or the consumer of one partition, which grows as it closes.
+ */
 export const PART_BYTES: number = 10 * 1024;
 const CACHED_QUEUE_BYTES = 2_000;
 /** Each further partition of a cached queue, with its producer. */
@@ -67,7 +69,9 @@ export class QueueHost {
     this.core.tables.clear();
   }
 
-  /** The publisher for `topic:NAME`. Throws a `QueueNotFoundError` if a plain queue has that name. */
+  /**
+   * The publisher for `topic:NAME`. Throws a `QueueNotFoundError` if a plain queue has that name.
+   */
   topicPublisher(name: string): Publisher {
     // The queue may have been deleted since, so an idle publisher looks it up again.
     if (this.#publishers.get(name)?.isTopic === false) this.deleted(name);
@@ -100,7 +104,9 @@ export class QueueHost {
     );
   }
 
-  /** Drops the cached location of a queue that was changed or deleted, and ends its idle publisher. */
+  /**
+   * Drops the cached location of a queue that was changed or deleted, and ends its idle publisher.
+   */
   invalidate(queue: string): void {
     this.core.queues.evict(queue);
     this.deleted(queue);

@@ -13,7 +13,8 @@ import { checkOptionNames } from "./common/option_names.ts";
 /** Options for `close()`. */
 export interface CloseOptions {
   /**
-   * The time limit for the whole call. Jobs that still run shortly before it are aborted and released.
+   * The time limit for the whole call. Jobs that still run shortly before it are aborted and
+   * released.
    * @default {the time that the workers need to shut down, plus the client's requestTimeoutMs}
    */
   readonly timeoutMs?: number | undefined;

@@ -122,7 +122,8 @@ export class Topic<Body = MessageBody> {
    *
    * @param target A queue or topic, which must exist.
    * @param options The filter, timeout and abort signal. Without a filter, all messages match.
-   * @returns `false` if the subscription already existed. That may also follow from an automatic retry.
+   * @returns `false` if the subscription already existed. That may also follow from an automatic
+   *   retry.
    * @throws {TypeError} when the filter is invalid.
    * @throws {TopicNotFoundError} when this topic or the target topic does not exist.
    * @throws {QueueNotFoundError} when the target queue does not exist.
@@ -138,7 +139,8 @@ export class Topic<Body = MessageBody> {
    *
    * @param target The target of the subscription.
    * @param options Exactly the filter of the subscription; timeout and abort signal.
-   * @returns `false` if there was no such subscription. That may also follow from an automatic retry.
+   * @returns `false` if there was no such subscription. That may also follow from an automatic
+   *   retry.
    * @throws {TypeError} when the filter is invalid.
    */
   async unsubscribe(target: SubscriptionTarget, options: SubscribeOptions = {}): Promise<boolean> {

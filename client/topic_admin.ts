@@ -17,7 +17,10 @@ import {
   putTopic,
 } from "./topics/topic_requests.ts";
 
-/** Manages the topics of a cluster; see `Client.topics`. To publish or subscribe, use `Client.topic()`. */
+/**
+ * Manages the topics of a cluster; see `Client.topics`. To publish or subscribe, use
+ * `Client.topic()`.
+ */
 export class Topics {
   readonly #host: QueueHost;
 

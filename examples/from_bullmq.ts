@@ -24,7 +24,8 @@ await queue.publish({ name: "welcome", to: "ada" });
 // await queue.add("reminder", { to: "ada" }, { delay: 1_000, jobId: "reminder-ada" });
 await queue.publish({ name: "reminder", to: "ada" }, { delayMs: 1_000, unique: "reminder-ada" });
 
-// await queue.add("password", { to: "bob" }, { priority: 1 });    Among prioritized jobs, the lowest number runs first.
+// await queue.add("password", { to: "bob" }, { priority: 1 }); Among prioritized jobs, the lowest
+// number runs first.
 await queue.publish({ name: "password", to: "bob" }, { priority: 9 }); // The highest number runs first.
 
 // await queue.addBulk([{ name: "welcome", data: { to: "bob" } }, { name: "welcome", data: {} }]);

@@ -44,7 +44,8 @@ const working = notes.work((job) => {
   console.log(`${note.forUser}: ${note.text}`);
 }, { signal: end.signal });
 
-// for await (const { value } of kv.list({ prefix: ["undelivered"] })) console.log("undelivered:", value);
+// for await (const { value } of kv.list({ prefix: ["undelivered"] })) console.log("undelivered:",
+// value);
 while ((await notes.deadLetters()).length === 0) await new Promise((wake) => setTimeout(wake, 200));
 for (const { body, death } of await notes.deadLetters()) {
   console.log("undelivered:", new TextDecoder().decode(body), death?.detail);

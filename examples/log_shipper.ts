@@ -2,7 +2,7 @@
  * Ships log lines through a queue, and stores them in batches of 100.
  *
  *     flowmq dev
- *     tail -f /var/log/syslog | deno run -A log_shipper.ts     # without a pipe, it uses sample lines
+ *     tail -f /var/log/syslog | deno run -A log_shipper.ts # without a pipe, it uses sample lines
  */
 
 import { TextLineStream } from "jsr:@std/streams@1";

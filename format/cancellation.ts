@@ -14,7 +14,8 @@ export const CANCELLATION_BOUNDS = {
 /**
  * What a `cancelJob` command found.
  *
- * - `waiting`, `running`: this request canceled the job in that state, now or in an earlier attempt.
+ * - `waiting`, `running`: this request canceled the job in that state, now or in an earlier
+ *   attempt.
  * - `alreadyCanceled`: another request canceled it.
  * - `finished`: it has ended, and no cancellation is on record.
  */

@@ -560,7 +560,10 @@ export const COMMANDS = {
       growingFrom: "uint?",
       /** See `PartitionIdentity`. */
       feedPartitions: "uints?",
-      /** The lowest offset of new messages, also in a restored partition. Needs the feature `uniqueIds`. */
+      /**
+       * The lowest offset of new messages, also in a restored partition. Needs the feature
+       * `uniqueIds`.
+       */
       firstOffset: "uint?",
     },
   },
@@ -680,11 +683,15 @@ export const COMMANDS = {
       revision: "uint",
       /** The `RecordRange.copiedTo` of the records that have arrived; 0 for none. */
       after: "uint",
-      /** The oldest record in the old shard. If `records` start with it, they replace all others. */
+      /**
+       * The oldest record in the old shard. If `records` start with it, they replace all others.
+       */
       firstOffset: "uint",
       /** The `end` of the last `arriveResults`. */
       resultsEnd: "uint",
-      /** The size of the results from these records up to there; 0 if they have no stored result. */
+      /**
+       * The size of the results from these records up to there; 0 if they have no stored result.
+       */
       storedBytes: "uint",
       /** As in `job_record.ts`. Empty to request the progress. */
       records: "bytes",
@@ -802,7 +809,9 @@ export const COMMANDS = {
       topic: "topicOptions?",
       /** Subscriptions from or to it, which the commit adds. A repeated command may bring more. */
       subscriptions: "subscriptions?",
-      /** The lowest offset of new partitions (`offset_floors.ts`). Needs the feature `uniqueIds`. */
+      /**
+       * The lowest offset of new partitions (`offset_floors.ts`). Needs the feature `uniqueIds`.
+       */
       firstOffset: "uint?",
       /** The same for partition ids, which are part of lease ids. */
       firstPartitionId: "uint?",
@@ -885,7 +894,9 @@ export const COMMANDS = {
       endOffset: "uint?",
     },
   },
-  /** All new partitions have applied an old partition's `uniqueKeys` (`inheritTexts`). Idempotent. */
+  /**
+   * All new partitions have applied an old partition's `uniqueKeys` (`inheritTexts`). Idempotent.
+   */
   reportUniqueKeys: {
     code: 211,
     from: ["node"],
@@ -976,7 +987,9 @@ export const COMMANDS = {
       name: "text",
       create: "boolean",
       allow: "texts?",
-      /** `createdAtMs` becomes the date of the command. There is no `secret` before feature level 2. */
+      /**
+       * `createdAtMs` becomes the date of the command. There is no `secret` before feature level 2.
+       */
       addToken: "token?",
       /** The token's hash, or a prefix that is unique among the user's tokens. */
       removeToken: "text?",

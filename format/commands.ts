@@ -138,14 +138,19 @@ export interface SettleCommand {
   readonly delayMs?: number;
   /** For a nack, reject or release: a human-readable reason of up to 1,024 bytes. */
   readonly reason?: string;
-  /** The stack trace of the reason, for the dead letter. Ignored without the feature `errorStacks`. */
+  /**
+   * The stack trace of the reason, for the dead letter. Ignored without the feature `errorStacks`.
+   */
   readonly stack?: string;
   /**
    * When extending sessionless leases: the new duration, counted from now. Defaults to the previous
    * duration.
    */
   readonly leaseMs?: number;
-  /** For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  /**
+   * For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature
+   * `jobRecords`.
+   */
   readonly results?: readonly Uint8Array[];
   /** Where the results start in the log entry, one after the other. Set by the decoder. */
   readonly resultsAt?: number;
@@ -198,7 +203,10 @@ export interface SettleAndPublishCommand {
   readonly bytes?: number;
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
-  /** For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  /**
+   * For acks: the result of each job (`lib/wire/commands/job_results.ts`). Needs the feature
+   * `jobRecords`.
+   */
   readonly results?: readonly Uint8Array[];
   /** Where the results start in the log entry, one after the other. Set by the decoder. */
   readonly resultsAt?: number;

@@ -1,5 +1,6 @@
 /**
- * The feature level of a shard: which rules its machine follows, and what may be in its log and snapshots.
+ * The feature level of a shard: which rules its machine follows, and what may be in its log and
+ * snapshots.
  *
  * During a rolling upgrade, all replicas must apply the same log identically. A rule that an older
  * version lacks therefore takes effect only at a `raiseLevel` command, which a leader proposes once
@@ -82,7 +83,10 @@ export const FEATURES = {
 
   /** A growing queue keeps the longest deduplication window (`deduplicator.ts`). */
   longestDeduplicationWindow: 3,
-  /** Redrives select by id, reason and limit, run concurrently, and can be awaited (`redrive_commands.ts`). */
+  /**
+   * Redrives select by id, reason and limit, run concurrently, and can be awaited
+   * (`redrive_commands.ts`).
+   */
   selectiveRedrives: 3,
   /** A failed join blocks no other membership change (`member_table.ts`). */
   failedJoins: 3,
@@ -92,15 +96,23 @@ export const FEATURES = {
   backupTimes: 3,
   /** The state records the last index of recent Raft terms (`term_history.ts`). */
   termHistory: 3,
-  /** The digest of an `Idempotency-Key` covers more than the message's body (`server/ports/http/api/idempotency.ts`). */
+  /**
+   * The digest of an `Idempotency-Key` covers more than the message's body
+   * (`server/ports/http/api/idempotency.ts`).
+   */
   idempotencyDigests: 3,
   /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */
   keyRouting: 3,
-  /** A queue that receives dead letters can have a dead-letter queue of its own (`queue_links.ts`). */
+  /**
+   * A queue that receives dead letters can have a dead-letter queue of its own (`queue_links.ts`).
+   */
   deadLetterChains: 3,
   /** A rate limit allows no burst, unless `rateBurst` is set (`key_limits.ts`). */
   strictRates: 3,
-  /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */
+  /**
+   * A changed TTL or delay can apply to existing messages, and a purge can end deduplication
+   * windows (`partition.ts`).
+   */
   retroactiveSettings: 3,
   /** Consecutive settles share a log entry (`server/broker/replication/settle_group.ts`). */
   settleGroups: 3,
@@ -123,13 +135,18 @@ export const FEATURES = {
   highPriorities: 3,
   /** A queue caps the priority of arriving messages (`maxPriority`). */
   priorityCaps: 3,
-  /** A publish stores the messages that fit into a queue, and rejects the others (`admission.ts`). */
+  /**
+   * A publish stores the messages that fit into a queue, and rejects the others (`admission.ts`).
+   */
   failWhenFull: 3,
   /** Job batches (`job_batch_commands.ts`). */
   jobBatches: 3,
   /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
   queueConcurrency: 3,
-  /** Temporary queues, `autoDelete`, and conditional deletion (`owned_queues.ts`, `retirePartition`). */
+  /**
+   * Temporary queues, `autoDelete`, and conditional deletion (`owned_queues.ts`,
+   * `retirePartition`).
+   */
   queueLifetimes: 3,
   /** Size limits that count only ready messages (`partition_limits.ts`). */
   readyLimits: 3,
@@ -137,7 +154,9 @@ export const FEATURES = {
   jobRecords: 3,
   /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
   debounce: 3,
-  /** Paused, stopped, exclusive and single active consumers (`server/queue/messages/consumer.ts`). */
+  /**
+   * Paused, stopped, exclusive and single active consumers (`server/queue/messages/consumer.ts`).
+   */
   consumerControl: 3,
   /** The ack of a sessionless lease can publish messages (`outbox_commands.ts`). */
   sessionlessAckPublish: 3,
@@ -154,17 +173,25 @@ export const FEATURES = {
   windowFingerprints: 4,
   /** A publisher can end its deduplication windows early (`shortenWindows`). */
   shortenedWindows: 4,
-  /** A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`). */
+  /**
+   * A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`).
+   */
   rejectedMembers: 4,
   /** The members of a batch can be listed (`member_lists.ts`, `member_places.ts`). */
   memberLists: 4,
-  /** A recreated, restored or recovered queue skips the offsets of earlier jobs (`offset_floors.ts`). */
+  /**
+   * A recreated, restored or recovered queue skips the offsets of earlier jobs
+   * (`offset_floors.ts`).
+   */
   uniqueIds: 4,
   /** A restore keeps the times at which jobs ended (`RecordsPause`). */
   restoredJobTimes: 4,
   /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
   customJobIds: 4,
-  /** Results stay in the log, acks never wait for memory, and partitions have shares (`job_budget.ts`). */
+  /**
+   * Results stay in the log, acks never wait for memory, and partitions have shares
+   * (`job_budget.ts`).
+   */
   storedResults: 4,
   /** A move copies job records while the partition is still in use (`copied_records.ts`). */
   copiedRecords: 4,
@@ -172,11 +199,19 @@ export const FEATURES = {
   resultCounts: 4,
   /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */
   portSettings: 4,
-  /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
+  /**
+   * A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`).
+   */
   drainedTopicDeletion: 4,
-  /** AMQP exchanges can delay messages, whose TTL then starts when they are due (`exchange_delay.ts`). */
+  /**
+   * AMQP exchanges can delay messages, whose TTL then starts when they are due
+   * (`exchange_delay.ts`).
+   */
   delayedExchanges: 4,
-  /** Messages above 8 MiB, and the frames and log entries that hold them (`lib/wire/format/limits.ts`). */
+  /**
+   * Messages above 8 MiB, and the frames and log entries that hold them
+   * (`lib/wire/format/limits.ts`).
+   */
   largeMessages: 4,
   /** Default settings and limits by name pattern (`policies.ts`). */
   policies: 4,
@@ -194,11 +229,15 @@ export const FEATURES = {
   transitPurges: 4,
   /** A topic has a setting for the bytes that its waiting copies retain (`topic.ts`). */
   topicByteLimits: 4,
-  /** The deduplication keys of ended messages are freed as a backlog drains (`dedup_key_table.ts`). */
+  /**
+   * The deduplication keys of ended messages are freed as a backlog drains (`dedup_key_table.ts`).
+   */
   drainedKeySweeps: 4,
   /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
   segmentIndexes: 4,
-  /** A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`). */
+  /**
+   * A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`).
+   */
   skippedPublishes: 4,
   /** Replicas check each other (`peer_messages.ts`), and the state records when terms began. */
   replicaChecks: 4,
@@ -215,7 +254,10 @@ export const FEATURES = {
   /** A queue can be protected from deletion (`deletion_protection.ts`). */
   deletionProtection: 4,
 
-  /** A restore into a cluster with queues skips offsets only for the restored names (`offset_floors.ts`). */
+  /**
+   * A restore into a cluster with queues skips offsets only for the restored names
+   * (`offset_floors.ts`).
+   */
   restoredNameFloors: 5,
   /** A user can have limits on connections, channels and consumers (`users.ts`). */
   userLimits: 5,
@@ -223,17 +265,32 @@ export const FEATURES = {
   finalDeletions: 5,
   /** An admin can remove named producers (`removeProducers`). */
   producerRemoval: 5,
-  /** A `uniqueDigest` can match by prefix, so a retry may change its options (`server/ports/http/api/idempotency.ts`). */
+  /**
+   * A `uniqueDigest` can match by prefix, so a retry may change its options
+   * (`server/ports/http/api/idempotency.ts`).
+   */
   digestPrefixes: 5,
   /** Policies state quotas and maximums for memory and disk space (`queue_info.ts`). */
   policyQuotas: 5,
-  /** The leader throttles a partition that is short of memory, and job tables have no pools (`Throttle`). */
+  /**
+   * The leader throttles a partition that is short of memory, and job tables have no pools
+   * (`Throttle`).
+   */
   throttles: 5,
-  /** The limits on histories, member lists and batch sources apply to each partition, not to a shard. */
+  /**
+   * The limits on histories, member lists and batch sources apply to each partition, not to a
+   * shard.
+   */
   partitionCaps: 5,
-  /** The tables of a partition that are not paged have a size limit (`partitionRows` in `limits.ts`). */
+  /**
+   * The tables of a partition that are not paged have a size limit (`partitionRows` in
+   * `limits.ts`).
+   */
   boundedRows: 5,
-  /** A window that merges those of several message keys goes to every added partition (`EVERY_PLACE`). */
+  /**
+   * A window that merges those of several message keys goes to every added partition
+   * (`EVERY_PLACE`).
+   */
   mergedWindows: 5,
   /** A repair can freeze partitions and pause commands (`quarantine.ts`). */
   quarantine: 5,
@@ -251,7 +308,9 @@ export const FEATURES = {
   transitLookups: 5,
   /** The completion job of a batch is found by its custom id (`job_batch_commands.ts`). */
   completionIds: 5,
-  /** A queue can take the keys of AMQP messages from their headers (`keyHeader`, `uniqueHeader`). */
+  /**
+   * A queue can take the keys of AMQP messages from their headers (`keyHeader`, `uniqueHeader`).
+   */
   keyHeaders: 5,
   /** A large purge writes its job records in slices (`purged_jobs.ts`). */
   slicedPurges: 5,
@@ -270,11 +329,16 @@ export const FEATURES = {
   deadlineTurns: 6,
   /** A later message of a key ends the burst of its debounced message (`debounce_order.ts`). */
   orderedDebounce: 6,
-  /** New partitions inherit cooldowns, and hold back only the paused keys (`partition_growth.ts`). */
+  /**
+   * New partitions inherit cooldowns, and hold back only the paused keys (`partition_growth.ts`).
+   */
   awaitedKeys: 6,
   /** Compaction removes ended messages from an entry that is still needed (`trimmed_entry.ts`). */
   trimmedEntries: 6,
-  /** No full table or throttle rejects the progress or the checkpoint of a running job (`job_commands.ts`). */
+  /**
+   * No full table or throttle rejects the progress or the checkpoint of a running job
+   * (`job_commands.ts`).
+   */
   reservedSteps: 6,
   /** A consumer's extension of a message that has ended fails (`lifecycle.ts`). */
   strictExtensions: 6,
@@ -290,7 +354,10 @@ export const FEATURES = {
   extraRoutingKeys: 6,
   /** A moved message's `x-death` becomes its dead-letter history (`death_headers.ts`). */
   movedHistories: 6,
-  /** The catalog keeps quarantined queues and topics, whose copies follow their targets (`shard_tables.ts`). */
+  /**
+   * The catalog keeps quarantined queues and topics, whose copies follow their targets
+   * (`shard_tables.ts`).
+   */
   keptQuarantines: 6,
   /** A job record has the key, the batch and the times of its message (`job_facts.ts`). */
   jobFacts: 6,

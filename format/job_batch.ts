@@ -30,7 +30,9 @@ export const JOB_BATCH_STATES = [
   "replaced",
 ] as const satisfies readonly JobBatchState[];
 
-/** The state of a job batch. `open` and `sealed` batches are running. The other states are final. */
+/**
+ * The state of a job batch. `open` and `sealed` batches are running. The other states are final.
+ */
 export type JobBatchState =
   | "open"
   | "sealed"
@@ -41,7 +43,9 @@ export type JobBatchState =
   | "removed"
   | "replaced";
 
-/** What a partition does with its members of a batch: keep counting, cancel them, or stop counting. */
+/**
+ * What a partition does with its members of a batch: keep counting, cancel them, or stop counting.
+ */
 export type MemberVerdict = "count" | "cancel" | "release";
 
 /** The state and counts of a job batch. The counts no longer change once it has finished. */
@@ -68,7 +72,9 @@ export interface JobBatchInfo {
   readonly succeeded: number;
   /** Members that were dead-lettered, expired, or dropped by a full queue. */
   readonly failed: number;
-  /** Members that were canceled, removed or purged, or were unfinished when the batch canceled them. */
+  /**
+   * Members that were canceled, removed or purged, or were unfinished when the batch canceled them.
+   */
   readonly canceled: number;
   /** Members that were deduplicated, or replaced by a debounced message. */
   readonly skipped: number;
@@ -94,7 +100,9 @@ export function cancelsMembers(
     (state === "failed" && reason === undefined);
 }
 
-/** The parts of a ticket: `TOKEN:QUEUE/PARTITION/OFFSET`. Its holder can add members to the batch. */
+/**
+ * The parts of a ticket: `TOKEN:QUEUE/PARTITION/OFFSET`. Its holder can add members to the batch.
+ */
 export interface BatchTicket {
   readonly token: string;
   readonly queue: string;

@@ -22,8 +22,8 @@
  * 37 the error and the progress, u32 the result's position in the entry, and the f64 origin if any
  * ```
  *
- * From feature level 6, `HAS_FACTS` is added to the ending, and the {@linkcode JobFacts} precede the
- * error. Their times count back from the end of the job, so a move need not change them.
+ * From feature level 6, `HAS_FACTS` is added to the ending, and the {@linkcode JobFacts} precede
+ * the error. Their times count back from the end of the job, so a move need not change them.
  *
  * ```text
  * 37 f64 the time since the publish, or -1
@@ -90,7 +90,9 @@ export type JobResult = Uint8Array | StoredResult;
 /** A result up to this size stays in its record, which is cheaper than keeping a log entry. */
 export const INLINE_RESULT_BYTES_MAX = 16;
 
-/** What a record keeps of its message, from feature level 6. A field is absent if it is not known. */
+/**
+ * What a record keeps of its message, from feature level 6. A field is absent if it is not known.
+ */
 export interface JobFacts {
   readonly key?: string | undefined;
   readonly batchId?: string | undefined;
@@ -144,7 +146,10 @@ export const CUSTOM_ID_HEADER = "flowmq-custom-id";
 
 const CUSTOM_ID_LENGTH_MAX = 128;
 
-/** Why a string is not a custom id; `undefined` if it is one. Without `/`, a full id has one reading. */
+/**
+ * Why a string is not a custom id; `undefined` if it is one. Without `/`, a full id has one
+ * reading.
+ */
 export function customIdProblem(id: string): string | undefined {
   const isValid = id.length > 0 && id.length <= CUSTOM_ID_LENGTH_MAX &&
     !/[/\p{Cc}\p{Cs}]/u.test(id) &&
@@ -178,7 +183,10 @@ export interface JobPlace {
   readonly offset: number;
 }
 
-/** Unpacks an origin. The one of `candidates` that has this origin supplies an offset that did not fit. */
+/**
+ * Unpacks an origin. The one of `candidates` that has this origin supplies an offset that did not
+ * fit.
+ */
 export function placeOfOrigin(
   origin: number,
   candidates: readonly (JobPlace | undefined)[],
@@ -304,7 +312,10 @@ export function* storedResultsIn(records: Uint8Array): Generator<StoredResult, u
   }
 }
 
-/** Locates consecutive results, the first of which starts `bytesLeft` before the end of their stream. */
+/**
+ * Locates consecutive results, the first of which starts `bytesLeft` before the end of their
+ * stream.
+ */
 export function resultLocator(
   resultAt: (bytesLeft: number, length: number) => StoredResult,
   bytesLeft: number,

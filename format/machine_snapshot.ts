@@ -3,15 +3,16 @@
  *
  * A snapshot is a sequence of size-limited parts, so that it never has to be in memory all at once.
  * The order is: the shard header; users, policies, queues, subscriptions, sessions, producers,
- * schedules, redrives and the outbox; each partition, followed by its contents; moving partitions; and the end
- * marker.
+ * schedules, redrives and the outbox; each partition, followed by its contents; moving partitions;
+ * and the end marker.
  *
  * Equal states produce identical parts on every replica, regardless of the history of its tables:
  * the log determines the order of every list, and derivable data is omitted. The state hash is the
  * hash of the parts.
  *
- * These types are the disk format (`server/broker/snapshots/machine_codec.ts`). A new part or optional field
- * needs a feature level. Any other change needs a new `SNAPSHOT_VERSION`, and a reader for the old.
+ * These types are the disk format (`server/broker/snapshots/machine_codec.ts`). A new part or
+ * optional field needs a feature level. Any other change needs a new `SNAPSHOT_VERSION`, and a
+ * reader for the old.
  *
  * @module
  */
@@ -128,7 +129,9 @@ export type PartitionContent =
   | WaitingSnapshot & { readonly kind: "delayed"; readonly dueMs: Float64Array }
   /** The delayed messages that are due at a wall-clock time, ascending. */
   | OffsetRuns & { readonly kind: "dated" }
-  /** The delayed messages that wait to be dead-lettered (`parked_messages.ts`), oldest group first. */
+  /**
+   * The delayed messages that wait to be dead-lettered (`parked_messages.ts`), oldest group first.
+   */
   | OffsetRuns & { readonly kind: "parked"; readonly cause: DeathCause }
   /** The errors, progress and origins of live jobs. Sorted by offset. */
   | {
@@ -146,8 +149,8 @@ export type PartitionContent =
     readonly copied?: RecordRange;
   }
   /**
-   * The jobs of one purge that have no record yet (`purged_jobs.ts`): a part with `purge`, then parts
-   * with `passed`, then parts with `rows`. From feature level 5.
+   * The jobs of one purge that have no record yet (`purged_jobs.ts`): a part with `purge`, then
+   * parts with `passed`, then parts with `rows`. From feature level 5.
    */
   | {
     readonly kind: "purgedJobs";
@@ -163,7 +166,9 @@ export type PartitionContent =
   }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
-  /** The log times at which ranges of jobs were published (`job_facts.ts`). From feature level 6. */
+  /**
+   * The log times at which ranges of jobs were published (`job_facts.ts`). From feature level 6.
+   */
   | {
     readonly kind: "publishTimes";
     readonly firstOffset: Float64Array;
@@ -246,7 +251,10 @@ export interface ShardPart {
   readonly lastBackups?: LastBackups;
   /** The last index of each recent Raft term, oldest first. From feature level 3. */
   readonly terms?: readonly TermEnd[];
-  /** While due work is left over from a full slice: the messages published since. From feature level 4. */
+  /**
+   * While due work is left over from a full slice: the messages published since. From feature
+   * level 4.
+   */
   readonly sinceSlice?: number;
   /** From feature level 3; absent if there are none. */
   readonly retired?: readonly RetiredPartition[];
@@ -278,12 +286,14 @@ export interface PausedCommand {
 }
 
 /**
- * The limits on a partition that is short of memory, which records nothing optional. The leader sets
- * them (`server/broker/reconcilers/throttle_reconciler.ts`), and a move ends them.
+ * The limits on a partition that is short of memory, which records nothing optional. The leader
+ * sets them (`server/broker/reconcilers/throttle_reconciler.ts`), and a move ends them.
  */
 export interface Throttle {
   readonly partitionId: number;
-  /** The size of its history when the throttle began, or less. New events evict old ones beyond it. */
+  /**
+   * The size of its history when the throttle began, or less. New events evict old ones beyond it.
+   */
   readonly historyBytes: number;
   /** If its deliveries are paced: the value of its delivery counter at which they stop. */
   readonly deliveredMax?: number;
@@ -303,7 +313,9 @@ export interface RetiredPartition {
 export interface SubscriptionsPart {
   readonly kind: "subscriptions";
   readonly subscriptions: readonly Subscription[];
-  /** For subscriptions that await the commit of a restore: the id of their staged queue or topic. */
+  /**
+   * For subscriptions that await the commit of a restore: the id of their staged queue or topic.
+   */
   readonly stagedFor?: number;
 }
 
@@ -528,8 +540,8 @@ export interface PartitionPart extends PartitionIdentity {
   /** Like `awaitedKeys`, for the only keys that still have a message with `unique` there. */
   readonly uniqueKeys?: KeyReports;
   /**
-   * While its queue grows: the hashes of the keys whose cooldowns were lifted in this new partition,
-   * oldest first. 0 stands for all cooldowns. From feature level 6.
+   * While its queue grows: the hashes of the keys whose cooldowns were lifted in this new
+   * partition, oldest first. 0 stands for all cooldowns. From feature level 6.
    */
   readonly liftedKeys?: readonly number[];
   /** The number of consecutive deliveries that skipped an older message. */
@@ -543,7 +555,10 @@ export interface PartitionPart extends PartitionIdentity {
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
-  /** Pairs of a message's offset and the delivery count of its last lost lease. From feature level 6. */
+  /**
+   * Pairs of a message's offset and the delivery count of its last lost lease. From feature
+   * level 6.
+   */
   readonly lostLeases?: Float64Array;
   /** Recent cancellations: see `cancellations.ts`. */
   readonly canceled?: Float64Array;
@@ -658,7 +673,9 @@ export interface DedupKeySnapshot {
   readonly term: Float64Array;
   /** 1 if the key applies only until the first delivery; absent if none does. */
   readonly untilDelivery?: Uint8Array;
-  /** When the burst of a debounced message began, or else `Infinity`; absent if none is debounced. */
+  /**
+   * When the burst of a debounced message began, or else `Infinity`; absent if none is debounced.
+   */
   readonly burstAtMs?: Float64Array;
 }
 
@@ -728,7 +745,9 @@ export interface HistoryEventsSnapshot {
   readonly details?: readonly (readonly [at: number, text: string])[];
 }
 
-/** What a bulk change has left to do, besides due work and the size limits: see `bulk_change.ts`. */
+/**
+ * What a bulk change has left to do, besides due work and the size limits: see `bulk_change.ts`.
+ */
 export interface BulkChangeSnapshot {
   /** Set if it drops the ready messages above `maxReady` or `maxReadyBytes`. */
   readonly dropsReady?: true;

@@ -29,8 +29,8 @@ export interface QueueInfo {
   /** While partitions are being added: the previous partition count. */
   readonly growingFrom?: number;
   /**
-   * While partitions are being added: the `fnv1a` hashes of the only keys for which the new ones may
-   * reject a message with `unique`. If it is absent, they may reject every key.
+   * While partitions are being added: the `fnv1a` hashes of the only keys for which the new ones
+   * may reject a message with `unique`. If it is absent, they may reject every key.
    */
   readonly heldKeyHashes?: readonly number[];
   /**
@@ -133,7 +133,10 @@ export interface QueueMemory {
   };
 }
 
-/** The parts of a queue's size that a plain purge keeps. `lib/text/memory_use.ts` has advice for each. */
+/**
+ * The parts of a queue's size that a plain purge keeps. `lib/text/memory_use.ts` has advice for
+ * each.
+ */
 export type RetainedBytes = { [Part in keyof QueueMemory & `${string}Bytes`]?: number };
 
 /** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */

@@ -1,5 +1,6 @@
 /**
- * Redrives: the cluster moves dead letters back to their queues. See `server/queue/machine/redrive_commands.ts`.
+ * Redrives: the cluster moves dead letters back to their queues. See
+ * `server/queue/machine/redrive_commands.ts`.
  *
  * @module
  */
@@ -104,8 +105,8 @@ export interface RedriveInfo {
   /** The maximum number of messages to move. */
   readonly limit?: number;
   /**
-   * An upper bound for `moved`: the dead letters that were waiting at the start, including those of other queues or with
-   * other reasons, but no more than the limit or the number of ids.
+   * An upper bound for `moved`: the dead letters that were waiting at the start, including those of
+   * other queues or with other reasons, but no more than the limit or the number of ids.
    */
   readonly total: number;
   /** The number of messages moved so far. */

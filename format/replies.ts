@@ -91,7 +91,9 @@ export interface ProducerPosition {
   readonly nextSequence: number;
 }
 
-/** Why a single message of a batch was rejected. Append only: see {@linkcode encodeDuplicateDetail}. */
+/**
+ * Why a single message of a batch was rejected. Append only: see {@linkcode encodeDuplicateDetail}.
+ */
 const DEDUP_REJECTIONS = [
   /** An earlier message has the same deduplication key but a different digest. */
   "uniqueConflict",
@@ -133,7 +135,9 @@ export function encodeDuplicateDetail({ partition, refusal }: Duplicate): number
   return partition === undefined ? 0 : PARTITIONS_FROM + partition;
 }
 
-/** Decodes {@linkcode encodeDuplicateDetail}. An unknown rejection reason reads as `limitReached`. */
+/**
+ * Decodes {@linkcode encodeDuplicateDetail}. An unknown rejection reason reads as `limitReached`.
+ */
 export function decodeDuplicateDetail(detail: number): Pick<Duplicate, "partition" | "refusal"> {
   if (detail >= PARTITIONS_FROM) return { partition: detail - PARTITIONS_FROM };
   return detail === 0 ? {} : { refusal: DEDUP_REJECTIONS[detail - 1] ?? "limitReached" };

@@ -94,7 +94,10 @@ export interface JobMemory {
   readonly completed: JobMemoryPool;
   /** Errors, progress and all other endings. They are not recorded beyond a partition's share. */
   readonly other: JobMemoryPool;
-  /** The ids that publishers chose. Messages with one wait beyond a partition's share. Absent if unused. */
+  /**
+   * The ids that publishers chose. Messages with one wait beyond a partition's share. Absent if
+   * unused.
+   */
   readonly customIds?: JobMemoryPool;
 }
 

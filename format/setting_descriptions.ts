@@ -1,6 +1,7 @@
 /**
- * The description of each queue setting. `--help`, `/openapi.json` and the dashboard show it as it is, and
- * `settings_test.ts` writes it into the JSDoc of `QueueSettings`. So it names no flag, field or unit of time.
+ * The description of each queue setting. `--help`, `/openapi.json` and the dashboard show it as it
+ * is, and `settings_test.ts` writes it into the JSDoc of `QueueSettings`. So it names no flag,
+ * field or unit of time.
  *
  * The table is separate from `QUEUE_SETTINGS` to keep it out of the client module.
  *
@@ -100,7 +101,9 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains them.",
 };
 
-/** The settings that exist to match SQS and RabbitMQ. `--help` and the reference list them apart. */
+/**
+ * The settings that exist to match SQS and RabbitMQ. `--help` and the reference list them apart.
+ */
 export const COMPATIBILITY_SETTINGS: ReadonlySet<keyof QueueSettings> = new Set([
   "retroactiveTtl",
   "retroactiveDelay",

@@ -34,25 +34,35 @@ import { type Feature, FEATURES, hasFeature } from "./feature_level.ts";
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {
   /**
-   * Number of partitions. More partitions spread the load over more shards; order holds within a partition. It can
-   * only be increased. @default {1}
+   * Number of partitions. More partitions spread the load over more shards; order holds within a
+   * partition. It can only be increased. @default {1}
    */
   readonly partitions: number;
-  /** How long a consumer may hold a message before it is redelivered (the visibility timeout). @default {30000} */
+  /**
+   * How long a consumer may hold a message before it is redelivered (the visibility timeout).
+   * @default {30000}
+   */
   readonly leaseMs: number;
-  /** Maximum number of unacked messages, split evenly across the partitions. 0 means no limit. @default {0} */
+  /**
+   * Maximum number of unacked messages, split evenly across the partitions. 0 means no limit.
+   * @default {0}
+   */
   readonly maxMessages: number;
   /**
-   * Maximum total size of unacked messages in bytes, split evenly across the partitions. 0 means no limit.
+   * Maximum total size of unacked messages in bytes, split evenly across the partitions. 0 means no
+   * limit.
    * @default {0}
    */
   readonly maxBytes: number;
   /**
-   * What happens when the queue is full: reject makes publishers wait, and dropOldest drops the oldest messages that
-   * are not leased. @default {"reject"}
+   * What happens when the queue is full: reject makes publishers wait, and dropOldest drops the
+   * oldest messages that are not leased. @default {"reject"}
    */
   readonly overflow: "reject" | "dropOldest";
-  /** Number of failed deliveries after which a message is dead-lettered. 0 means no limit. @default {10} */
+  /**
+   * Number of failed deliveries after which a message is dead-lettered. 0 means no limit.
+   * @default {10}
+   */
   readonly maxDeliveries: number;
   /** Delay before the first retry of a failed message. @default {100} */
   readonly backoffFirstMs: number;
@@ -62,53 +72,62 @@ export interface QueueSettings {
   readonly backoffFactor: number;
   /** Jitter of the retry delay, in percent above and below it. @default {20} */
   readonly backoffJitterPercent: number;
-  /** Default TTL: a message that is not acked within this time expires. 0 means no TTL. @default {0} */
+  /**
+   * Default TTL: a message that is not acked within this time expires. 0 means no TTL.
+   * @default {0}
+   */
   readonly ttlMs: number;
   /** Dead-letter expired messages instead of dropping them. @default {false} */
   readonly deadLetterExpired: boolean;
   /**
-   * Number of consecutive deliveries that may skip an older message of lower priority before it is delivered. 0
-   * means strict priority. @default {0}
+   * Number of consecutive deliveries that may skip an older message of lower priority before it is
+   * delivered. 0 means strict priority. @default {0}
    */
   readonly starvationLimit: number;
   /**
-   * Delivery order: fifo delivers the oldest message first, and key also delivers the messages of each key one at a
-   * time. @default {"fifo"}
+   * Delivery order: fifo delivers the oldest message first, and key also delivers the messages of
+   * each key one at a time. @default {"fifo"}
    */
   readonly order: "fifo" | "key";
   /** Maximum number of leased messages per key. 0 means no limit. @default {0} */
   readonly keyConcurrency: number;
-  /** Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit. @default {0} */
+  /**
+   * Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit.
+   * @default {0}
+   */
   readonly keyRatePerSecond: number;
   /**
-   * Deliver round-robin across keys, so that a busy key does not delay the others. Key order and per-key limits
-   * imply it. @default {false}
+   * Deliver round-robin across keys, so that a busy key does not delay the others. Key order and
+   * per-key limits imply it. @default {false}
    */
   readonly fairKeys: boolean;
   /**
-   * How long message history is kept, and how long acked messages stay on disk for replay. 0 disables history.
+   * How long message history is kept, and how long acked messages stay on disk for replay. 0
+   * disables history.
    * @default {0}
    */
   readonly historyMs: number;
   /** Delivery delay for messages that are published without one. @default {0} */
   readonly delayMs: number;
   /**
-   * Rate limit of the queue, in deliveries per second, split evenly across the partitions. It may be a fraction. 0
-   * means no limit. @default {0}
+   * Rate limit of the queue, in deliveries per second, split evenly across the partitions. It may
+   * be a fraction. 0 means no limit. @default {0}
    */
   readonly ratePerSecond: number;
   /**
-   * The dead-letter queue, which several queues may share. If empty, it is the queue's name followed by .dead.
+   * The dead-letter queue, which several queues may share. If empty, it is the queue's name
+   * followed by .dead.
    * @default {""}
    */
   readonly deadLetterQueue: string;
   /**
-   * Marks the queue as a dead-letter queue, as a name that ends in .dead does. Messages that fail in it are not
-   * dead-lettered again. @default {false}
+   * Marks the queue as a dead-letter queue, as a name that ends in .dead does. Messages that fail
+   * in it are not dead-lettered again. @default {false}
    */
   readonly forDeadLetters: boolean;
   /**
-   * Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers. @default {[]}
+   * Fan-out: queues that receive a copy of each new message, optionally filtered by key or
+   * headers. @default {[]}
    * @deprecated Publish to a topic, and subscribe the queues to it.
    */
   readonly feeds: readonly Feed[];
@@ -117,114 +136,136 @@ export interface QueueSettings {
    * @deprecated Publish to a topic with a fallback queue.
    */
   readonly feedsOnly: boolean;
-  /** Delete the queue and its messages after this long without consumer activity. 0 means never. @default {0} */
+  /**
+   * Delete the queue and its messages after this long without consumer activity. 0 means never.
+   * @default {0}
+   */
   readonly removeUnusedMs: number;
-  /** Name-value pairs for labeling and finding queues. They do not affect delivery. @default {{}} */
+  /**
+   * Name-value pairs for labeling and finding queues. They do not affect delivery.
+   * @default {{}}
+   */
   readonly tags: Tags;
   /**
-   * Maximum size of a published message (key, headers and body) in bytes. Messages from other queues are exempt. 0
-   * means the node's limit. @default {0}
+   * Maximum size of a published message (key, headers and body) in bytes. Messages from other
+   * queues are exempt. 0 means the node's limit. @default {0}
    */
   readonly messageBytesMax: number;
   /** Default long-poll time for receives over HTTP, SQS and receive(). @default {0} */
   readonly receiveWaitMs: number;
-  /** Number of messages that may be delivered at once after an idle period, on top of the rate limits. @default {0} */
+  /**
+   * Number of messages that may be delivered at once after an idle period, on top of the rate
+   * limits.
+   * @default {0}
+   */
   readonly rateBurst: number;
-  /** Apply a change of the TTL to existing messages that have no TTL of their own. @default {false} */
+  /**
+   * Apply a change of the TTL to existing messages that have no TTL of their own.
+   * @default {false}
+   */
   readonly retroactiveTtl: boolean;
   /** Apply a change of the delay to delayed messages that were never delivered. @default {false} */
   readonly retroactiveDelay: boolean;
   /** A purge also ends all deduplication windows. @default {false} */
   readonly purgeDeduplication: boolean;
   /**
-   * How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables
-   * job records. @default {0}
+   * How long the status and result of a finished job are kept. A change also applies to existing
+   * records. 0 disables job records. @default {0}
    */
   readonly resultTtlMs: number;
   /** Maximum size of a job's result in bytes. @default {65536} */
   readonly resultBytesMax: number;
   /**
-   * Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the
-   * partitions. 0 means no limit. @default {0}
+   * Maximum number of finished jobs whose records are kept, within the result TTL. It is split
+   * evenly across the partitions. 0 means no limit. @default {0}
    */
   readonly maxResults: number;
   /**
-   * Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the
-   * partitions, and must be at least their number. 0 means no limit. @default {0}
+   * Maximum number of leased messages in the whole queue, across all consumers. It is split evenly
+   * across the partitions, and must be at least their number. 0 means no limit. @default {0}
    */
   readonly maxConcurrency: number;
   /**
-   * Delete the queue and its messages when its last consumer closes or its session expires. It needs a queue with
-   * one partition. @default {false}
+   * Delete the queue and its messages when its last consumer closes or its session expires. It
+   * needs a queue with one partition. @default {false}
    */
   readonly autoDelete: boolean;
   /**
-   * Maximum number of ready messages, split evenly across the partitions. Leased and delayed messages do not count.
-   * -1 means no limit. @default {-1}
+   * Maximum number of ready messages, split evenly across the partitions. Leased and delayed
+   * messages do not count. -1 means no limit. @default {-1}
    */
   readonly maxReady: number;
   /**
-   * Maximum total size of ready messages in bytes, split evenly across the partitions. Of an AMQP message, only the
-   * body counts. -1 means no limit. @default {-1}
+   * Maximum total size of ready messages in bytes, split evenly across the partitions. Of an AMQP
+   * message, only the body counts. -1 means no limit. @default {-1}
    */
   readonly maxReadyBytes: number;
   /**
-   * Deliver each partition's messages only to its oldest consumer. The next one takes over when it leaves.
+   * Deliver each partition's messages only to its oldest consumer. The next one takes over when it
+   * leaves.
    * @default {false}
    */
   readonly singleActiveConsumer: boolean;
   /**
-   * Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.
+   * Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they
+   * are dropped.
    * @default {""}
    */
   readonly deadLetterTopic: string;
   /**
-   * Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A
-   * trailing {routingKey} stands for the routing key, and {localRoutingKey} for one without a slash. If the queue
-   * does not exist, they are dropped. @default {""}
+   * Forward dead letters to this ordinary queue, which is neither created nor marked as a
+   * dead-letter queue. A trailing {routingKey} stands for the routing key, and {localRoutingKey}
+   * for one without a slash. If the queue does not exist, they are dropped. @default {""}
    */
   readonly deadLetterForward: string;
   /**
-   * The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's
-   * own. @default {"{routingKey}"}
+   * The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps
+   * the message's own. @default {"{routingKey}"}
    */
   readonly deadLetterRoutingKey: string;
   /** Drop messages instead of dead-lettering them. @default {false} */
   readonly discardDeadLetters: boolean;
   /**
-   * When the queue is full, dead-letter the messages that dropOldest removes, and those of a publish with
-   * failWhenFull. That publish still fails. @default {false}
+   * When the queue is full, dead-letter the messages that dropOldest removes, and those of a
+   * publish with failWhenFull. That publish still fails. @default {false}
    */
   readonly deadLetterOverflow: boolean;
   /**
-   * New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead
-   * letters and copies keep the original. @default {15}
+   * New messages with a higher priority are ordered as if they had this one, so 0 ignores
+   * priorities. Their dead letters and copies keep the original. @default {15}
    */
   readonly maxPriority: number;
   /**
-   * The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API maintains them.
+   * The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API
+   * maintains them.
    * @default {{}}
    */
   readonly sqsAttributes: Tags;
   /**
-   * The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains them.
+   * The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains
+   * them.
    * @default {{}}
    */
   readonly amqpDeclaration: Tags;
-  /** Reject requests to delete the queue, or to replace it by a restore. Purging stays allowed. @default {false} */
+  /**
+   * Reject requests to delete the queue, or to replace it by a restore. Purging stays allowed.
+   * @default {false}
+   */
   readonly deletionProtection: boolean;
   /**
-   * The header whose value becomes the key of a message that is published over AMQP. If empty, those messages have
-   * no key. @default {""}
+   * The header whose value becomes the key of a message that is published over AMQP. If empty,
+   * those messages have no key. @default {""}
    */
   readonly keyHeader: string;
   /**
-   * The header whose value becomes the deduplication key (unique) of a message that is published over AMQP.
+   * The header whose value becomes the deduplication key (unique) of a message that is published
+   * over AMQP.
    * @default {""}
    */
   readonly uniqueHeader: string;
   /**
-   * With key order, a later message of a key makes the key's debounced message ready, instead of overtaking it.
+   * With key order, a later message of a key makes the key's debounced message ready, instead of
+   * overtaking it.
    * @default {false}
    */
   readonly orderedDebounce: boolean;
@@ -502,7 +543,8 @@ export function hasByteLimit({ maxBytes = 0, maxReadyBytes = -1 }: SizeLimits): 
 
 /**
  * Whether the byte limit counts only the body of an AMQP message, as RabbitMQ's
- * `x-max-length-bytes` does. A partition tracks one size for each message, so `maxBytes` prevents it.
+ * `x-max-length-bytes` does. A partition tracks one size for each message, so `maxBytes` prevents
+ * it.
  */
 export function countsOnlyBodies(
   { maxBytes, maxReadyBytes }: QueueSettings,

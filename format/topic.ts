@@ -1,9 +1,9 @@
 /**
  * Topics and subscriptions as plain data: names, filters, limits and validation.
  *
- * The topic NAME is the catalog entry `topic:NAME`, so everything that publishes to a queue name can
- * publish to a topic. The entry's `topic` field makes it a topic, not the prefix: older clusters may
- * have a plain queue with such a name.
+ * The topic NAME is the catalog entry `topic:NAME`, so everything that publishes to a queue name
+ * can publish to a topic. The entry's `topic` field makes it a topic, not the prefix: older
+ * clusters may have a plain queue with such a name.
  *
  * @module
  */
@@ -19,7 +19,9 @@ export const TOPIC_PREFIX = "topic:";
 /** The header that holds a message's routing key. */
 export const ROUTING_KEY_HEADER = "flowmq-routing-key";
 
-/** The header that holds the name of the topic that a message was published to, without the prefix. */
+/**
+ * The header that holds the name of the topic that a message was published to, without the prefix.
+ */
 export const TOPIC_HEADER = "flowmq-topic";
 
 /** Bounds on the size of a filter, in bytes of UTF-8. */
@@ -130,7 +132,10 @@ export interface TopicInfo {
    * `Topic.info()` reports them, and omits the field if there are none.
    */
   readonly blocked?: readonly { readonly queue: string; readonly obstacle: string }[];
-  /** Why publishers wait, if the waiting copies have reached their limit. Only `Topic.info()` reports it. */
+  /**
+   * Why publishers wait, if the waiting copies have reached their limit. Only `Topic.info()`
+   * reports it.
+   */
   readonly backpressure?: string;
 }
 

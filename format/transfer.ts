@@ -11,8 +11,9 @@ export interface TransferTarget {
 }
 
 /**
- * A message in transit to another queue, as snapshots store it. The state hash covers its fields and
- * their order. At most one of `death`, `replayOf` and `as` is set; {@linkcode originOf} decodes them.
+ * A message in transit to another queue, as snapshots store it. The state hash covers its fields
+ * and their order. At most one of `death`, `replayOf` and `as` is set; {@linkcode originOf} decodes
+ * them.
  */
 export interface Transfer {
   /** Unique and increasing within the source shard. */
@@ -28,9 +29,13 @@ export interface Transfer {
   readonly replayOf?: TransferTarget & { readonly offset: number };
   /** The kind of any other transfer but `publish`. Requires feature level 2; `member`, level 3. */
   readonly as?: "copy" | "return" | "redrive" | "member";
-  /** For a copy from a topic: the topic's name, which becomes a header. Requires feature level 3. */
+  /**
+   * For a copy from a topic: the topic's name, which becomes a header. Requires feature level 3.
+   */
   readonly topic?: string;
-  /** What it counts toward its target's share. Needs the feature `transitBytes`; absent for copies. */
+  /**
+   * What it counts toward its target's share. Needs the feature `transitBytes`; absent for copies.
+   */
   readonly bytes?: number;
 }
 
@@ -87,7 +92,9 @@ export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack">;
 export interface DeadLetterRoute {
   /** Replaces the message's routing key. */
   readonly routingKey?: string;
-  /** The target ends in a placeholder for the routing key, which the reconciler has yet to resolve. */
+  /**
+   * The target ends in a placeholder for the routing key, which the reconciler has yet to resolve.
+   */
   readonly byKey?: true;
 }
 
@@ -136,7 +143,9 @@ export interface DeathEntry {
   readonly queue: string;
   readonly reason: DeathReason;
   readonly count: number;
-  /** When it first happened, in milliseconds since 1970. The fields below are from that time too. */
+  /**
+   * When it first happened, in milliseconds since 1970. The fields below are from that time too.
+   */
   readonly atMs: number;
   /** The topic that the message came from. */
   readonly topic?: string;

@@ -101,8 +101,9 @@ export type PasswordAlgorithm = keyof typeof DIGEST_BYTES;
 export const PASSWORD_SALT_BYTES = 4;
 
 /**
- * RabbitMQ's user `admin` is imported under another name, because the first user of a secured cluster
- * has that one. Its applications still log in as `admin`, while that user has no password itself.
+ * RabbitMQ's user `admin` is imported under another name, because the first user of a secured
+ * cluster has that one. Its applications still log in as `admin`, while that user has no password
+ * itself.
  */
 export const IMPORTED_ADMIN = { loginName: "admin", name: "rabbitmq-admin" } as const;
 

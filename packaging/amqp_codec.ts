@@ -103,7 +103,10 @@ export const FRAME_END = ${constant("frame-end")};
 
 export const ReplyCode = { ${replyCodes.join("\n")} } as const;
 
-/** An id has the class in its high 16 bits, and the method in the low ones. Fields are in wire order. */
+/**
+ * An id has the class in its high 16 bits, and the method in the low ones. Fields are in wire
+ * order.
+ */
 export const METHODS = {
 ${rows.join("\n")}
 } as const;

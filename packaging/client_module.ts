@@ -1,6 +1,6 @@
 /**
- * Builds the client module that nodes serve (`server/ports/http/module/mod.ts`). Prints it as JSON, or
- * saves it as released with `--keep`. `--keep --check` only compares it with the saved module.
+ * Builds the client module that nodes serve (`server/ports/http/module/mod.ts`). Prints it as JSON,
+ * or saves it as released with `--keep`. `--keep --check` only compares it with the saved module.
  *
  * Run it without a lock file. Its tools are imported through variables, so that users who only run
  * the program do not download them.

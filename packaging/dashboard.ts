@@ -1,6 +1,6 @@
 /**
- * Builds the dashboard's files from `server/ports/dashboard/` for `server/ports/http/dashboard/files.ts`, and prints them as
- * JSON.
+ * Builds the dashboard's files from `server/ports/dashboard/` for
+ * `server/ports/http/dashboard/files.ts`, and prints them as JSON.
  *
  * @module
  */

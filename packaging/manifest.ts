@@ -1,5 +1,6 @@
 /**
- * `deno task manifest`: generates `deploy/kubernetes/flowmq.yaml` from the Helm chart. Needs `helm`.
+ * `deno task manifest`: generates `deploy/kubernetes/flowmq.yaml` from the Helm chart. Needs
+ * `helm`.
  *
  * The manifest records a hash of its sources and its own text, so that a test can check it without
  * Helm.
@@ -14,7 +15,10 @@ import { runProgram } from "./run_program.ts";
 export const chartPath: string = `${repositoryRoot}deploy/helm/flowmq`;
 export const manifestPath: string = `${repositoryRoot}deploy/kubernetes/flowmq.yaml`;
 
-/** The chart's copies of other files. A link would break a chart that is copied or checked out on Windows. */
+/**
+ * The chart's copies of other files. A link would break a chart that is copied or checked out on
+ * Windows.
+ */
 export const CHART_COPIES: readonly (readonly [original: string, copy: string])[] = [
   "prometheus/alerts.yml",
   "backup/backup-to-s3.sh",

@@ -19,7 +19,9 @@ import { toolFlags } from "../tests/tool_flags.ts";
 /** The generated file, relative to the checkout. */
 export const STD_IMPORTS_PATH = "cli/terminal/std_imports.ts";
 
-/** The program's imports, by their keys in the import map. Single modules load faster than packages. */
+/**
+ * The program's imports, by their keys in the import map. Single modules load faster than packages.
+ */
 const PROGRAM_IMPORTS: Readonly<Record<string, string>> = {
   "@std/bytes/concat": "concat",
   "@std/cli/parse-args": "parseArgs",

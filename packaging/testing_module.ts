@@ -1,6 +1,7 @@
 /**
- * Builds the test broker that nodes serve (`server/ports/http/module/test_broker.ts`), and prints it
- * as JSON. With a folder as its argument, it writes the test broker and its client there instead.
+ * Builds the test broker that nodes serve (`server/ports/http/module/test_broker.ts`), and prints
+ * it as JSON. With a folder as its argument, it writes the test broker and its client there
+ * instead.
  *
  * Run it without a lock file, like `client_module.ts`.
  *

@@ -111,7 +111,10 @@ function commitInfo(core: Core): { commit: number; commitTerm: number } {
   return { commit, commitTerm: core.log.term(commit) ?? 0 };
 }
 
-/** Adopts a voter's commit index if this node's log has the same entry at that index. Otherwise it raises the commit floor. */
+/**
+ * Adopts a voter's commit index if this node's log has the same entry at that index. Otherwise it
+ * raises the commit floor.
+ */
 export function learnCommit(core: Core, message: VoteResponse | PreVoteResponse): void {
   const { commit = 0, commitTerm = 0 } = message;
   if (commitTerm === 0 || commit <= core.log.commitIndex) return;

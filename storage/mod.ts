@@ -44,8 +44,8 @@
  *   created again.
  *
  * Any other deviation is corruption. The data may have been acknowledged, so it is never truncated.
- * The error names the file and offset, and the node repairs the replica (`damaged_log.ts`) or gets a
- * new one. The segments that the snapshot covers never fail a start: the caller verifies and
+ * The error names the file and offset, and the node repairs the replica (`damaged_log.ts`) or gets
+ * a new one. The segments that the snapshot covers never fail a start: the caller verifies and
  * repairs those while it runs.
  *
  * @module

@@ -70,8 +70,8 @@ export class FastForward {
       );
     let running = await settle();
     const startMs = clock.monotonic();
-    // Log time is rounded, so a delay of exactly `ms` can end a millisecond later. Real time usually
-    // covers that, but not under Bun's fake timers.
+    // Log time is rounded, so a delay of exactly `ms` can end a millisecond later. Real time
+    // usually covers that, but not under Bun's fake timers.
     const endMs = startMs + ms + Math.sign(ms);
     // Only the timeouts that are pending now are stops. Later ones include those of long polls,
     // which repeat forever.
@@ -136,7 +136,9 @@ export class FastForward {
     }
   }
 
-  /** The time until a rate limit lets a consumer or a redrive continue; `Infinity` if none waits. */
+  /**
+   * The time until a rate limit lets a consumer or a redrive continue; `Infinity` if none waits.
+   */
   #untilRateLimitMs(includesCooldowns: boolean): number {
     const { machine, nowMs } = this.#shard;
     let atMs = Infinity;
@@ -206,8 +208,8 @@ export class FastForward {
   }
 
   /**
-   * Changes when messages are published, delivered or removed. The commit index would not do, because
-   * rejected publishes and lease extensions also advance it.
+   * Changes when messages are published, delivered or removed. The commit index would not do,
+   * because rejected publishes and lease extensions also advance it.
    */
   #messageCounts(): string {
     const { machine } = this.#shard;
@@ -257,9 +259,10 @@ export class FastForward {
   }
 
   /**
-   * Describes the work that should be moving but is not: transfers between queues, unreported counts
-   * of job batches, redrives, added partitions, and ready messages of a queue whose consumers are
-   * all idle. A worker moves its capacity from one partition to another only in its sweeps.
+   * Describes the work that should be moving but is not: transfers between queues, unreported
+   * counts of job batches, redrives, added partitions, and ready messages of a queue whose
+   * consumers are all idle. A worker moves its capacity from one partition to another only in its
+   * sweeps.
    */
   #backlog(): string {
     const { machine, nowMs } = this.#shard;
@@ -295,9 +298,9 @@ export class FastForward {
 }
 
 /**
- * When to stop next for the timeouts that are polled instead of scheduled, such as those of jobs and
- * of unused queues. Each jump is half of the time that has passed, so a timeout fires at most 50%
- * late, and the number of jumps is logarithmic.
+ * When to stop next for the timeouts that are polled instead of scheduled, such as those of jobs
+ * and of unused queues. Each jump is half of the time that has passed, so a timeout fires at most
+ * 50% late, and the number of jumps is logarithmic.
  */
 function pollAt(nowMs: number, startMs: number, running: readonly RunningJob[]): number {
   let sinceMs = startMs;

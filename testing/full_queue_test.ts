@@ -42,7 +42,9 @@ function startRelay(client: Client, cleanup: DisposableStack, timeoutMs: number)
   });
 }
 
-/** Fills the queue, and lets the sender's backoff grow far beyond the real time that a test takes. */
+/**
+ * Fills the queue, and lets the sender's backoff grow far beyond the real time that a test takes.
+ */
 async function block(broker: TestBroker, send: (client: Client) => unknown): Promise<Client> {
   const client = await broker.connect();
   await client.ensureQueue("full", { maxMessages: 1 });

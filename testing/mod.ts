@@ -1,8 +1,9 @@
 /**
  * An in-process FlowMQ broker for the tests of an application.
  *
- * It is the production node with an in-memory disk and network, and a clock that a test can advance.
- * Nodes serve it as `/testing.js`, and the npm package exports it as `@flowmq/flowmq/testing`.
+ * It is the production node with an in-memory disk and network, and a clock that a test can
+ * advance. Nodes serve it as `/testing.js`, and the npm package exports it as
+ * `@flowmq/flowmq/testing`.
  *
  * ```ts
  * import assert from "node:assert/strict";

@@ -1,9 +1,9 @@
 /**
  * Tracks the jobs of `receive()` loops.
  *
- * A test also calls `receive()` itself, to hold a message until its lease expires, and must not wait
- * for that one. A test awaits its own call, so a loop is recognized by concurrency: its call is
- * pending during `advance()` or `idle()`, or while the message is published.
+ * A test also calls `receive()` itself, to hold a message until its lease expires, and must not
+ * wait for that one. A test awaits its own call, so a loop is recognized by concurrency: its call
+ * is pending during `advance()` or `idle()`, or while the message is published.
  *
  * @module
  */
@@ -38,7 +38,9 @@ export class ReceiveLoops {
     for (const call of this.#pending) call.isConcurrent = true;
   }
 
-  /** Whether a loop has unsettled messages, and received one less than `waitMs` of real time ago. */
+  /**
+   * Whether a loop has unsettled messages, and received one less than `waitMs` of real time ago.
+   */
   isWorking(waitMs: number): boolean {
     const { machine } = this.#shard;
     return machine.catalog!.list().some(({ name, partitions }) =>

@@ -1,6 +1,6 @@
 /**
- * Tracks the outbox relays of a test broker's clients. Their statements take real time, so the clock
- * must not jump while one runs.
+ * Tracks the outbox relays of a test broker's clients. Their statements take real time, so the
+ * clock must not jump while one runs.
  *
  * @module
  */

@@ -65,8 +65,8 @@ export interface TestBroker extends AsyncDisposable {
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
   /**
    * Waits until no job is running and no consumer has a message left to receive. Moves the clock
-   * past rate limits and cooldowns. Does not wait for delayed messages, such as retries, or for queues without
-   * consumers.
+   * past rate limits and cooldowns. Does not wait for delayed messages, such as retries, or for
+   * queues without consumers.
    *
    * @throws {Error} when jobs are still running at the timeout.
    */
@@ -83,8 +83,8 @@ const ADVANCE_MS_MAX = 100 * 365.25 * 86_400_000;
 const CLOSE_MS = 200;
 
 /**
- * Starts a broker in this process. It is the production node with an in-memory disk and network, and
- * needs no port, file or permission.
+ * Starts a broker in this process. It is the production node with an in-memory disk and network,
+ * and needs no port, file or permission.
  *
  * @throws {RangeError} when `now` is invalid or before 2020.
  * @throws {Error} when fake timers were installed before this module was imported.

@@ -1,9 +1,9 @@
 /**
- * Preloaded by every test suite. Gives each test a timeout, and fails a test that uses a default port or the default
- * data directory, which belong to the node that `deno task start` runs.
+ * Preloaded by every test suite. Gives each test a timeout, and fails a test that uses a default
+ * port or the default data directory, which belong to the node that `deno task start` runs.
  *
- * The guarded call throws, and the test fails even if the code under test catches that error. Child processes and
- * workers are not guarded; `.ci/run` covers them by running a node beside the tests.
+ * The guarded call throws, and the test fails even if the code under test catches that error. Child
+ * processes and workers are not guarded; `.ci/run` covers them by running a node beside the tests.
  *
  * Deno reports this file as the location of every test, and the test runner loads many files into
  * one isolate. The name of each test therefore starts with its file and line, and its time is added

@@ -1,5 +1,5 @@
 /**
- * Checks that file names in documents and comments stay valid when files are renamed.
+ * Checks the text of documents and comments: its width, and that its names survive a rename.
  *
  * @module
  */
@@ -54,4 +54,18 @@ Deno.test("the table of shared resources names only metrics that exist", () => {
   const isDeclared = (name: string): boolean =>
     sources.includes(`"${name.replace(/^topic_/, "")}"`);
   assertEquals(metrics.filter((name) => !isDeclared(name)), []);
+});
+
+// `deno fmt` wraps code and Markdown, but not comments.
+Deno.test("the text of comments is wrapped at 100 columns", () => {
+  const sources = [...filesIn("")].filter((path) =>
+    /^(?!packaging\/released\/).*\.tsx?$/.test(path)
+  );
+  const tooLong = sources.flatMap((path) =>
+    proseOf(path).replaceAll(/^ *\* ```[^]*?^ *\* ```/gm, "").split("\n")
+      // A table row cannot be wrapped, and neither can a line of code.
+      .filter((line) => line.length > 100 && !/^ *\* (\||`[^`]*`$)/.test(line))
+      .map((line) => `${path}: ${line.trim()}`)
+  );
+  assertEquals(tooLong, []);
 });

@@ -1,6 +1,6 @@
 /**
- * Long random searches run twice: a sample in `deno task test`, and in full in `deno task test:slow`.
- * The runner selects the files that import this module for both tasks.
+ * Long random searches run twice: a sample in `deno task test`, and in full in
+ * `deno task test:slow`. The runner selects the files that import this module for both tasks.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * Reports what a restore does to messages in transit: those in the cluster, and those in the backup.
+ * Reports what a restore does to messages in transit: those in the cluster, and those in the
+ * backup.
  *
  * @module
  */
@@ -74,8 +75,8 @@ export function discardedCount({ withoutSource, withoutPartition }: ReplacementE
 }
 
 /**
- * Throws if replacing a topic would discard confirmed messages. Replacing only queues gets a warning
- * instead, because scripts written for 0.3.0 must keep working.
+ * Throws if replacing a topic would discard confirmed messages. Replacing only queues gets a
+ * warning instead, because scripts written for 0.3.0 must keep working.
  */
 export function rejectDiscarding(effects: ReplacementEffects): void {
   if (discardedCount(effects) === 0 || !effects.replacesTopic) return;

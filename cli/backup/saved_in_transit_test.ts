@@ -1,4 +1,6 @@
-/** Compares the tools that save or count messages with `queue ls`, while messages are in transit. */
+/**
+ * Compares the tools that save or count messages with `queue ls`, while messages are in transit.
+ */
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { cpSync } from "node:fs";

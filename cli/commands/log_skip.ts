@@ -212,8 +212,8 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
 
 function importLines({ copy, files: all, skipped }: SkipResult): string[] {
   const isOfEntry = ({ name }: { name: string }): boolean => name.startsWith("entry");
-  // The cluster keeps the messages of its own commands, and sends them again. Without its ack, a job
-  // runs again and publishes again.
+  // The cluster keeps the messages of its own commands, and sends them again. Without its ack, a
+  // job runs again and publishes again.
   const isResent = ["transfer", "fireSchedule", "settleAndPublish"].includes(skipped.command);
   return [
     ...importSection(

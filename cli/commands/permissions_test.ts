@@ -102,13 +102,16 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
 
 /**
  * Commands that are not covered. They use no cluster or start their own, wait for a new node, run
- * for seconds, do not authenticate, or need messages, a batch, a file, a backup, a worker, a connection or
- * a second broker.
+ * for seconds, do not authenticate, or need messages, a batch, a file, a backup, a worker, a
+ * connection or a second broker.
  */
 const OTHERS =
   /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|connection close|quarantine drop|batch (seal|get|members|wait|cancel)|import|restore|migrate|cluster (add|replace|fork|recover)|config .*|definitions .*|secure .*|log .*|backup check)$/;
 
-/** Runs a test with an admin client, and a function that runs commands as a user, given by name or token. */
+/**
+ * Runs a test with an admin client, and a function that runs commands as a user, given by name or
+ * token.
+ */
 function withUsers(
   test: (
     admin: Client,

@@ -40,7 +40,9 @@ export interface ClusterState {
   /** Whether an apply is running. */
   readonly isLocked: boolean;
   readonly policies: readonly Policy[];
-  /** Queues and topics, by catalog name. The lock is always among them, because policies count it. */
+  /**
+   * Queues and topics, by catalog name. The lock is always among them, because policies count it.
+   */
   readonly entries: ReadonlyMap<string, QueueInfo>;
   readonly subscriptions: readonly Subscription[];
   readonly schedules: readonly StoredSchedule[];

@@ -22,8 +22,8 @@ const SIZE_LIMITS: readonly LimitName[] = READY_LIMITS.flat();
 const RETENTION_LIMITS = ["ttlMs", "removeUnusedMs", ...SIZE_LIMITS] as const;
 
 /**
- * The lowest value of a limit at which a queue's dead letters are deleted. A receiver's limit counts
- * even if the receiver dead-letters in turn, so that chains and cycles need not be followed.
+ * The lowest value of a limit at which a queue's dead letters are deleted. A receiver's limit
+ * counts even if the receiver dead-letters in turn, so that chains and cycles need not be followed.
  */
 function retention({ receivers }: RoutedSettings, name: LimitName): number {
   const isSize = SIZE_LIMITS.includes(name);
@@ -101,8 +101,8 @@ export function editEffects(
 }
 
 /**
- * Adds the losses of the queues that a queue's dead letters reach later. For them, the messages that
- * can become dead letters without another attempt count as in transit.
+ * Adds the losses of the queues that a queue's dead letters reach later. For them, the messages
+ * that can become dead letters without another attempt count as in transit.
  */
 export function withLaterLosses(
   own: LossCounter | undefined,

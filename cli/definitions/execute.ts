@@ -89,7 +89,8 @@ async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
   // The cluster checks the condition atomically only for a single partition.
   const ifEmpty = report.partitions.length === 1;
   let count = inTransit + (ifEmpty ? 0 : messagesIn(report));
-  // Copies that wait for a full fan-out target end with their source, and only the target lists them.
+  // Copies that wait for a full fan-out target end with their source, and only the target lists
+  // them.
   for (const { queue } of ifEmpty ? [] : report.settings.feeds) {
     count += await inTransitTo(client, queue);
   }

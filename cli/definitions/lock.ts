@@ -1,6 +1,6 @@
 /**
- * Serializes applies. The lock is a temporary queue: only one client can own a name, and the cluster
- * deletes the queue when that client closes or its session expires.
+ * Serializes applies. The lock is a temporary queue: only one client can own a name, and the
+ * cluster deletes the queue when that client closes or its session expires.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Definitions as plain data: the queues, topics, subscriptions, schedules, policies and users that a
- * file declares or a cluster has. Values have their stored form: milliseconds, bytes and hashes.
+ * Definitions as plain data: the queues, topics, subscriptions, schedules, policies and users that
+ * a file declares or a cluster has. Values have their stored form: milliseconds, bytes and hashes.
  *
  * @module
  */
@@ -12,7 +12,9 @@ import type { QueueSettings } from "../../format/settings.ts";
 import type { Tags } from "../../format/tags.ts";
 import type { Subscription, TopicOptions } from "../../format/topic.ts";
 
-/** The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line. */
+/**
+ * The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line.
+ */
 export type Path = readonly (string | number)[];
 
 /** An item that may come from a file. */
@@ -103,10 +105,14 @@ export const IMPORTED_POLICY_PREFIX = "rabbitmq.";
 
 /** An absent section is left alone, also when pruning. */
 export interface Definitions {
-  /** Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left. */
+  /**
+   * Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left.
+   */
   readonly imported?: {
     readonly virtualHosts: ReadonlySet<string>;
-    /** The catalog names that were left out, each with the inner virtual host whose prefix it has. */
+    /**
+     * The catalog names that were left out, each with the inner virtual host whose prefix it has.
+     */
     readonly shadowed: ReadonlyMap<string, string>;
   };
   readonly policies?: readonly PolicyDefinition[];

@@ -35,8 +35,8 @@ export function makePlan(
 ): Plan {
   const first = planChanges(state, definitions, prune);
   if (first.problems.length > 0) return first;
-  // An `autoDelete` topic ends with its last subscription, and its schedules and the routes to it end
-  // too. If the file declares it, that option is therefore off while the plan prunes.
+  // An `autoDelete` topic ends with its last subscription, and its schedules and the routes to it
+  // end too. If the file declares it, that option is therefore off while the plan prunes.
   const ended = new Set(definitions.topics?.filter(({ name }) => !first.catalog.topics.find(name)));
   const topics = (definitions.topics ?? []).map((one) =>
     ended.has(one) ? { ...one, options: { ...one.options, autoDelete: false } } : one

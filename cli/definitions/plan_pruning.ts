@@ -30,7 +30,9 @@ import { reachable, Routes, upstreamFirst } from "./routes.ts";
 import { changedSettings, targetsOf } from "./settings.ts";
 import { fieldChanges, type Step } from "./step.ts";
 
-/** @param losingFallback The declared topics whose edit removes a fallback, and so is planned here. */
+/**
+ * @param losingFallback The declared topics whose edit removes a fallback, and so is planned here.
+ */
 export function planPruning(
   planner: Planner,
   options: PruneOptions,

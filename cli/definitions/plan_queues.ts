@@ -30,7 +30,9 @@ export class QueueSteps {
   readonly #queues = new Map<string, WantedQueue>();
   /** The queues that are another's `deadLetterQueue`, or will be. */
   readonly #targets = new Set<string | undefined>();
-  /** The queues before the plan, except temporary ones, which may vanish before they are counted. */
+  /**
+   * The queues before the plan, except temporary ones, which may vanish before they are counted.
+   */
   readonly #initial = new Map<string, RoutedSettings>();
 
   /** @param policies The policies that the cluster will have. */
@@ -106,7 +108,8 @@ export class QueueSteps {
 
   /**
    * Compares every queue before and after the whole plan. A queue needs no step to lose messages: a
-   * step may change its dead-letter queue or a policy, or make it another queue's dead-letter queue.
+   * step may change its dead-letter queue or a policy, or make it another queue's dead-letter
+   * queue.
    */
   findRisks(): void {
     const { catalog, lossCounters } = this.#planner;

@@ -270,7 +270,9 @@ Deno.test("if the old and the new state drop no messages, no step between them d
 
 const NOTHING: Definitions = { queues: [], topics: [], subscriptions: [] };
 
-/** Queues `a` and `b`, topics `s` and `t`, and subscriptions written as `TOPIC TARGET [PATTERN]`. */
+/**
+ * Queues `a` and `b`, topics `s` and `t`, and subscriptions written as `TOPIC TARGET [PATTERN]`.
+ */
 function smallFile(links: string[], settings: Record<string, object> = {}): Definitions {
   return {
     queues: ["a", "b"].map((name) => ({ name, settings: settings[name] ?? {} })),

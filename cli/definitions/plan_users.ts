@@ -135,7 +135,9 @@ function userStep(
   };
 }
 
-/** An absent limit stays unchanged, so that an older file or an import lifts none. 0 removes one. */
+/**
+ * An absent limit stays unchanged, so that an older file or an import lifts none. 0 removes one.
+ */
 function limitsStep(user: UserDefinition, current: UserLimits): Step | undefined {
   const { name, path } = user;
   const limits = limitsOf(user, true);

@@ -11,7 +11,9 @@ import { Rehearsal } from "./rehearsal.ts";
 import type { Step } from "./step.ts";
 
 export interface Plan {
-  /** The steps of a phase are sent in order without waiting. A phase ends before the next begins. */
+  /**
+   * The steps of a phase are sent in order without waiting. A phase ends before the next begins.
+   */
   readonly phases: readonly (readonly Step[])[];
   /** A plan with problems must not be executed. */
   readonly problems: readonly Finding[];

@@ -2,7 +2,8 @@
  * Selects what pruning deletes. It starts with everything that the file omits, and takes back what
  * a remaining route needs, because the cluster would otherwise drop messages without an error:
  *
- * - **Upstream.** What may not be deleted keeps getting its messages, also through a chain of topics.
+ * - **Upstream.** What may not be deleted keeps getting its messages, also through a chain of
+ *   topics.
  * - **Downstream.** What stays keeps the targets of its settings. A topic on such a route keeps its
  *   subscribers, unless the file decides about them.
  * - A subscription that stays keeps both of its ends.
@@ -119,7 +120,8 @@ export class PruneSelection {
     const retained: string[] = [];
     for (const [name, entry] of state.entries) {
       if (this.#declared.has(name)) continue;
-      // The cluster creates dead-letter queues itself, and they may hold the only copy of a message.
+      // The cluster creates dead-letter queues itself, and they may hold the only copy of a
+      // message.
       const isCovered = entry.topic
         ? topics !== undefined
         : queues !== undefined && !isDeadLetterQueue(name);

@@ -62,7 +62,9 @@ export class Routes {
     ];
   }
 
-  /** The queues that `PREFIX{routingKey}` can name, unless that is every queue of a virtual host. */
+  /**
+   * The queues that `PREFIX{routingKey}` can name, unless that is every queue of a virtual host.
+   */
   #forwardsByKey(entry: QueueInfo): readonly string[] {
     const { deadLetterForward, deadLetterRoutingKey: key } = entry.settings;
     const prefix = forwardPrefixOf(deadLetterForward);

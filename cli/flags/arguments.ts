@@ -25,7 +25,10 @@ export interface Positional {
   /** Whether the argument can be repeated. Only the last positional can. */
   readonly repeats?: boolean;
   readonly optional?: boolean;
-  /** Whether `-` means the same as omitting the argument, for commands that then use stdin or stdout. */
+  /**
+   * Whether `-` means the same as omitting the argument, for commands that then use stdin or
+   * stdout.
+   */
   readonly dashIsStream?: boolean;
 }
 

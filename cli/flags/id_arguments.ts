@@ -1,6 +1,6 @@
 /**
- * Validates the IDs of messages, jobs and batches in arguments. Their parsers load the wire protocol,
- * so they are not in `common_arguments.ts`, which every command loads.
+ * Validates the IDs of messages, jobs and batches in arguments. Their parsers load the wire
+ * protocol, so they are not in `common_arguments.ts`, which every command loads.
  *
  * @module
  */

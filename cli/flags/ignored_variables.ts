@@ -47,7 +47,10 @@ export const nonDestructiveCommands: ReadonlySet<string> = new Set(
 /** Flags that affect only output and speed, so that a misspelled variable for one loses no data. */
 const tuningKeys = keysOf("json raw timeout prefetch concurrency grace");
 
-/** Whether a name is a variable with a suffix, as an application's `FLOWMQ_QUEUES` or `FLOWMQ_TOKEN2`. */
+/**
+ * Whether a name is a variable with a suffix, as an application's `FLOWMQ_QUEUES` or
+ * `FLOWMQ_TOKEN2`.
+ */
 function isVariantOf(name: string, variable: string): boolean {
   return name.startsWith(variable) && /^(S|\d+|_\w+)$/.test(name.slice(variable.length));
 }

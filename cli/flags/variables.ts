@@ -8,7 +8,8 @@
  * connection flags and `--json` of a new command. `ignored_variables.ts` handles a variable that is
  * set but not read.
  *
- * `tests/released/names_test.ts` derives the table from the released sources, and fails until a new release is added.
+ * `tests/released/names_test.ts` derives the table from the released sources, and fails until a new
+ * release is added.
  *
  * @module
  */
@@ -42,7 +43,9 @@ const rabbitmq = "rabbitmqPassword rabbitmqPasswordFile rabbitmqCa";
 
 const userLimits = "maxConnections maxChannels maxConsumers";
 
-/** The flags that have a variable, by released command. An omitted command has those of `cluster`. */
+/**
+ * The flags that have a variable, by released command. An omitted command has those of `cluster`.
+ */
 const released = keysByCommand({
   "serve": node,
   "dev": "nodes data basePort shards secure config amqp amqpPlaintext json",
@@ -118,9 +121,9 @@ const released = keysByCommand({
  * Flags that never have a variable. `FLOWMQ_DRY_RUN` would seem to protect every command, including
  * those that have no dry run. `FLOWMQ_POST` and `FLOWMQ_JOB_TIMEOUT` would make the `sub` of an
  * existing script send its messages elsewhere, or kill its commands. A leftover
- * `FLOWMQ_DROP_PARTITION` or `FLOWMQ_DISCARD_CORRUPT` would make a later repair delete messages, and
- * `FLOWMQ_PRUNE` a later apply delete queues. A loss or a public password is accepted for one run,
- * a queue that `FLOWMQ_SKIP` left out would be missed, and every edit would set a password.
+ * `FLOWMQ_DROP_PARTITION` or `FLOWMQ_DISCARD_CORRUPT` would make a later repair delete messages,
+ * and `FLOWMQ_PRUNE` a later apply delete queues. A loss or a public password is accepted for one
+ * run, a queue that `FLOWMQ_SKIP` left out would be missed, and every edit would set a password.
  */
 const neverVariables = keysOf(
   `dryRun undo post jobTimeout dropPartition quarantine partitionId discardCorrupt prune

@@ -218,7 +218,10 @@ async function untilInterrupted<T>(work: Promise<T>, terminal: Terminal): Promis
 }
 
 export interface WithClientOptions {
-  /** Set if the work limits its own shutdown time. Otherwise it is abandoned a few seconds after Ctrl-C. */
+  /**
+   * Set if the work limits its own shutdown time. Otherwise it is abandoned a few seconds after
+   * Ctrl-C.
+   */
   readonly ownsShutdown?: boolean;
 }
 

@@ -134,7 +134,10 @@ export function describeUpgradeBlockers({ next, delays }: ClusterVersions): stri
   return lines;
 }
 
-/** How to get past unreachable nodes that block the next feature level; `undefined` if there are none. */
+/**
+ * How to get past unreachable nodes that block the next feature level; `undefined` if there are
+ * none.
+ */
 export function lostNodeAdvice({ delays, level = 0 }: ClusterVersions): string | undefined {
   const unreachableIds = delays.filter(({ why }) => why === "away").map(({ node }) => node);
   if (unreachableIds.length === 0) return undefined;

@@ -1,5 +1,6 @@
 /**
- * Checks the arguments of `flowmq cluster add` and `replace` against the member list, before anything changes.
+ * Checks the arguments of `flowmq cluster add` and `replace` against the member list, before
+ * anything changes.
  *
  * @module
  */

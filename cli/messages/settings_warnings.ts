@@ -1,5 +1,6 @@
 /**
- * The warnings of `queue add`, `queue edit` and `queue info` about settings that will not work as expected.
+ * The warnings of `queue add`, `queue edit` and `queue info` about settings that will not work as
+ * expected.
  *
  * @module
  */

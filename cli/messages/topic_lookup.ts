@@ -1,5 +1,6 @@
 /**
- * Looks up topics for commands that take a queue name, and must also work on clusters without topics.
+ * Looks up topics for commands that take a queue name, and must also work on clusters without
+ * topics.
  *
  * @module
  */

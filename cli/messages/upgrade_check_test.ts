@@ -66,8 +66,8 @@ const BACKPRESSURE = "It is backpressure, which comes and goes with the load in 
 const UNREPORTED = "The status and the queue reports of a running cluster do not have its use";
 
 /**
- * The row that evaluates a limit, or why there is none. `unchanged` is its value in 0.5.0 and 0.6.0,
- * so the running cluster is already within it.
+ * The row that evaluates a limit, or why there is none. `unchanged` is its value in 0.5.0 and
+ * 0.6.0, so the running cluster is already within it.
  */
 type Coverage =
   | { readonly row: string }

@@ -17,7 +17,9 @@ function freeIn({ max, used }: QueueLimit, { consumers }: QueueState, isFirst = 
   return (consumers === 0 || isFirst && used === 0 ? max : Math.ceil(max / 2)) - used;
 }
 
-/** Bounds the unknown size of a queue by the messages that the move has stored since it was empty. */
+/**
+ * Bounds the unknown size of a queue by the messages that the move has stored since it was empty.
+ */
 export class StoredSizes {
   #count = 0;
   #bytes = 0;
@@ -40,7 +42,9 @@ export class StoredSizes {
   }
 }
 
-/** About how many messages of an average size fit. 1 means that the next may, depending on its size. */
+/**
+ * About how many messages of an average size fit. 1 means that the next may, depending on its size.
+ */
 export function capacityOf(state: QueueState, averageBytes: number): number {
   return Math.min(...state.limits.map((limit) => {
     const free = freeIn(limit, state);
@@ -89,8 +93,8 @@ export function describeLimit({ max, unit }: QueueLimit): string {
 }
 
 /**
- * How many messages a queue lost while it stored some. Capacity should prevent any loss, but another
- * publisher can use it up, and a limit can change.
+ * How many messages a queue lost while it stored some. Capacity should prevent any loss, but
+ * another publisher can use it up, and a limit can change.
  *
  * @param mayExpire Whether messages have a TTL of their own.
  */

@@ -23,7 +23,9 @@ export interface MovedQueue {
 }
 
 export interface QueueState extends Omit<QueueStatus, "denied"> {
-  /** Whether the limits, the TTL and the expiry are known. Otherwise they are reported as absent. */
+  /**
+   * Whether the limits, the TTL and the expiry are known. Otherwise they are reported as absent.
+   */
   readonly isKnown: boolean;
   /** Whether it can drop messages without counting them in `dropped`. */
   readonly mayDrop: boolean;

@@ -53,8 +53,8 @@ export class Intake {
   }
 
   /**
-   * The oldest messages that are not stored: up to half of the prefetch, so that the source sends the
-   * next while the target stores these. Empty when the consumer has ended.
+   * The oldest messages that are not stored: up to half of the prefetch, so that the source sends
+   * the next while the target stores these. Empty when the consumer has ended.
    */
   async next(): Promise<readonly Delivery[]> {
     const { link } = this;
@@ -88,7 +88,9 @@ export class Intake {
     return stored;
   }
 
-  /** Like `settle()` before the link is closed. An ack without a cancel would bring another message. */
+  /**
+   * Like `settle()` before the link is closed. An ack without a cancel would bring another message.
+   */
   abandon(count: number): void {
     this.#cancel();
     this.settle(count);

@@ -212,7 +212,10 @@ export class Link {
     return removed;
   }
 
-  /** Waits for a condition, the link's failure or a timeout, and returns whether the condition holds. */
+  /**
+   * Waits for a condition, the link's failure or a timeout, and returns whether the condition
+   * holds.
+   */
   async until(condition: () => boolean, timeoutMs: number = this.#timeoutMs): Promise<boolean> {
     const endMs = this.#clock.monotonic() + timeoutMs;
     while (!condition() && this.failure === undefined) {
@@ -233,7 +236,10 @@ export class Link {
     throw this.failure;
   }
 
-  /** Closes the connection, after the broker has handled what was sent. It requeues unacked messages. */
+  /**
+   * Closes the connection, after the broker has handled what was sent. It requeues unacked
+   * messages.
+   */
   async close(): Promise<void> {
     if (!this.isClosed && this.#isOpen) {
       this.#isOpen = false;

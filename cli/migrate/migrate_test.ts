@@ -1,4 +1,6 @@
-/** Moves between two in-process clusters. `gate run migration` has the moves from and to RabbitMQ. */
+/**
+ * Moves between two in-process clusters. `gate run migration` has the moves from and to RabbitMQ.
+ */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";

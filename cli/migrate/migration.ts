@@ -57,7 +57,8 @@ export class Migration {
   /** Afterward, every move has stopped, and can be counted. */
   async run(): Promise<void> {
     const { follow, signal } = this.#options;
-    // The second sweep moves what arrived during the first, such as the dead letters of delay queues.
+    // The second sweep moves what arrived during the first, such as the dead letters of delay
+    // queues.
     for (const isLast of [false, true]) {
       for (const move of this.#moves) move.apply({ kind: "restarted" });
       this.#dueMs.clear();

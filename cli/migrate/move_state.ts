@@ -70,7 +70,9 @@ export function initialState(queue: MovedQueue, left?: number): MoveState {
   return { queue, phase: IDLE, moved: 0, dropped: 0, repeated: 0, left };
 }
 
-/** @throws {Error} If the event is impossible in the current phase, since a count would be wrong. */
+/**
+ * @throws {Error} If the event is impossible in the current phase, since a count would be wrong.
+ */
 export function next(state: MoveState, event: MoveEvent): MoveState {
   const { phase, moved } = state;
   switch (event.kind) {

@@ -1,6 +1,6 @@
 /**
- * RabbitMQ's queues, as its management API lists them. AMQP reveals neither the messages that a client
- * holds after `basic.cancel` or `basic.get`, nor those that a quorum queue holds back.
+ * RabbitMQ's queues, as its management API lists them. AMQP reveals neither the messages that a
+ * client holds after `basic.cancel` or `basic.get`, nor those that a quorum queue holds back.
  *
  * @module
  */
@@ -14,8 +14,8 @@ import type { MovedQueue } from "./dialect.ts";
 import { BrokerError } from "./link.ts";
 
 /**
- * Without the statistics, which lag by seconds, RabbitMQ asks the classic queues themselves. Version
- * 3.10 does that only for a listing.
+ * Without the statistics, which lag by seconds, RabbitMQ asks the classic queues themselves.
+ * Version 3.10 does that only for a listing.
  */
 const LISTING = "queues?disable_stats=true&enable_queue_totals=true" +
   "&columns=vhost,name,type,messages,messages_unacknowledged";
@@ -30,7 +30,9 @@ export class QueueListing {
     this.#clock = clock;
   }
 
-  /** @param afterMs The entry is newer than this time. Queues share a listing that is new enough. */
+  /**
+   * @param afterMs The entry is newer than this time. Queues share a listing that is new enough.
+   */
   async of(
     { vhost, name }: Omit<MovedQueue, "label">,
     afterMs: number,

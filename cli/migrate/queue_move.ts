@@ -56,7 +56,9 @@ export class QueueMove {
   #outlet: Link | undefined;
   #averageBytes: number | undefined;
   #mayExpire = false;
-  /** The highest delivery number that the next messages are expected to have (`last_delivery.ts`). */
+  /**
+   * The highest delivery number that the next messages are expected to have (`last_delivery.ts`).
+   */
   #attempt = 1;
   /** Whether the consumer takes one message at a time. The first does, to find out that number. */
   #isCareful = true;
@@ -145,7 +147,9 @@ export class QueueMove {
     return isLastDelivery(attempt, this.#state.initial);
   }
 
-  /** The source has counted a failed delivery for every message that was sent to the lost consumer. */
+  /**
+   * The source has counted a failed delivery for every message that was sent to the lost consumer.
+   */
   async #consumerLost({ message }: BrokerError): Promise<void> {
     await this.#releaseIntake();
     this.#isCareful = true;

@@ -21,8 +21,8 @@ import { declare, type Dialect, type MovedQueue } from "./dialect.ts";
 import { BrokerError, type Delivery, type Link } from "./link.ts";
 
 /**
- * The fanout exchange through which a message reaches one queue and keeps its routing key. It lasts as
- * long as the queue, because Celery publishes a retry to the exchange of its delivery.
+ * The fanout exchange through which a message reaches one queue and keeps its routing key. It lasts
+ * as long as the queue, because Celery publishes a retry to the exchange of its delivery.
  */
 function exchangeOf({ name }: MovedQueue): string {
   const readable = `flowmq.moved.${name}`;

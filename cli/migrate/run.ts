@@ -143,8 +143,8 @@ async function countForDryRun(checked: CheckedQueue[], options: CensusOptions): 
 }
 
 /**
- * Two runs would reorder a queue's messages, or move them in a circle. The lock is an exclusive queue,
- * which ends with its connection. A user who may not create it runs without.
+ * Two runs would reorder a queue's messages, or move them in a circle. The lock is an exclusive
+ * queue, which ends with its connection. A user who may not create it runs without.
  */
 async function lockOut(broker: Broker): Promise<void> {
   try {

@@ -218,7 +218,10 @@ function expiryOf({ startsAtMs, endsAtMs }: Validity, isCaExpiry: boolean): Expi
   return { endsAtMs, warnAtMs, overdueAtMs: overdueAtMs(startsAtMs, endsAtMs), isCaExpiry };
 }
 
-/** The first host that a certificate names, if any. A wildcard is replaced by a name that it matches. */
+/**
+ * The first host that a certificate names, if any. A wildcard is replaced by a name that it
+ * matches.
+ */
 async function firstHostOf(cert: string): Promise<string[]> {
   // Avoids `node:crypto`, which lacks subject alternative names in older versions of Deno.
   const [host] = await hostsOf(certificatesIn(cert)[0]!);

@@ -169,8 +169,8 @@ export class LoggedMessages {
   }
 
   /**
-   * Yields the messages in transit from this shard, as their targets would store them. Call `read()`
-   * on all shards first: a transfer stays in the outbox for a moment after it has arrived.
+   * Yields the messages in transit from this shard, as their targets would store them. Call
+   * `read()` on all shards first: a transfer stays in the outbox for a moment after it has arrived.
    */
   *readInTransit(queue?: string): Generator<LoggedMessage, void> {
     const waiting = this.#transfers.filter(({ id, target, waitsIn }) =>

@@ -97,8 +97,9 @@ export function resolveAddressing(
 }
 
 /**
- * How long a node with an empty directory waits for members of an existing cluster before it bootstraps a new one, in
- * milliseconds. Members redial every 0.5 s, and a dial to a machine that was off can add 1 s more.
+ * How long a node with an empty directory waits for members of an existing cluster before it
+ * bootstraps a new one, in milliseconds. Members redial every 0.5 s, and a dial to a machine that
+ * was off can add 1 s more.
  */
 export function bootstrapDelayMs({ nodeId, cluster }: NodeAddressing, given: Given): number {
   const own = cluster.find(({ id }) => id === nodeId)!.peerAddress;

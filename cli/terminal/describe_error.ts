@@ -265,7 +265,9 @@ export function nameFileOnce(line: string): string {
   return start + lowerFirst(reason!) + rest;
 }
 
-/** In `scheme://user:password@host` and `user:password@host:port`, wherever a user has put those. */
+/**
+ * In `scheme://user:password@host` and `user:password@host:port`, wherever a user has put those.
+ */
 const URL_PASSWORD =
   /(?<=\/\/[^\s:/@]{0,255}:)(?!\d+\b)[^"]{1,255}(?=@)|(?<=(?:^|[\s"])[\w.-]{1,255}:)(?!\/\/)\S{1,255}(?=@[\w.-]{1,255}:\d)/g;
 

@@ -2,9 +2,9 @@
  * Slows requests to an endpoint that is unreachable.
  *
  * Delaying the failed message is not enough: with a backlog, the next message would be sent at
- * once, and an outage would use up the attempts of every message. Only a failure to connect may open
- * the breaker. Any later failure can be specific to its message, and a few such messages would take
- * every probe and starve the others.
+ * once, and an outage would use up the attempts of every message. Only a failure to connect may
+ * open the breaker. Any later failure can be specific to its message, and a few such messages would
+ * take every probe and starve the others.
  *
  * @module
  */

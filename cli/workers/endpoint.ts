@@ -89,7 +89,10 @@ export function endpointOf(
   };
 }
 
-/** An empty variable usually counts as unset, but here it is more likely a secret that failed to load. */
+/**
+ * An empty variable usually counts as unset, but here it is more likely a secret that failed to
+ * load.
+ */
 function rejectEmptySecretVariables(terminal: Pick<Terminal, "environment">): void {
   for (const variable of ["postSecret", "postSecretFile"].map(variableName)) {
     if (terminal.environment(variable) !== "") continue;

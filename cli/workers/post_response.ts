@@ -26,9 +26,9 @@ const excerptLengthMax = 500;
 /**
  * Returns the delay before a redelivery, or `undefined` if the response is an ordinary failure.
  *
- * @param deliveryCount Sets the backoff, because the queue's backoff does not apply to a release. It
- *   also extends a short `Retry-After`. Otherwise throttled messages could be ready again before the
- *   worker reaches the messages behind them.
+ * @param deliveryCount Sets the backoff, because the queue's backoff does not apply to a release.
+ *   It also extends a short `Retry-After`. Otherwise throttled messages could be ready again before
+ *   the worker reaches the messages behind them.
  */
 export function releaseDelayMs(
   { status, headers }: Pick<Response, "status" | "headers">,

@@ -31,7 +31,8 @@ export function shellHandler(
     unit: "command",
     outputName: "the command's stdout",
     async run({ job, signal, output, print }): Promise<unknown> {
-      // A daemon and a slow filter look alike until stdout closes, so every result gets the full wait.
+      // A daemon and a slow filter look alike until stdout closes, so every result gets the full
+      // wait.
       const limitMs = output === undefined ? outputTimeoutMs : waitMs;
       const write = (bytes: Uint8Array): Promise<void> => {
         output?.add(bytes);

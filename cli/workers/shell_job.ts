@@ -224,7 +224,10 @@ function variablesOf(
   return Object.fromEntries(variables.map(([name, value]) => [name, fits(value) ? value : ""]));
 }
 
-/** Copies one output stream of a command. After a write error it drops the rest, so that the command can finish. */
+/**
+ * Copies one output stream of a command. After a write error it drops the rest, so that the command
+ * can finish.
+ */
 class Relay {
   /** Resolves when the stream has ended and all writes are done. */
   readonly ended: Promise<void>;

@@ -93,7 +93,10 @@ export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
   readonly id: string;
 }
 
-/** The result of `client.batches.create()`. A duplicate has no ticket, because it accepts no members. */
+/**
+ * The result of `client.batches.create()`. A duplicate has no ticket, because it accepts no
+ * members.
+ */
 export type CreatedBatch =
   | { readonly ticket: string }
   | { readonly duplicateOf: string };

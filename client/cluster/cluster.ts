@@ -100,7 +100,9 @@ export class Cluster {
   #uidMissingSinceMs: number | undefined;
   #incarnation = 1;
   #messageBytesMax = 0;
-  /** Set after a rollback until a publish has failed, so that an idle publisher learns of it too. */
+  /**
+   * Set after a rollback until a publish has failed, so that an idle publisher learns of it too.
+   */
   unreportedLoss: string | undefined;
   #onReplaced: ((error: FlowMQError) => void) | undefined;
   #refreshing: Promise<void> | undefined;
@@ -599,8 +601,8 @@ export class Cluster {
 
   /**
    * Whether a node may belong to a recreated cluster that has no uid yet. It gets one within
-   * moments, unless it has older nodes, so the wait is limited. While another node is connected, the
-   * cluster still exists, and this node has only not caught up.
+   * moments, unless it has older nodes, so the wait is limited. While another node is connected,
+   * the cluster still exists, and this node has only not caught up.
    */
   #mustWaitForUid(uid: string | undefined): boolean {
     if (uid !== "" || this.#uid === "" || this.#connections.size > 0) {

@@ -299,7 +299,8 @@ export class Connection {
   /**
    * Sends a request and waits for its response.
    *
-   * @param onReply Called with the response and the responding shard, before the next frame is read.
+   * @param onReply Called with the response and the responding shard, before the next frame is
+   *   read.
    * @param onLate See `ReplyHandler.late`.
    * @throws {FlowMQError} when the response is an error or of the wrong kind, or the connection
    *   ends first.
@@ -349,7 +350,8 @@ export class Connection {
     const all = [...this.#pending].filter(([, { purpose }]) => purpose !== "probe");
     const own = all.filter(([, { shard }]) => shards.includes(shard));
     const isNeeded = all.some(([, { shard, handler }]) => handler.late && !shards.includes(shard));
-    // A session that this node relays to the new leader resends only after the connection has ended.
+    // A session that this node relays to the new leader resends only after the connection has
+    // ended.
     const isRelaying = own.some(([, { leader }]) => leader !== this.welcome.nodeId);
     const why = "the node is unresponsive and no longer the leader";
     if (!isNeeded || isRelaying) return this.close(new Error(why));

@@ -13,8 +13,8 @@
  * Sockets are not read in a fair order, so some responses are late even by that measure. The
  * lookups that they cause are rate limited for as long as the node responds on any connection.
  *
- * After a block, the event loop **yields**: no handler starts until the responses that all consumers
- * await have arrived, or until the next sweep.
+ * After a block, the event loop **yields**: no handler starts until the responses that all
+ * consumers await have arrived, or until the next sweep.
  *
  * A loop gets its message through a promise, a few microtasks after the claim. It therefore claims
  * only in a **turn** of its own, during which no other handler starts, and so none can block.
@@ -287,7 +287,9 @@ export class EventLoop {
     node.silentSweeps = 0;
   }
 
-  /** Counts a leader lookup for a response that is overdue at `address`. False if over the limit. */
+  /**
+   * Counts a leader lookup for a response that is overdue at `address`. False if over the limit.
+   */
   admitLookup(address: string): boolean {
     const node = this.#liveNodes.get(address);
     return node === undefined || ++node.lookups <= LOOKUPS_PER_SWEEP;

@@ -46,7 +46,9 @@ export class KeepAlive {
     this.#runtime.keepAlive?.(false);
   }
 
-  /** Permanently lets the process exit. After the close, no sweep calls {@linkcode releaseIfIdle}. */
+  /**
+   * Permanently lets the process exit. After the close, no sweep calls {@linkcode releaseIfIdle}.
+   */
   close(): void {
     this.#isClosed = true;
     this.#isActive = false;

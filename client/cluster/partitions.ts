@@ -52,8 +52,8 @@ export function partitionOf(
 }
 
 /**
- * Runs an operation that uses the cached info of a queue. If a partition is not found, the queue may
- * have grown, moved or been re-created, so the operation runs once more with fresh info.
+ * Runs an operation that uses the cached info of a queue. If a partition is not found, the queue
+ * may have grown, moved or been re-created, so the operation runs once more with fresh info.
  */
 export async function withFreshQueue<T>(
   core: ClientCore,

@@ -156,7 +156,9 @@ export class QueueCache {
     return this.#store(queue);
   }
 
-  /** Refreshes an entry in the background if it is at least `ageMs` old. Errors leave it as it is. */
+  /**
+   * Refreshes an entry in the background if it is at least `ageMs` old. Errors leave it as it is.
+   */
   refreshIfOlder(name: string, ageMs: number): void {
     const known = this.#entries.get(name);
     if (known === undefined || known.isRefreshing || this.#clock.monotonic() - known.atMs < ageMs) {
@@ -174,7 +176,9 @@ export class QueueCache {
     return known !== undefined && known.atMs >= sinceMs ? this.cached(name) : undefined;
   }
 
-  /** Like `refresh`, for reports. The partition of a topic would look like an empty queue in them. */
+  /**
+   * Like `refresh`, for reports. The partition of a topic would look like an empty queue in them.
+   */
   async refreshQueueOnly(name: string, options: WaitOptions, ...needs: Verb[]): Promise<QueueInfo> {
     const queue = await this.refresh(name, options, ...needs);
     if (queue.topic === undefined) return queue;

@@ -17,7 +17,10 @@ const TRANSIT_POLL_MS = 50;
 
 /** Options for `Client.deleteQueue()`. The conditions need a queue with one partition. */
 export interface DeleteQueueOptions extends WaitOptions {
-  /** Fails with code `queueNotEmpty` if the queue has messages, in any state or in transit to it. @default {false} */
+  /**
+   * Fails with code `queueNotEmpty` if the queue has messages, in any state or in transit to it.
+   * @default {false}
+   */
   readonly ifEmpty?: boolean | undefined;
   /** Fails with code `queueInUse` if the queue has consumers. @default {false} */
   readonly ifUnused?: boolean | undefined;

@@ -19,8 +19,8 @@ export function signalOf(signal: AbortSignal | null | undefined): AbortSignal | 
 }
 
 /**
- * Returns a distinct abort reason for a timeout. It has no stack trace: capturing one while a module
- * loads makes V8 parse the whole bundle again, which takes several milliseconds.
+ * Returns a distinct abort reason for a timeout. It has no stack trace: capturing one while a
+ * module loads makes V8 parse the whole bundle again, which takes several milliseconds.
  */
 export function timeoutReason(): Error {
   return Object.create(Error.prototype, { message: { value: "Timed out" } });

@@ -51,8 +51,8 @@ export interface ConnectOptions {
    */
   readonly telemetry?: Telemetry | undefined;
   /**
-   * Called with the `diskFull` error when publishes start to wait for disk space or memory, and with
-   * `undefined` when none waits any longer.
+   * Called with the `diskFull` error when publishes start to wait for disk space or memory, and
+   * with `undefined` when none waits any longer.
    */
   readonly onBlocked?: ((reason: Error | undefined) => void) | undefined;
   /** Replaces the clock, network and random source, for tests. @default {the system runtime} */

@@ -71,7 +71,10 @@ export interface Telemetry {
   };
 }
 
-/** @throws {TypeError} when the option is not the OpenTelemetry API, but a tracer or an SDK, for example. */
+/**
+ * @throws {TypeError} when the option is not the OpenTelemetry API, but a tracer or an SDK, for
+ *   example.
+ */
 export function checkTelemetry(telemetry: Telemetry | undefined): Telemetry | undefined {
   if (telemetry === undefined) return undefined;
   const missing = (["context", "propagation", "trace"] as const).filter((name) =>

@@ -1,6 +1,6 @@
 /**
- * Validates what an ack carries, with or without a session: messages to publish, and a job's result.
- * `prepareMessages()` then checks each message.
+ * Validates what an ack carries, with or without a session: messages to publish, and a job's
+ * result. `prepareMessages()` then checks each message.
  *
  * @module
  */
@@ -36,7 +36,8 @@ export function checkResultSchema(
 }
 
 /**
- * The result to send with the ack: none if the queue keeps no job records. Throws if it is too large.
+ * The result to send with the ack: none if the queue keeps no job records. Throws if it is too
+ * large.
  *
  * @param bytesMax `JobSettings.resultBytesMax`, which is 0 without job records.
  */

@@ -1,10 +1,10 @@
 /**
- * A partition consumer's registration in the cluster: its session, its consumer id, and the requests
- * that attach, change and detach it.
+ * A partition consumer's registration in the cluster: its session, its consumer id, and the
+ * requests that attach, change and detach it.
  *
- * After a reconnect, the consumer reattaches with the list of its leases, and the cluster sends only
- * what is missing. When the partition moves to another shard, the next attach response reports it.
- * The consumer continues there and keeps its leases.
+ * After a reconnect, the consumer reattaches with the list of its leases, and the cluster sends
+ * only what is missing. When the partition moves to another shard, the next attach response reports
+ * it. The consumer continues there and keeps its leases.
  *
  * @module
  */
@@ -29,8 +29,8 @@ import type { LeasedOffsets } from "./leased_offsets.ts";
 import type { Settler } from "./settler.ts";
 
 /**
- * A `lingering` consumer takes no more messages, but still settles its leases. A `closing` one waits
- * for its pending settles and then detaches.
+ * A `lingering` consumer takes no more messages, but still settles its leases. A `closing` one
+ * waits for its pending settles and then detaches.
  */
 export type ConsumerState = "open" | "lingering" | "closing" | "closed";
 
@@ -171,7 +171,10 @@ export class Attachment {
     this.#share = share;
   }
 
-  /** Gives up the consumer id, so that late pushes for it are dropped. An open consumer gets a new one. */
+  /**
+   * Gives up the consumer id, so that late pushes for it are dropped. An open consumer gets a new
+   * one.
+   */
   retireId(): void {
     this.#core.unregister(this.consumerId);
     if (this.#owner.state === "open") this.consumerId = this.#core.register(this.#owner);
@@ -309,8 +312,8 @@ export class Attachment {
 
   #attachFailed(connection: Connection, error: FlowMQError): void {
     if (needsAttach(error)) return this.session.reattach(connection, error);
-    // The cluster still counts a consumer that has lost its permission, and keeps its leases. A user
-    // with no permission left on the queue cannot see it, and gets `partitionNotFound`.
+    // The cluster still counts a consumer that has lost its permission, and keeps its leases. A
+    // user with no permission left on the queue cannot see it, and gets `partitionNotFound`.
     const mayBeRevoked = hasCode(error, ErrorCode.permissionDenied, ErrorCode.partitionNotFound);
     if (mayBeRevoked && this.#owner.state !== "closed") {
       detachOrphan(this.session, this.consumerId, this.partition.partitionId);

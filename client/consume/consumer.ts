@@ -521,8 +521,8 @@ export class Consumer<Value = unknown>
     const prefetch = this.#prefetchOfEach(partitions.length);
     const share = { prefetch, partitionCount };
     if (partitions.length > known) { for (const one of this.#partitions) one.setShare(share); }
-    // The first partition decides between exclusive consumers. If they attached to all at once, each
-    // could win in another shard, and all would fail.
+    // The first partition decides between exclusive consumers. If they attached to all at once,
+    // each could win in another shard, and all would fail.
     const isContended = this.#options.exclusive === true && known === 0 && partitions.length > 1;
     this.#contended = isContended ? info : undefined;
     for (const [at, { id, number, shard }] of partitions.entries()) {
@@ -550,7 +550,10 @@ export class Consumer<Value = unknown>
     if (this.#contended !== undefined && !this.#isEnded) this.#consumePartitions(this.#contended);
   }
 
-  /** Ends the iteration. The application keeps the messages that it has taken until they are settled. */
+  /**
+   * Ends the iteration. The application keeps the messages that it has taken until they are
+   * settled.
+   */
   #linger(): void {
     this.#isEnded = true;
     this.#watch.stop();

@@ -89,7 +89,9 @@ export interface NackResult extends AckResult {
 
 /** The result of `cooldown()`. */
 export interface CooldownResult extends NackResult {
-  /** When the cooldown ends. `undefined` if it could not be started, and only this job is delayed. */
+  /**
+   * When the cooldown ends. `undefined` if it could not be started, and only this job is delayed.
+   */
   readonly untilMs: number | undefined;
 }
 
@@ -185,7 +187,9 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   readonly #incarnation: number;
   /** Until when the lease is certain to run without an extension; see `LeaseProofs.delivered()`. */
   readonly #provenUntilMs: number;
-  /** Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result. */
+  /**
+   * Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result.
+   */
   #requestedOperation: SettleOperation | undefined;
   /**
    * Whether that call was an ack with `publish` that failed, for example because a message was too
@@ -280,7 +284,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @returns Resolves once the checkpoint is on disk on a majority of the nodes.
    * @throws {TypeError} when the value is not JSON-serializable.
    * @throws {RangeError} when it is too large.
-   * @throws {LeaseExpiredError} when the lease is lost. Stop, because another worker may have the job.
+   * @throws {LeaseExpiredError} when the lease is lost. Stop, because another worker may have the
+   *   job.
    * @throws {JobCanceledError} when the job was canceled.
    *
    * @example Usage
@@ -457,13 +462,14 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
 
   /**
    * Requeues the message without counting a failure, for example to yield to a shutdown. To pause
-   * other messages too, use {@linkcode cooldown}. It is redelivered after the given delay. A release does not count toward
-   * `maxDeliveries` or increase the backoff, but the delivery count still increases and the TTL
-   * keeps running. In a queue with `order: "key"`, the other messages with the same key also wait.
+   * other messages too, use {@linkcode cooldown}. It is redelivered after the given delay. A
+   * release does not count toward `maxDeliveries` or increase the backoff, but the delivery count
+   * still increases and the TTL keeps running. In a queue with `order: "key"`, the other messages
+   * with the same key also wait.
    *
-   * It throws only for an invalid `checkpoint`. If the lease has expired, the attempt has already failed: the
-   * delay is ignored, the message is retried as after any expired lease, and the result has a
-   * `failure`. While any node is older than 0.3.0, a release counts as a failure.
+   * It throws only for an invalid `checkpoint`. If the lease has expired, the attempt has already
+   * failed: the delay is ignored, the message is retried as after any expired lease, and the result
+   * has a `failure`. While any node is older than 0.3.0, a release counts as a failure.
    *
    * @param options The redelivery delay, the reason, and a checkpoint.
    * @returns The log position of the release, or its `failure`.
@@ -680,7 +686,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Reports each later `ack()`, `nack()`, `release()` and `reject()`, so that a worker learns their results.
+   * Reports each later `ack()`, `nack()`, `release()` and `reject()`, so that a worker learns their
+   * results.
    *
    * @ignore
    */

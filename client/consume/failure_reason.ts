@@ -32,8 +32,8 @@ const stackErrorsMax = 3;
 const FRAME = /^(\s+at |[^\s@]*@.*:\d+:\d+$)/;
 
 /**
- * The names and top frames of an error and its causes, in up to `bytesMax` bytes; `undefined` if no frame fits. Their
- * messages are left out, because the reason has them.
+ * The names and top frames of an error and its causes, in up to `bytesMax` bytes; `undefined` if no
+ * frame fits. Their messages are left out, because the reason has them.
  */
 export function stackOf(value: unknown, bytesMax: number): string | undefined {
   const chain: string[][] = [];

@@ -102,7 +102,9 @@ export class LeaseProofs {
     return Math.floor(this.#endOf(contactMs, leftMs));
   }
 
-  /** Rates a delivery that arrives now. `untilMs` is the result of `delivered()`, if there is one. */
+  /**
+   * Rates a delivery that arrives now. `untilMs` is the result of `delivered()`, if there is one.
+   */
   arrival(contactMs: number, untilMs?: number): "early" | "inTime" | "late" {
     const fullMs = this.#endOf(contactMs, this.#leaseMs * deliveredLeaseShareMin);
     const leftMs = (untilMs ?? fullMs) - this.#nowMs;

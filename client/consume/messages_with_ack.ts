@@ -1,6 +1,6 @@
 /**
- * Prepares messages that are published together with an ack: finds their queues, chooses partitions, and
- * encodes them.
+ * Prepares messages that are published together with an ack: finds their queues, chooses
+ * partitions, and encodes them.
  *
  * @module
  */

@@ -213,9 +213,9 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
   }
 
   delivered(connection: Connection, payload: Uint8Array): void {
-    // Drop messages from a connection that another has replaced. They are resent on the new one, and
-    // may already be acked. Keep those that arrive before the reattach: if their leases expire, they
-    // are not resent, and only this client can have their attempts refunded.
+    // Drop messages from a connection that another has replaced. They are resent on the new one,
+    // and may already be acked. Keep those that arrive before the reattach: if their leases expire,
+    // they are not resent, and only this client can have their attempts refunded.
     const { lastConnection } = this.#attachment.session;
     if (lastConnection !== connection) return this.leases.window?.arrived();
     // Drop messages from a leader that was paused and deposed, because it does not know about later

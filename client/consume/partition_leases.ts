@@ -1,8 +1,8 @@
 /**
  * The leases of a partition consumer, from delivery until they are settled, canceled or lost.
  *
- * Both the cluster and the consumer track the leased messages. Duplicates are detected by offset and
- * delivery count, and dropped. Unconfirmed acks are resent, because acks are idempotent.
+ * Both the cluster and the consumer track the leased messages. Duplicates are detected by offset
+ * and delivery count, and dropped. Unconfirmed acks are resent, because acks are idempotent.
  *
  * A delivery reaches the application only through `claim()`, which requires a proof that its lease
  * is still running (`lease_proofs.ts`).

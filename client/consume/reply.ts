@@ -55,7 +55,9 @@ export function buildReply(
   return { queue: request.replyTo, body, headers };
 }
 
-/** Decodes a reply into the value that was passed to {@linkcode buildReply}, preserving its type. */
+/**
+ * Decodes a reply into the value that was passed to {@linkcode buildReply}, preserving its type.
+ */
 export function replyValueOf(reply: ReceivedMessage): unknown {
   const { [ReplyHeader.contentType]: type = "", [ReplyHeader.noValue]: noValue } = reply.headers;
   if (noValue !== undefined) return undefined;

@@ -32,8 +32,8 @@ export interface DeadLetterLocation {
 }
 
 /**
- * Runs an operation on each dead-letter queue of a queue, the former one first. The former one is left out if the user
- * has no permission for it.
+ * Runs an operation on each dead-letter queue of a queue, the former one first. The former one is
+ * left out if the user has no permission for it.
  */
 export async function inEachLocation<T>(
   location: DeadLetterLocation,

@@ -87,7 +87,9 @@ interface Source {
   readonly diedIn: string | undefined;
 }
 
-/** The progress of a listing in one source. See `listJobs` in `job_messages.ts` for the positions. */
+/**
+ * The progress of a listing in one source. See `listJobs` in `job_messages.ts` for the positions.
+ */
 interface Lane extends Source {
   readonly last: number;
   after: number | undefined;
@@ -256,7 +258,9 @@ function parseCursor(
   );
 }
 
-/** Failed jobs are the messages of the dead-letter queues, which exist only after their first use. */
+/**
+ * Failed jobs are the messages of the dead-letter queues, which exist only after their first use.
+ */
 async function sourcesOf(
   core: ClientCore,
   queue: string,

@@ -99,7 +99,9 @@ const FAILURES: { readonly [State in JobState]?: string } = {
   removed: "was removed from its queue",
 };
 
-/** A job ended without being completed: it was dead-lettered, expired, dropped, removed or replaced. */
+/**
+ * A job ended without being completed: it was dead-lettered, expired, dropped, removed or replaced.
+ */
 export class JobFailedError extends FlowMQError {
   /** The final status of the job. */
   readonly job: JobStatus;

@@ -35,7 +35,9 @@ export interface ListConnectionsOptions extends WaitOptions {
   readonly nodeId?: number | undefined;
   /** Lists only the connections with this protocol. */
   readonly protocol?: "native" | "websocket" | "http" | "sqs" | "amqp" | undefined;
-  /** Text that the user, address, client name, virtual host or protocol must contain, in any case. */
+  /**
+   * Text that the user, address, client name, virtual host or protocol must contain, in any case.
+   */
   readonly search?: string | undefined;
   /** The most connections to return. @default {all} */
   readonly limit?: number | undefined;

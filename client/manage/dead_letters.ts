@@ -52,7 +52,10 @@ export interface DeadLetter extends IncomingMessage {
   text(): string;
 }
 
-/** Data is in own fields and methods are not, so that a dead letter can be spread, cloned and published again. */
+/**
+ * Data is in own fields and methods are not, so that a dead letter can be spread, cloned and
+ * published again.
+ */
 class ListedDeadLetter implements DeadLetter {
   readonly id: string;
   readonly offset: number;
@@ -106,7 +109,10 @@ export async function listDeadLetters(
   return deadLetters;
 }
 
-/** The position of a backward scan: for each unfinished partition, by its id, the offset below which to continue. */
+/**
+ * The position of a backward scan: for each unfinished partition, by its id, the offset below which
+ * to continue.
+ */
 export type ScanCursor = ReadonlyMap<number, number>;
 
 /** The page size of a scan, which is divided among the partitions of a dead-letter queue. */
@@ -242,8 +248,8 @@ export async function purgeDeadLetters(
 }
 
 /**
- * Purges an unshared dead-letter queue. Each purge frees the outbox for more of the dead letters that
- * are parked in the source, so it repeats while those decrease.
+ * Purges an unshared dead-letter queue. Each purge frees the outbox for more of the dead letters
+ * that are parked in the source, so it repeats while those decrease.
  */
 async function purgeWithParked(
   core: ClientCore,
@@ -260,7 +266,9 @@ async function purgeWithParked(
   }
 }
 
-/** Returns 0 for a source that is deleted, hidden or unreachable, which must not prevent a purge. */
+/**
+ * Returns 0 for a source that is deleted, hidden or unreachable, which must not prevent a purge.
+ */
 async function countParked(
   core: ClientCore,
   source: string,
@@ -286,7 +294,9 @@ export interface DeadLetterCounts {
   readonly leased: number;
 }
 
-/** Counts in the order in which dead letters move, so that none is missed. It reads the stored ones. */
+/**
+ * Counts in the order in which dead letters move, so that none is missed. It reads the stored ones.
+ */
 export async function countDeadLetters(
   core: ClientCore,
   source: string,
@@ -351,7 +361,10 @@ async function purgeLocation(
   return purged;
 }
 
-/** Reads the dead letters of a queue, those in its former dead-letter queue first. For `hold`, see `peekQueue()`. */
+/**
+ * Reads the dead letters of a queue, those in its former dead-letter queue first. For `hold`, see
+ * `peekQueue()`.
+ */
 export async function* peekDeadLetters(
   core: ClientCore,
   location: DeadLetterLocation,

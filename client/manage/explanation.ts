@@ -38,11 +38,14 @@ import { describeName } from "../../format/topic.ts";
  * - `queueConcurrency`: its partition has reached its share of the queue's concurrency limit;
  * - `queueGrowing`: the queue is adding partitions, and another partition may have older messages
  *   with its key;
- * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
- * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
+ * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its
+ *   next receive request;
+ * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the
+ *   message;
  * - `underWay`: it is being delivered right now;
  * - `noSubscription`, `copiesBlocked`: a topic has no subscriptions, or a queue rejects its copies;
- * - `targetBlocked`: another queue rejects messages from this one, such as those that its acks publish;
+ * - `targetBlocked`: another queue rejects messages from this one, such as those that its acks
+ *   publish;
  * - `memoryFull`: publishes wait, because the queue has reached its share of memory;
  * - `diskFull`: publishes wait, because the disks are nearly full;
  * - `queueFull`: publishes wait, because the queue has reached a size limit;
@@ -345,7 +348,10 @@ function explainReady(
   return isBlocked ? explainBlock(message, block, nowMs) : because(reason, id, why);
 }
 
-/** Explains a partition by its counts, for users who may not read its messages; `undefined` if it is empty. */
+/**
+ * Explains a partition by its counts, for users who may not read its messages; `undefined` if it is
+ * empty.
+ */
 export function explainCounts(
   queue: string,
   partition: PartitionInspection & { readonly partition: number; readonly nowMs: number },
@@ -376,7 +382,8 @@ export function explainCounts(
 }
 
 /**
- * Explains why a ready message waits, from the pause flag, concurrency limit and consumers of its partition alone.
+ * Explains why a ready message waits, from the pause flag, concurrency limit and consumers of its
+ * partition alone.
  */
 function waitReasonOf(
   { paused, consumerCount, consumers, receivers = 0, pollingWorkers = 0, concurrency }:

@@ -154,8 +154,8 @@ const DROP_WAIT_MS = 5_000;
 const DROP_POLL_MS = 50;
 
 /**
- * Waits until the shards have dropped the messages in transit to a deleted queue. Those address it by
- * name, so a new queue of that name would receive them. Purging them instead could remove the
+ * Waits until the shards have dropped the messages in transit to a deleted queue. Those address it
+ * by name, so a new queue of that name would receive them. Purging them instead could remove the
  * messages of a queue that another client has just created.
  */
 export async function awaitIncomingDropped(

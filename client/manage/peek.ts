@@ -77,7 +77,9 @@ export class PeekedMessage extends ReceivedMessage {
   readonly publishedAtMs: number;
   /** The lease holder and expiry, if the message is leased. */
   readonly lease: LeaseReport | undefined;
-  /** When the current delivery began, if the message is leased. Nodes before 0.6.0 do not report it. */
+  /**
+   * When the current delivery began, if the message is leased. Nodes before 0.6.0 do not report it.
+   */
   readonly startedAtMs: number | undefined;
   /** The last value of `job.progress()`, if any. Nodes before 0.6.0 do not report it. */
   readonly progress: unknown;

@@ -104,7 +104,9 @@ export interface QueueReport {
   readonly redelivered: number;
   /** Total bytes published. */
   readonly bytesPublished: number;
-  /** Bytes of the messages that are ready, leased or delayed; only for queues that have `maxBytes`. */
+  /**
+   * Bytes of the messages that are ready, leased or delayed; only for queues that have `maxBytes`.
+   */
   readonly bytesHeld?: number;
   /** Attached consumers. A consumer counts once for each partition that it consumes. */
   readonly consumers: number;
@@ -142,7 +144,10 @@ export function queueReport(
   return fetchReport(core, queueName, options, needs);
 }
 
-/** Like `queueReport`, with `waitingInTransit`. Only a queue that rejects transfers costs more requests. */
+/**
+ * Like `queueReport`, with `waitingInTransit`. Only a queue that rejects transfers costs more
+ * requests.
+ */
 export async function queueReportWithTransit(
   core: ClientCore,
   queue: string,
@@ -329,7 +334,10 @@ function sum(
 
 /** The cooldowns of a queue. */
 export interface CooldownList {
-  /** That of the whole queue, and then those of keys, longest first: up to 100, of up to 256 characters. */
+  /**
+   * That of the whole queue, and then those of keys, longest first: up to 100, of up to 256
+   * characters.
+   */
   readonly cooldowns: readonly Cooldown[];
   /** The number of further keys with a cooldown, or of all if the user may not read messages. */
   readonly unlisted: number;

@@ -1,5 +1,6 @@
 /**
- * Starts, awaits, lists and cancels redrives. The cluster runs them: see `server/queue/machine/redrive_commands.ts`.
+ * Starts, awaits, lists and cancels redrives. The cluster runs them: see
+ * `server/queue/machine/redrive_commands.ts`.
  *
  * @module
  */
@@ -71,7 +72,11 @@ export interface RedriveOptions extends WaitOptions {
 export interface StartRedriveOptions extends RedriveOptions {
   /** A rate limit in messages per second: a whole number. @default {none} */
   readonly ratePerSecond?: number | undefined;
-  /** Makes the call idempotent: while a redrive with this id is listed, it is returned and no other starts. @default {random} */
+  /**
+   * Makes the call idempotent: while a redrive with this id is listed, it is returned and no other
+   * starts.
+   * @default {random}
+   */
   readonly redriveId?: string | undefined;
 }
 
@@ -88,7 +93,10 @@ const startOptionNames: OptionNames<StartRedriveOptions> = [
   "redriveId",
 ];
 
-/** The longest pause between two polls of a running redrive, and the timeout for cancelling one, in milliseconds. */
+/**
+ * The longest pause between two polls of a running redrive, and the timeout for cancelling one, in
+ * milliseconds.
+ */
 const POLL_MS_MAX = 200;
 const CANCEL_MS = 1_000;
 

@@ -14,14 +14,17 @@ import {
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 
-/** The size of the subscriptions in one request, as JSON. As UTF-8, it leaves room for the largest tags. */
+/**
+ * The size of the subscriptions in one request, as JSON. As UTF-8, it leaves room for the largest
+ * tags.
+ */
 const CHUNK_CHARACTERS = 32_768;
 
 type StagedQueue = Omit<RequestOf<"stageQueue">, "kind">;
 
 /**
- * Each method sends a request from `lib/wire/messages/restore_messages.ts`, and requires the `admin`
- * permission.
+ * Each method sends a request from `lib/wire/messages/restore_messages.ts`, and requires the
+ * `admin` permission.
  */
 export class Restoration {
   readonly #core: ClientCore;

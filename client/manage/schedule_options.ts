@@ -68,7 +68,9 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
   readonly key?: string | undefined;
   /** The routing key of each message, for a schedule of `topic:NAME`. */
   readonly routingKey?: string | undefined;
-  /** The custom job id of every message. It names the unfinished ones, or else the last to finish. */
+  /**
+   * The custom job id of every message. It names the unfinished ones, or else the last to finish.
+   */
   readonly jobId?: string | number | undefined;
   /** The headers of each message. The schedule adds two: its id and the due time. */
   readonly headers?: MessageHeaders | undefined;

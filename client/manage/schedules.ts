@@ -82,8 +82,8 @@ export class Schedules<Body = string | Uint8Array> {
    * @returns The schedule.
    * @throws {TypeError} when not exactly one of `cron` and `everyMs` is given, or when `at` or
    *   `uniqueForMs` is given, which schedules do not support.
-   * @throws {RangeError} when a value is out of range, or when there is a key, the queue has several partitions
-   *   and a node is older than 0.4.0.
+   * @throws {RangeError} when a value is out of range, or when there is a key, the queue has
+   *   several partitions and a node is older than 0.4.0.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {FlowMQError} with code `scheduleExists` when a different schedule has this id,
    *   `invalidArgument` when an option is invalid.

@@ -1,9 +1,9 @@
 /**
  * Publishes the rows that a relay has read for one queue, and sorts them by outcome.
  *
- * Each partition gets one `publishBatch()`, which is atomic, so a row cannot overtake an earlier one
- * of its key. A batch across partitions could be stored in part without reporting which part, and
- * those rows would stay in the table beyond their deduplication window.
+ * Each partition gets one `publishBatch()`, which is atomic, so a row cannot overtake an earlier
+ * one of its key. A batch across partitions could be stored in part without reporting which part,
+ * and those rows would stay in the table beyond their deduplication window.
  *
  * @module
  */
@@ -148,8 +148,8 @@ export class OutboxRound {
   }
 
   /**
-   * Whether the process was frozen since the read. Another relay may have published the rows so long
-   * ago that their windows have ended.
+   * Whether the process was frozen since the read. Another relay may have published the rows so
+   * long ago that their windows have ended.
    */
   get #isStale(): boolean {
     const { leaseMs, timeoutMs } = this.#host.options;

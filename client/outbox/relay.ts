@@ -347,8 +347,9 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   }
 
   /**
-   * Repeats a statement until it succeeds, or with `drain` for `timeoutMs`. The round keeps its queue meanwhile, so this relay does
-   * not publish a confirmed row again, however long the database is down.
+   * Repeats a statement until it succeeds, or with `drain` for `timeoutMs`. The round keeps its
+   * queue meanwhile, so this relay does not publish a confirmed row again, however long the
+   * database is down.
    *
    * @param record A statement that stores the error. Its own failure is ignored.
    */
@@ -399,7 +400,9 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     return result;
   }
 
-  /** Repeats a statement while the database is locked, without reporting that before the deadline. */
+  /**
+   * Repeats a statement while the database is locked, without reporting that before the deadline.
+   */
   async #runWhenUnlocked<T>(
     statement: () => Promise<T>,
     deadline: AbortSignal,

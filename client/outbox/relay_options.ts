@@ -25,15 +25,18 @@ export interface OutboxFailure {
   readonly token: string;
   /** The row's `queue` column. */
   readonly queue: string;
-  /** `false` if the row is invalid, or was published but not deleted: it stays in the table with `failed_at` set. */
+  /**
+   * `false` if the row is invalid, or was published but not deleted: it stays in the table with
+   * `failed_at` set.
+   */
   readonly willRetry: boolean;
 }
 
 /** Options for `Client.relay()`. */
 export interface RelayOptions {
   /**
-   * Runs the relay's statements, outside any transaction. A synchronous SQLite connection can be the
-   * application's own: the relay waits while a transaction is open on it.
+   * Runs the relay's statements, outside any transaction. A synchronous SQLite connection can be
+   * the application's own: the relay waits while a transaction is open on it.
    */
   readonly query: OutboxQuery;
   /** The database. */
@@ -53,7 +56,10 @@ export interface RelayOptions {
    * @default {900_000}
    */
   readonly uniqueForMs?: number | undefined;
-  /** How long other relays leave a queue to this one, for example after a crash. @default {10_000} */
+  /**
+   * How long other relays leave a queue to this one, for example after a crash.
+   * @default {10_000}
+   */
   readonly leaseMs?: number | undefined;
   /** How long a publish may take before it is retried with backoff. @default {5_000} */
   readonly timeoutMs?: number | undefined;
@@ -77,7 +83,9 @@ export interface RelayOptions {
 export interface RelayReport {
   /** Rows that the cluster confirmed, including those that another relay had published first. */
   readonly published: number;
-  /** Rows that were marked as failed: invalid rows, and published rows that `DELETE` left in place. */
+  /**
+   * Rows that were marked as failed: invalid rows, and published rows that `DELETE` left in place.
+   */
   readonly failed: number;
 }
 

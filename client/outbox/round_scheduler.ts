@@ -31,7 +31,10 @@ export interface Slot {
   kind: keyof typeof SLOTS;
 }
 
-/** The most first attempts, and the most retries, that start together. Bounds the wait for a statement. */
+/**
+ * The most first attempts, and the most retries, that start together. Bounds the wait for a
+ * statement.
+ */
 const STARTS_MAX = 8;
 
 /** How many heads to list of each sort: the oldest, the newest, and retries. */

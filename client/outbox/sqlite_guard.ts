@@ -20,7 +20,8 @@ import type { OutboxQuery } from "./relay_options.ts";
 
 /**
  * Inside a transaction, a read of `temp` keeps it locked, and its checkpoint then fails. Otherwise
- * neither has an effect. Both return rows and act when they run, so they work from a statement cache.
+ * neither has an effect. Both return rows and act when they run, so they work from a statement
+ * cache.
  */
 const TEMP_READ = "PRAGMA temp.user_version";
 const TEMP_CHECKPOINT = "PRAGMA temp.wal_checkpoint";
@@ -82,7 +83,10 @@ export class SqliteGuard {
     throw hasFailedWith(outcome, LOCKED) ? new DatabaseBusyError(outcome.reason) : outcome.reason;
   };
 
-  /** Waits for other relays, but never beyond this turn: their database may be another one, and stuck. */
+  /**
+   * Waits for other relays, but never beyond this turn: their database may be another one, and
+   * stuck.
+   */
   async #inTurn(run: () => Promise<Outcome>): Promise<Outcome> {
     if (!this.#isAsync) return await run();
     for (let count = 0; count < TURN_MICROTASKS_MAX && running; count++) await undefined;
@@ -116,7 +120,8 @@ export class SqliteGuard {
     const [, outcome, after] = await Promise.all([
       suspendsTimeout && this.#call(`${BUSY_TIMEOUT} = 0`),
       this.#call(sql, parameters),
-      // A transaction may have begun meanwhile. Its rollback would only make the relay repeat a write.
+      // A transaction may have begun meanwhile. Its rollback would only make the relay repeat a
+      // write.
       isAsync && !/^(UPDATE|DELETE)/.test(sql) && this.#checkTransaction(),
       suspendsTimeout && this.#call(`${BUSY_TIMEOUT} = ${timeoutMs}`),
     ]);

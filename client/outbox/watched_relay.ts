@@ -1,5 +1,6 @@
 /**
- * The view of an outbox relay that the test broker needs to keep its clock in step with the database.
+ * The view of an outbox relay that the test broker needs to keep its clock in step with the
+ * database.
  *
  * @module
  */

@@ -46,7 +46,10 @@ export function queueFullError({ queue }: PartitionName): FlowMQError {
   });
 }
 
-/** A message without its added trace headers. The application may reuse a body's bytes, so only their count is kept. */
+/**
+ * A message without its added trace headers. The application may reuse a body's bytes, so only
+ * their count is kept.
+ */
 interface Untraced extends Omit<CheckedMessage, "body"> {
   readonly body: string | number;
 }

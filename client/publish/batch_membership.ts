@@ -21,7 +21,9 @@ import {
   type MessageHeaders,
 } from "../../lib/wire/mod.ts";
 
-/** The membership of a message that is published with a ticket. Throws a `TypeError` for a bad one. */
+/**
+ * The membership of a message that is published with a ticket. Throws a `TypeError` for a bad one.
+ */
 export function membershipOf(ticket: string | undefined): Membership | undefined {
   if (ticket === undefined) return undefined;
   // The members of a batch usually arrive together.
@@ -37,7 +39,9 @@ export function membershipOf(ticket: string | undefined): Membership | undefined
 
 let lastMembership: Membership | undefined;
 
-/** The membership of the messages that a job adds to its batch; `undefined` if it is not a member. */
+/**
+ * The membership of the messages that a job adds to its batch; `undefined` if it is not a member.
+ */
 export function childMembership(parent: MessageHeaders): Membership | undefined {
   const own = parseMembership(parent[JobBatchHeader.member]);
   if (own === undefined) return undefined;

@@ -110,7 +110,9 @@ export function checkMessage(
   };
 }
 
-/** Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit. */
+/**
+ * Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit.
+ */
 export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessage {
   const { untraced } = message;
   if (untraced === undefined || bytesMax === 0) return message;

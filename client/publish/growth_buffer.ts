@@ -16,8 +16,8 @@ import type { Completion } from "./completions.ts";
 import type { Group, MessageRouting, Unsent } from "./redistribution.ts";
 
 /**
- * How long all messages for a partition wait behind its buffered ones. After that, only those with the
- * same key do.
+ * How long all messages for a partition wait behind its buffered ones. After that, only those with
+ * the same key do.
  */
 const STRICT_ORDER_MS = 1_000;
 
@@ -54,8 +54,8 @@ export class GrowthBuffer {
   }
 
   /**
-   * Whether messages are buffered, and all later messages for their partitions must still wait behind
-   * them.
+   * Whether messages are buffered, and all later messages for their partitions must still wait
+   * behind them.
    */
   get isStrictOrder(): boolean {
     return this.#isStrictOrder && !this.isEmpty;

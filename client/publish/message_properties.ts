@@ -31,9 +31,9 @@ export interface MessageProperties {
    */
   readonly routingKey?: string | undefined;
   /**
-   * An id of your choice, of up to 128 characters without `/`. The job can then be read, awaited and
-   * canceled as `QUEUE/jobs/ID` in each queue that it reaches, if that queue has a `resultTtlMs`. It
-   * does not deduplicate: for that, also pass it as `unique`.
+   * An id of your choice, of up to 128 characters without `/`. The job can then be read, awaited
+   * and canceled as `QUEUE/jobs/ID` in each queue that it reaches, if that queue has a
+   * `resultTtlMs`. It does not deduplicate: for that, also pass it as `unique`.
    */
   readonly jobId?: string | number | undefined;
   /** Custom headers, as names and values. */
@@ -82,14 +82,15 @@ export interface MessageProperties {
    */
   readonly uniqueDigest?: string | undefined;
   /**
-   * Makes the message a member of the job batch with this ticket. `JobBatch.add()` sets it, and also
-   * counts the members for `seal()`.
+   * Makes the message a member of the job batch with this ticket. `JobBatch.add()` sets it, and
+   * also counts the members for `seal()`.
    */
   readonly batchTicket?: string | undefined;
   /**
    * With `unique`: debounces the message. It replaces the waiting, never delivered message with the
    * same `unique`, and is due this long from now. A running job is never replaced. Cannot be
-   * combined with a delay, `uniqueForMs` or `uniqueUntil`. Only for `publish()` and `publishBatch()`.
+   * combined with a delay, `uniqueForMs` or `uniqueUntil`. Only for `publish()` and
+   * `publishBatch()`.
    */
   readonly debounceMs?: number | undefined;
   /**

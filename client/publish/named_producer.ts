@@ -184,8 +184,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   }
 
   /**
-   * Publishes the next message. Repeating a sequence number that was already used, by this producer or an
-   * earlier one of this name, publishes nothing.
+   * Publishes the next message. Repeating a sequence number that was already used, by this producer
+   * or an earlier one of this name, publishes nothing.
    *
    * @param body As for `Queue.publish()`.
    * @param properties Message properties and the sequence number.

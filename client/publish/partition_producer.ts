@@ -264,7 +264,9 @@ export class PartitionProducer implements SessionMember {
     this.#pump();
   };
 
-  /** Takes over the unsent batches of a retired producer, and sends them when that one has finished. */
+  /**
+   * Takes over the unsent batches of a retired producer, and sends them when that one has finished.
+   */
   takeOverFrom(predecessor: PartitionProducer, unsent: readonly Batch[]): void {
     this.#window.batches.push(...unsent);
     if (!predecessor.isIdle) {
@@ -564,10 +566,11 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
-   * Fails the messages that the queue's settings do not allow. If an earlier attempt is in doubt, it
-   * may have been stored under other settings. The valid messages are then resent under the batch's
-   * first sequence number, and later batches keep theirs, so the broker stores nothing twice: it
-   * accepts the shorter batch only if the original is not stored, and the later ones only if it is.
+   * Fails the messages that the queue's settings do not allow. If an earlier attempt is in doubt,
+   * it may have been stored under other settings. The valid messages are then resent under the
+   * batch's first sequence number, and later batches keep theirs, so the broker stores nothing
+   * twice: it accepts the shorter batch only if the original is not stored, and the later ones only
+   * if it is.
    */
   #rejectBySettings(batch: Batch, errorOf: ErrorOfMessage, bytesMax = Infinity): void {
     if (!batch.isInDoubt) return this.#rejectInvalid(batch, errorOf, bytesMax);

@@ -8,10 +8,10 @@
  *
  * When a queue gains partitions, some keys move, and the cluster rejects batches built for the old
  * partition count. The publisher then sends nothing new until every sent batch is confirmed or has
- * failed, and redistributes the rest in call order (`redistribution.ts`). Only messages with `unique` may
- * have to wait longer (`growth_buffer.ts`). A deleted queue is handled the same way: messages that are
- * definitely not stored go to the next queue with that name, which is created if the message allows
- * it.
+ * failed, and redistributes the rest in call order (`redistribution.ts`). Only messages with
+ * `unique` may have to wait longer (`growth_buffer.ts`). A deleted queue is handled the same way:
+ * messages that are definitely not stored go to the next queue with that name, which is created if
+ * the message allows it.
  *
  * @module
  */

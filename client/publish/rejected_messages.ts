@@ -25,7 +25,9 @@ export function unsupportedDedupWindow(cause: FlowMQError): ErrorOfMessage {
   return (messages, at) => messages.dedupWindowAt(at) === undefined ? undefined : error;
 }
 
-/** Fails messages with `failWhenFull` or a priority over 9, when some node does not support them. */
+/**
+ * Fails messages with `failWhenFull` or a priority over 9, when some node does not support them.
+ */
 export function unsupportedExtension(cause: FlowMQError): ErrorOfMessage {
   const failing = upgradeError("publish with failWhenFull", "0.4.0", cause);
   const priority = upgradeError("publish with a priority over 9", "0.4.0", cause);

@@ -77,7 +77,10 @@ export class SendBackoff {
   }
 }
 
-/** The error for a message that has timed out before it got to a producer, behind rejected ones if any. */
+/**
+ * The error for a message that has timed out before it got to a producer, behind rejected ones if
+ * any.
+ */
 export function unsentTimeout(
   what: string,
   timeoutMs: number,

@@ -1,6 +1,7 @@
 /**
  * Warns of message options that the settings of the queue defeat: a TTL that ends before the delay
- * does, a job id in a queue without records, or a debounce that loses its key's order. They are not rejected, because released versions accept them.
+ * does, a job id in a queue without records, or a debounce that loses its key's order. They are not
+ * rejected, because released versions accept them.
  *
  * @module
  */
@@ -53,7 +54,9 @@ export function warnOfSettings(
   );
 }
 
-/** Adds the check to a publish's callback. A queue's settings are unknown before its first publish. */
+/**
+ * Adds the check to a publish's callback. A queue's settings are unknown before its first publish.
+ */
 export function withSettingWarnings<Result>(
   core: ClientCore,
   queue: string,

@@ -24,7 +24,9 @@ import type { WaitOptions } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { LeasedMessage } from "./leased_message.ts";
 
-/** A shorter lease may never outlast a round trip, and is used to read messages without hiding them. */
+/**
+ * A shorter lease may never outlast a round trip, and is used to read messages without hiding them.
+ */
 const CHECKED_LEASE_MS_MIN = 1_000;
 
 /** The options of one `take()` call. */

@@ -105,7 +105,9 @@ interface CheckedSettle extends Pick<LeaseSettle, "leaseId" | "answer" | "publis
   readonly options: SettleFields;
 }
 
-/** A validated settle, and what is found or encoded for it before any settle of the call is sent. */
+/**
+ * A validated settle, and what is found or encoded for it before any settle of the call is sent.
+ */
 interface PreparedSettle extends CheckedSettle {
   readonly partition: PartitionInfo;
   result?: Uint8Array | undefined;
@@ -316,8 +318,8 @@ export class LeaseSettler {
 }
 
 /**
- * Finds the partition of each lease. If one is not in the cached list, it refetches the queue, which
- * may have grown.
+ * Finds the partition of each lease. If one is not in the cached list, it refetches the queue,
+ * which may have grown.
  */
 export async function partitionsOfLeases(
   { queues }: ClientCore,

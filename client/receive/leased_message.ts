@@ -45,7 +45,9 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
    * Always `false` if the queue has no `maxDeliveries`, or the node is older than 0.4.0.
    */
   readonly isLastAttempt: boolean;
-  /** The number of failed attempts before this one. Unlike `deliveryCount`, it excludes releases. */
+  /**
+   * The number of failed attempts before this one. Unlike `deliveryCount`, it excludes releases.
+   */
   readonly failures: number;
   /**
    * When the lease expires unless extended, on the leader's clock, in milliseconds since the epoch.

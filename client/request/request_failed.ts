@@ -11,7 +11,10 @@ import { FlowMQError } from "../common/errors.ts";
 export class RequestFailedError extends FlowMQError {
   /** The queue that the request was sent to. */
   readonly queue: string;
-  /** `rejected`: a worker rejected the request. `maxDeliveries`: its retries are exhausted. `overflow`: a full queue removed it. */
+  /**
+   * `rejected`: a worker rejected the request. `maxDeliveries`: its retries are exhausted.
+   * `overflow`: a full queue removed it.
+   */
   readonly reason: "rejected" | "maxDeliveries" | "overflow";
   /** The worker's last error message, if any. */
   readonly detail: string | undefined;

@@ -113,7 +113,10 @@ export class Requester implements ClientPart {
   readonly #replies: ReplyQueue;
   readonly #waiting = new Map<string, Waiting>();
   readonly #removals = new Set<Promise<unknown>>();
-  /** Queues in which this client may not remove messages. Each further attempt would add a line to the audit log. */
+  /**
+   * Queues in which this client may not remove messages. Each further attempt would add a line to
+   * the audit log.
+   */
   readonly #removalDenied: QueueTable<true>;
   /** The earliest deadline of any pending request, so that most sweeps can skip checking them. */
   #nextDeadlineMs = Infinity;
@@ -203,7 +206,9 @@ export class Requester implements ClientPart {
     });
   }
 
-  /** Fails a request to a topic, whose copies get no reply. A plain queue can have the prefix too. */
+  /**
+   * Fails a request to a topic, whose copies get no reply. A plain queue can have the prefix too.
+   */
   async #startUnlessTopic(id: string, one: Waiting, start: () => void): Promise<void> {
     const { queues } = this.#core;
     // The publish repeats a lookup that fails, and reports its error.
@@ -323,7 +328,10 @@ export class Requester implements ClientPart {
     );
   }
 
-  /** Removes an aborted request from its queue, if possible. Otherwise it is processed, or expires with its timeout. */
+  /**
+   * Removes an aborted request from its queue, if possible. Otherwise it is processed, or expires
+   * with its timeout.
+   */
   #withdraw(place: MessagePlace): void {
     if (this.#removalDenied.get(place.queue)) return;
     const removal = this.#remove(place).catch((error) => {

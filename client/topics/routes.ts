@@ -59,7 +59,9 @@ export interface Routing {
 /** The most messages in one request. The leader may answer fewer. */
 const MESSAGES_MAX = 2_048;
 
-/** Each item of a request counts at least this many bytes, which keeps it within the item limit too. */
+/**
+ * Each item of a request counts at least this many bytes, which keeps it within the item limit too.
+ */
 const ITEM_BYTES = 6;
 
 export async function routeMessages(

@@ -61,7 +61,9 @@ export function asTopicError(error: unknown): unknown {
   return new TopicNotFoundError(topic, { maybeApplied: error.maybeApplied, cause: error });
 }
 
-/** Looks up the queue or topic that a message goes to. With `create`, it creates a missing queue. */
+/**
+ * Looks up the queue or topic that a message goes to. With `create`, it creates a missing queue.
+ */
 export function findDestination(
   { queues }: ClientCore,
   name: string,

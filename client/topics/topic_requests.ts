@@ -55,7 +55,10 @@ export class TopicNotFoundError extends FlowMQError {
   }
 }
 
-/** Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and abort signal. */
+/**
+ * Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and
+ * abort signal.
+ */
 export interface EditTopicOptions extends WaitOptions {
   /**
    * The target for messages that match no subscription: a queue name, or `topic:NAME`. If it is

@@ -93,7 +93,10 @@ export class RecordingTelemetry implements Telemetry {
     return this.spans.filter((span) => span.name === name);
   }
 
-  /** Each span with its ancestors and its error, as in `publish jobs > process jobs (Error)`, sorted. */
+  /**
+   * Each span with its ancestors and its error, as in `publish jobs > process jobs (Error)`,
+   * sorted.
+   */
   get paths(): string[] {
     const pathOf = ({ name, parentId }: RecordedSpan): string => {
       const parent = this.spans.find(({ spanId }) => spanId === parentId);

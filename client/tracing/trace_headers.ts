@@ -60,8 +60,8 @@ export class TraceHeaders {
   }
 
   /**
-   * Returns a copy of a message with trace headers. The application's headers take precedence, except
-   * for a malformed `traceparent`.
+   * Returns a copy of a message with trace headers. The application's headers take precedence,
+   * except for a malformed `traceparent`.
    *
    * @param copied The headers of the job that the message has copied its trace headers from. Those
    *   are replaced.
@@ -99,7 +99,10 @@ export class TraceHeaders {
   }
 }
 
-/** Whether headers can be added. An invalid message stays as it is, so that it fails as it would without tracing. */
+/**
+ * Whether headers can be added. An invalid message stays as it is, so that it fails as it would
+ * without tracing.
+ */
 export function acceptsHeaders(message: WithHeaders): boolean {
   if (typeof message !== "object" || message === null) return false;
   const { headers } = message;

@@ -70,7 +70,10 @@ const SUPPRESS_TRACING = Symbol.for("OpenTelemetry SDK Context Key SUPPRESS_TRAC
 /** The messages of a process span. */
 interface Processing {
   readonly messages: readonly TracedMessage[];
-  /** Their headers, by the span id of their creation context. Built at the first publish with a context. */
+  /**
+   * Their headers, by the span id of their creation context. Built at the first publish with a
+   * context.
+   */
   copyable?: Map<string | undefined, MessageHeaders>;
   /** Set when the function of `Queue.trace()` has ended. */
   isOver?: true;
@@ -117,7 +120,9 @@ export class Tracing {
     return span.endWith(() => publish(traced));
   }
 
-  /** Traces a batch of unrelated messages. Each one that has a context gets a span in that trace. */
+  /**
+   * Traces a batch of unrelated messages. Each one that has a context gets a span in that trace.
+   */
   relay<Result>(
     queue: string,
     messages: readonly WithHeaders[],
@@ -143,7 +148,9 @@ export class Tracing {
     return span.endWith(() => create(traced[0]!));
   }
 
-  /** Traces a request until its reply arrives. The correlation id is a secret, and is not recorded. */
+  /**
+   * Traces a request until its reply arrives. The correlation id is a secret, and is not recorded.
+   */
   request<Message extends WithHeaders, Reply extends TracedMessage>(
     queue: string,
     message: Message,
@@ -265,7 +272,9 @@ export class Tracing {
     return others.reduce((result, span) => span.endWith(() => result), result);
   }
 
-  /** Returns a message without the trace headers that were added, or `undefined` if there are none. */
+  /**
+   * Returns a message without the trace headers that were added, or `undefined` if there are none.
+   */
   untraced<Message extends WithHeaders>(message: Message): Message | undefined {
     return this.#headers.remove(message);
   }
@@ -308,8 +317,9 @@ export class Tracing {
   }
 
   /**
-   * Starts a send span, and makes it the creation context of the messages. A message keeps a context
-   * that the application gave it, unless that was copied with the headers of the running job.
+   * Starts a send span, and makes it the creation context of the messages. A message keeps a
+   * context that the application gave it, unless that was copied with the headers of the running
+   * job.
    */
   #startSend<Message extends WithHeaders>(
     operation: Operation,
@@ -319,7 +329,9 @@ export class Tracing {
     parent = this.#active(),
   ): { readonly span: GuardedSpan; readonly traced: readonly Message[] } {
     let links: Map<string, Link> | undefined;
-    /** By position: set if a message gets the span's context, with the headers that it has copied. */
+    /**
+     * By position: set if a message gets the span's context, with the headers that it has copied.
+     */
     const targets: { readonly copied: MessageHeaders | undefined }[] = [];
     guarded(() => {
       for (let at = 0; at < messages.length; at++) {
@@ -350,7 +362,9 @@ export class Tracing {
     return { span, traced: traced ?? messages };
   }
 
-  /** The headers of the message with this creation context, if it is being processed in `context`. */
+  /**
+   * The headers of the message with this creation context, if it is being processed in `context`.
+   */
   #copiedHeaders(
     context: TelemetryContext,
     { spanId }: TelemetrySpanContext,
@@ -404,7 +418,10 @@ export class Tracing {
     return base;
   }
 
-  /** The parent of a message's settle span: its process span, else the active span, else its creation context. */
+  /**
+   * The parent of a message's settle span: its process span, else the active span, else its
+   * creation context.
+   */
   #settleContext(message: TracedMessage): TelemetryContext | undefined {
     return guarded(() => {
       const active = this.#api.context.active();

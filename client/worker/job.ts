@@ -316,8 +316,8 @@ export class Job implements SettleObserver {
       return this.#host.isOver ? { count: "lost", error } : undefined;
     }
     if (count === "acked") {
-      // An invalid reply or result dead-letters the message, because a retry would repeat the job's side
-      // effects and produce the same reply.
+      // An invalid reply or result dead-letters the message, because a retry would repeat the job's
+      // side effects and produce the same reply.
       const isReplyInvalid = error instanceof TypeError || error instanceof MessageInvalidError ||
         hasCode(error, ErrorCode.messageTooLarge);
       return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));

@@ -48,8 +48,9 @@ const ROUND_MS = 250;
 const PAUSE_MS = 500;
 
 /**
- * A partition sends its next message together with the confirmation of an ack. If none follows within this time, it has
- * nothing to deliver now, for example because of a rate limit, and the slot may move.
+ * A partition sends its next message together with the confirmation of an ack. If none follows
+ * within this time, it has nothing to deliver now, for example because of a rate limit, and the
+ * slot may move.
  */
 const REFILL_MS = 1;
 

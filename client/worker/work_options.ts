@@ -21,8 +21,8 @@ import type { MessageSchema } from "../typed/message_schema.ts";
  * Runs one job.
  *
  * @param job The message.
- * @param signal Aborted when the lease is lost, the job times out, or the grace period of a shutdown ends. After that,
- *   returning does not ack the message.
+ * @param signal Aborted when the lease is lost, the job times out, or the grace period of a
+ *   shutdown ends. After that, returning does not ack the message.
  * @returns The reply if the message is a request; ignored otherwise.
  */
 export type JobHandler<Value = unknown> = (job: Delivery<Value>, signal: AbortSignal) => unknown;
@@ -35,17 +35,27 @@ export interface WorkOptions<Value = unknown> {
    * @default {1}
    */
   readonly concurrency?: number | undefined;
-  /** Shuts the worker down gracefully: it starts no more jobs, and running jobs have `graceMs` to finish. */
+  /**
+   * Shuts the worker down gracefully: it starts no more jobs, and running jobs have `graceMs` to
+   * finish.
+   */
   readonly signal?: AbortSignal | undefined;
-  /** How long a job may take. After that, its signal is aborted and the attempt has failed. @default {Infinity} */
+  /**
+   * How long a job may take. After that, its signal is aborted and the attempt has failed.
+   * @default {Infinity}
+   */
   readonly timeoutMs?: number | undefined;
   /**
-   * How long running jobs may take after a shutdown begins. After that, their signals are aborted and their messages
-   * are released. May be `Infinity`.
+   * How long running jobs may take after a shutdown begins. After that, their signals are aborted
+   * and their messages are released. May be `Infinity`.
    * @default {20_000}
    */
   readonly graceMs?: number | undefined;
-  /** Stops the worker after this many jobs. The last ones run to completion: `graceMs` does not apply. @default {Infinity} */
+  /**
+   * Stops the worker after this many jobs. The last ones run to completion: `graceMs` does not
+   * apply.
+   * @default {Infinity}
+   */
   readonly maxJobs?: number | undefined;
   /**
    * The lease duration, from 100 ms to one day: how soon this worker's jobs are redelivered if its
@@ -54,8 +64,8 @@ export interface WorkOptions<Value = unknown> {
    */
   readonly leaseMs?: number | undefined;
   /**
-   * Stops the worker when no job runs and the queue is paused or has no ready messages. Messages that wait for a rate
-   * limit or for their key are ready; delayed ones are not.
+   * Stops the worker when no job runs and the queue is paused or has no ready messages. Messages
+   * that wait for a rate limit or for their key are ready; delayed ones are not.
    * @default {false}
    */
   readonly drain?: boolean | undefined;
@@ -65,8 +75,9 @@ export interface WorkOptions<Value = unknown> {
    */
   readonly create?: boolean | undefined;
   /**
-   * Called for each job that throws, times out, loses its lease or fails the queue's schema, for logging. It may be
-   * async. If `error` comes from the schema, `job.value` is the unvalidated value.
+   * Called for each job that throws, times out, loses its lease or fails the queue's schema, for
+   * logging. It may be async. If `error` comes from the schema, `job.value` is the unvalidated
+   * value.
    */
   readonly onFailure?: ((error: unknown, job: Delivery<Value>) => unknown) | undefined;
 }

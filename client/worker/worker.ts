@@ -7,12 +7,14 @@
  *  job_source.ts ── message ──▶ worker.ts ── up to `concurrency` at a time ──▶ job.ts: handler, then ack
  * ```
  *
- * `work()`, `client.close()` and `flowmq sub --exec` share one lifecycle. A step ends early when no job is left.
+ * `work()`, `client.close()` and `flowmq sub --exec` share one lifecycle. A step ends early when no
+ * job is left.
  *
  * 1. Running.
- * 2. Stopping: no job starts. Entered by `maxJobs` or `drain`, which set no time limit, or by a shutdown (the signal,
- *    `close()`, a permanent error), which limits this step to `graceMs`.
- * 3. Aborting: the signals of the running jobs are aborted, and their handlers have `unwindMs` to end.
+ * 2. Stopping: no job starts. Entered by `maxJobs` or `drain`, which set no time limit, or by a
+ *    shutdown (the signal, `close()`, a permanent error), which limits this step to `graceMs`.
+ * 3. Aborting: the signals of the running jobs are aborted, and their handlers have `unwindMs` to
+ *    end.
  * 4. Detaching, which releases the messages of aborted jobs without counting a failure.
  *
  * @module
@@ -94,9 +96,10 @@ function validating<Value>(
 }
 
 /**
- * Runs tasks in the async context (`AsyncLocalStorage`) in which it was created. Every runtime restores the context in
- * which a promise callback was registered, so this needs no `node:async_hooks`. Each task has a callback of its own,
- * which keeps an `enterWith()` from leaking into the next.
+ * Runs tasks in the async context (`AsyncLocalStorage`) in which it was created. Every runtime
+ * restores the context in which a promise callback was registered, so this needs no
+ * `node:async_hooks`. Each task has a callback of its own, which keeps an `enterWith()` from
+ * leaking into the next.
  */
 class CapturedContext {
   #tasks: (() => void)[] = [];
@@ -122,7 +125,10 @@ class CapturedContext {
   }
 }
 
-/** The most time that a `close()` with a timeout reserves for aborting jobs and releasing their messages. */
+/**
+ * The most time that a `close()` with a timeout reserves for aborting jobs and releasing their
+ * messages.
+ */
 const RELEASE_MS_MAX = 2_000;
 
 /** How long to wait for a message in transit after the cluster reports that none is ready. */

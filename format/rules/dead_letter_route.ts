@@ -75,7 +75,9 @@ export function isLocalForward(forward: string): boolean {
   return forward.endsWith(LOCAL_ROUTING_KEY);
 }
 
-/** What happens to dead letters, as in "dead letters are …"; `undefined` for a dead-letter queue. */
+/**
+ * What happens to dead letters, as in "dead letters are …"; `undefined` for a dead-letter queue.
+ */
 export function describeRoute(settings: Partial<QueueSettings>): string | undefined {
   const { deadLetterTopic, deadLetterForward, discardDeadLetters } = settings;
   if (deadLetterTopic) return `published to topic ${JSON.stringify(deadLetterTopic)}`;

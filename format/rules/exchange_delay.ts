@@ -1,8 +1,9 @@
 /**
  * The header that carries a message's `x-delay` through delayed AMQP exchanges.
  *
- * The AMQP port sets it to the requested delay. A copy that is routed through a delayed exchange gets
- * that delay as its `delayMs`, and the header is negated, so that no later exchange delays it again.
+ * The AMQP port sets it to the requested delay. A copy that is routed through a delayed exchange
+ * gets that delay as its `delayMs`, and the header is negated, so that no later exchange delays it
+ * again.
  *
  * @module
  */

@@ -90,7 +90,9 @@ export function bySpecificity(a: Policy, b: Policy): number {
   return literals(b) - literals(a) || (a.name < b.name ? -1 : 1);
 }
 
-/** Puts the fields of a valid policy in a fixed order, so that equal policies encode identically. */
+/**
+ * Puts the fields of a valid policy in a fixed order, so that equal policies encode identically.
+ */
 export function normalPolicy(
   { name, pattern, local, defaults, limits, maxQueues, ...others }: Policy,
 ): Policy {

@@ -1,10 +1,10 @@
 /**
- * The tags in which the SQS and AMQP ports keep their settings below feature level 4. No other module
- * knows their names.
+ * The tags in which the SQS and AMQP ports keep their settings below feature level 4. No other
+ * module knows their names.
  *
  * From level 4 on, the values are in the settings `sqsAttributes` and `amqpDeclaration`, and no
- * queue or topic stores a reserved tag. A stored one therefore always predates the upgrade, so readers
- * and restores need not know the level.
+ * queue or topic stores a reserved tag. A stored one therefore always predates the upgrade, so
+ * readers and restores need not know the level.
  *
  * Neither do writers. A port cannot know the level at which its request will be applied, so it
  * always sends tags, with `portTags`. Older nodes ignore that flag and store the tags, and level 4

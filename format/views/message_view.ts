@@ -27,7 +27,10 @@ export interface MessageLocation {
 export interface LongestWait {
   /** The oldest message that has been ready since its publish. Its log entry has that time. */
   readonly published: MessageLocation | undefined;
-  /** The earliest time at which a message became ready after a delay or a lease; `Infinity` if there is none. */
+  /**
+   * The earliest time at which a message became ready after a delay or a lease; `Infinity` if there
+   * is none.
+   */
   readonly requeuedAtMs: number;
 }
 
@@ -142,7 +145,10 @@ export interface ConsumerInfo {
   readonly prefetch: number;
   /** The number of leased messages. */
   readonly held: number;
-  /** The earliest `LeaseView.sinceMs` of its leases. An extension resets it, so it is not a job's start. */
+  /**
+   * The earliest `LeaseView.sinceMs` of its leases. An extension resets it, so it is not a job's
+   * start.
+   */
   readonly heldSinceMs: number | undefined;
   /** Whether it gets messages: it and its session are attached, and it is not unresponsive. */
   readonly receiving: boolean;

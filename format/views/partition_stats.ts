@@ -8,8 +8,9 @@ import { hasByteLimit, type QueueSettings } from "../settings.ts";
 import type { PartitionFlow } from "./message_view.ts";
 
 /**
- * Counts of one partition, all in messages unless the name says otherwise. A published message is counted
- * as exactly one of ready, delayed, leased, acked, dead, expired, dropped, repeated and purged.
+ * Counts of one partition, all in messages unless the name says otherwise. A published message is
+ * counted as exactly one of ready, delayed, leased, acked, dead, expired, dropped, repeated and
+ * purged.
  */
 export interface PartitionStats {
   /** The id of the partition. */

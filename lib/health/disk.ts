@@ -14,7 +14,9 @@ import {
 import { blockedSnapshotCause } from "../text/snapshots.ts";
 import { critical, type Finding, warning } from "./finding.ts";
 
-/** Names the queues and tenants that fill the disks. Leaders report them only while space is short. */
+/**
+ * Names the queues and tenants that fill the disks. Leaders report them only while space is short.
+ */
 export function diskProblems(statuses: readonly NodeStatus[]): Finding[] {
   const blocked = statuses.flatMap(({ nodeId, blockedSnapshotBytes: bytes, diskFreeBytes }) =>
     bytes === undefined ? [] : [blockedSnapshotCause(nodeId, bytes, diskFreeBytes ?? 0)]

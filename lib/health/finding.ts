@@ -37,7 +37,10 @@ export interface Finding {
     | "schedulesLate"
     | "clock"
     | "certificate";
-  /** `critical`: something is failing, or is about to expire. `warning`: the cluster works, but is at risk. */
+  /**
+   * `critical`: something is failing, or is about to expire. `warning`: the cluster works, but is
+   * at risk.
+   */
   readonly severity: "critical" | "warning";
   /** One or more complete sentences. */
   readonly message: string;

@@ -1,5 +1,6 @@
 /**
- * The problems of a cluster, each with its fix. `flowmq cluster status`, `flowmq top` and the dashboard show this list.
+ * The problems of a cluster, each with its fix. `flowmq cluster status`, `flowmq top` and the
+ * dashboard show this list.
  *
  * @module
  */

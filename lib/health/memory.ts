@@ -13,7 +13,9 @@ import { critical, type Finding, warning } from "./finding.ts";
 const NEARLY_FULL = 0.75;
 const FULL = 0.9;
 
-/** The problem with the memory for queues, which is the same on all nodes, and those of each node. */
+/**
+ * The problem with the memory for queues, which is the same on all nodes, and those of each node.
+ */
 export function memoryProblems(statuses: readonly NodeStatus[]): Finding[] {
   const low = statuses.filter(({ isMemoryLow }) => isMemoryLow).map((status) =>
     critical(

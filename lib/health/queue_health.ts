@@ -13,7 +13,8 @@ import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
  * - `quarantined`: a bug has frozen one of its partitions;
  * - `paused`: the queue is paused;
  * - `noConsumer`: messages are ready, and the queue has no consumer;
- * - `stalled`: messages are ready and the queue has consumers, but it has made no progress for a long time;
+ * - `stalled`: messages are ready and the queue has consumers, but it has made no progress for a
+ *   long time;
  * - `failing`: its jobs keep failing: see {@link isFailing};
  * - `active`: messages are being published or acked;
  * - `throttled`: ready messages wait for a rate limit or a cooldown;
@@ -131,8 +132,9 @@ function isStalled({ partitions, settings }: QueueFacts, nowMs: number): boolean
 }
 
 /**
- * Whether a partition has reached its share of a size limit, so that its publishers wait. The counts
- * have no size of the ready messages alone, so `maxReadyBytes` is checked only if all are ready.
+ * Whether a partition has reached its share of a size limit, so that its publishers wait. The
+ * counts have no size of the ready messages alone, so `maxReadyBytes` is checked only if all are
+ * ready.
  */
 export function isFull({ settings, partitions }: {
   readonly settings: QueueSettings;

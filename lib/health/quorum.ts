@@ -41,7 +41,10 @@ export function voterSetsOf(replicas: readonly Replica[]): readonly (readonly nu
     [replicas.map(({ id }) => id)];
 }
 
-/** Measures each set of voters, and returns the one with the smallest margin. There must be at least one set. */
+/**
+ * Measures each set of voters, and returns the one with the smallest margin. There must be at least
+ * one set.
+ */
 export function quorumOf(
   voterSets: readonly (readonly number[])[],
   countAvailable: (voters: readonly number[]) => number,
@@ -58,7 +61,10 @@ export function marginOf({ available, needed }: Quorum): number {
   return available - needed;
 }
 
-/** The voters that could take part in an election. A learner cannot, even if its node is listed as a voter. */
+/**
+ * The voters that could take part in an election. A learner cannot, even if its node is listed as a
+ * voter.
+ */
 export function electorateOf(replicas: readonly Replica[]): Quorum {
   return quorumAmong(replicas, ({ role }) => role !== "learner");
 }

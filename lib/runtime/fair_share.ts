@@ -118,7 +118,9 @@ function waitedMs({ waitingSinceMs }: Holder, nowMs: number): number {
   return waitingSinceMs === undefined ? -1 : nowMs - waitingSinceMs;
 }
 
-/** Prefers stalled holders, then large ones, then those that have waited longest, then the newest. */
+/**
+ * Prefers stalled holders, then large ones, then those that have waited longest, then the newest.
+ */
 function bestVictim<H extends Holder>(
   { holders }: Owner<H>,
   nowMs: number,

@@ -38,7 +38,9 @@ export interface FileHandle extends Disposable {
   truncate(size: number): Promise<void>;
   /** Resolves when the file's data and size are durable. */
   syncData(): Promise<void>;
-  /** Like `syncData()`, but blocks the thread. Absent on a simulated disk, where no call takes time. */
+  /**
+   * Like `syncData()`, but blocks the thread. Absent on a simulated disk, where no call takes time.
+   */
   syncDataSync?(): void;
   /** The size of the file in bytes. */
   size(): number;
@@ -134,7 +136,8 @@ export function parentPath(path: string): string {
 const quotaErrors = new Set(["122", "69", "1295"]);
 
 /**
- * The system's code for an error, such as `ENOENT`; `undefined` if the error does not come from the system.
+ * The system's code for an error, such as `ENOENT`; `undefined` if the error does not come from the
+ * system.
  *
  * @example
  * ```ts
@@ -163,7 +166,10 @@ export function writeAll(file: FileHandle, bytes: Uint8Array, position: number):
   }
 }
 
-/** Reads from a position until the buffer is full or the file ends. Returns how many bytes were read. */
+/**
+ * Reads from a position until the buffer is full or the file ends. Returns how many bytes were
+ * read.
+ */
 export function readFull(file: ReadableFile, buffer: Uint8Array, position: number): number {
   let done = 0;
   while (done < buffer.length) {

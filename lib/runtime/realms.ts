@@ -35,7 +35,9 @@ export function typeNameOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
-/** Formats a rejected value for an error message, so that `"5"` is not mistaken for the number 5. */
+/**
+ * Formats a rejected value for an error message, so that `"5"` is not mistaken for the number 5.
+ */
 export function showValue(value: unknown): string {
   if (typeof value === "string") return `the string ${JSON.stringify(value)}`;
   if (typeof value === "bigint") return `${value}n`;

@@ -114,7 +114,10 @@ export interface Listener {
 export interface ListenOptions {
   /** The protocols to offer in the TLS handshake, the preferred one first. */
   readonly alpnProtocols?: readonly string[];
-  /** Limits the unsent bytes that the kernel buffers for each connection, where the system can do that. */
+  /**
+   * Limits the unsent bytes that the kernel buffers for each connection, where the system can do
+   * that.
+   */
   readonly unsentBytesMax?: number;
   /**
    * Enables TCP keepalive, where the system can do that. Probes start after this idle time, and a

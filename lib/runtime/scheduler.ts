@@ -1,5 +1,6 @@
 /**
- * Limits how long the HTTP or AMQP port occupies the event loop, which it shares with Raft and the client port.
+ * Limits how long the HTTP or AMQP port occupies the event loop, which it shares with Raft and the
+ * client port.
  *
  * A socket that always has data resolves its reads without a turn of the loop, and hundreds of
  * connections can become ready at once. Every step of work therefore calls the scheduler first.
@@ -28,7 +29,10 @@ const PAUSE_MS_MAX = 60;
 /** Each punctual slice shrinks the pause by this factor. */
 const PAUSE_DECAY = 0.95;
 
-/** How many microtasks a step gets before the clock is read again: enough to run through its handler. */
+/**
+ * How many microtasks a step gets before the clock is read again: enough to run through its
+ * handler.
+ */
 const MICROTASKS_PER_STEP = 16;
 
 /** Shares the port's time on the event loop fairly among users. */
@@ -83,7 +87,8 @@ export class Scheduler {
     }
     const pauseMs = ++this.#fullSlices > OVERLOAD_SLICES ? this.#overloadPauseMs : 0;
     const dueMs = this.#sliceEndMs! + pauseMs;
-    // A chain of setImmediate() calls lets Deno poll for I/O only every 61 turns. A timer does so at once.
+    // A chain of setImmediate() calls lets Deno poll for I/O only every 61 turns. A timer does so
+    // at once.
     this.#clock.setTimeout(() => {
       this.#adjustPause(this.#clock.monotonic() - dueMs);
       void this.#runSlice();

@@ -23,7 +23,9 @@ const READ_BUFFER_BYTES = 64 * 1024;
 /** A server uses smaller read buffers, because it has one for each of many connections. */
 const SERVER_READ_BUFFER_BYTES = 16 * 1024;
 
-/** A server writes one such piece at a time, so that a slow client's backlog stays with the writer. */
+/**
+ * A server writes one such piece at a time, so that a slow client's backlog stays with the writer.
+ */
 const SERVER_WRITE_BYTES = 64 * 1024;
 
 /** The estimated memory overhead of a queued chunk, so that tiny chunks count too. */
@@ -82,8 +84,8 @@ export async function openWebSocket(stream: ByteStream, url: URL): Promise<Messa
 /**
  * The server side of a WebSocket, after the handshake.
  *
- * @param hold Accounts for unread bytes, and for unsent control frames. If it throws, the connection
- *   is closed. The writer accounts for its own bytes.
+ * @param hold Accounts for unread bytes, and for unsent control frames. If it throws, the
+ *   connection is closed. The writer accounts for its own bytes.
  */
 export function acceptWebSocket(
   stream: AcceptedStream,

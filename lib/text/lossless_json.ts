@@ -12,7 +12,10 @@ export function mayRound(json: string): boolean {
   return FRAGILE_NUMBER.test(json);
 }
 
-/** Parses JSON so that it serializes to the same numbers, even 64-bit ids. Older browsers round them. */
+/**
+ * Parses JSON so that it serializes to the same numbers, even 64-bit ids. Older browsers round
+ * them.
+ */
 export function parseLossless(json: string): unknown {
   const { rawJSON } = JSON as { rawJSON?(text: string): unknown };
   const root = [JSON.parse(json)];

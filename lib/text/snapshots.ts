@@ -6,7 +6,9 @@
 
 import { formatBytes } from "./sizes.ts";
 
-/** A purge frees space only after its log entry and a snapshot are written, which need a few blocks. */
+/**
+ * A purge frees space only after its log entry and a snapshot are written, which need a few blocks.
+ */
 export const PURGE_BYTES_MIN = 16 * 1024;
 
 export function blockedSnapshotCause(nodeId: number, bytes: number, freeBytes: number): string {

@@ -235,8 +235,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries `low <= index < high`, at least one if there is any, then as many as fit into `bytesMax` of
-   * data. One call reads from storage or from memory, never from both.
+   * Entries `low <= index < high`, at least one if there is any, then as many as fit into
+   * `bytesMax` of data. One call reads from storage or from memory, never from both.
    */
   slice(low: number, high: number, bytesMax: number): readonly Entry[] {
     if (low >= high) return NO_ENTRIES;

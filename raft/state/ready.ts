@@ -50,8 +50,8 @@ export interface Ready {
   /** To be sent once this ready is durable. */
   readonly messagesAfterPersist: readonly Message[];
   /**
-   * To be applied in this order. A majority has them on disk, but this node perhaps not yet: a snapshot of the
-   * state machine must wait until the log is durable here up to its index.
+   * To be applied in this order. A majority has them on disk, but this node perhaps not yet: a
+   * snapshot of the state machine must wait until the log is durable here up to its index.
    */
   readonly committedEntries: readonly Entry[];
   /** Reads for which a quorum has confirmed this node's leadership. */

@@ -2,8 +2,8 @@
  * The basic Raft types: entries, hard state, configurations, snapshots, and the interface to the
  * caller's log storage.
  *
- * Indexes and terms are safe integers here and u64 on disk and wire. Index 0 and term 0 mean "none";
- * the first entry has index 1.
+ * Indexes and terms are safe integers here and u64 on disk and wire. Index 0 and term 0 mean
+ * "none"; the first entry has index 1.
  *
  * @module
  */
@@ -85,8 +85,8 @@ export interface LogStorage {
   firstIndex(): number;
   lastIndex(): number;
   /**
-   * The term of the entry at `index`, for `firstIndex - 1 <= index <= lastIndex` (the first of these
-   * is the snapshot's), or `undefined` when the log no longer or not yet holds it.
+   * The term of the entry at `index`, for `firstIndex - 1 <= index <= lastIndex` (the first of
+   * these is the snapshot's), or `undefined` when the log no longer or not yet holds it.
    */
   term(index: number): number | undefined;
   /**

@@ -60,9 +60,8 @@
  * 5. Clients: `session_table.ts`, `session_commands.ts`; `producer_window.ts` and
  *    `publisher_table.ts`, which make publishes idempotent; `deadline_heap.ts` and
  *    `deadline_watch.ts` for deadlines.
- * 6. Queues: `queue_info.ts`, `catalog.ts`, `growing_queues.ts`, `settings.ts`; the number of shards:
- *    `shard_count.ts`.
- *    The nodes of the cluster: `member_table.ts`.
+ * 6. Queues: `queue_info.ts`, `catalog.ts`, `growing_queues.ts`, `settings.ts`; the number of
+ *    shards: `shard_count.ts`. The nodes of the cluster: `member_table.ts`.
  * 7. Users: `access.ts`, `access_commands.ts`.
  * 8. As needed: per-key ordering and limits (`keyed_messages.ts`, `key_*.ts`), transfers between
  *    queues (`outbox.ts`, `transfer_marks.ts`), redrives and schedules (`redrive*.ts`,

@@ -135,7 +135,9 @@ function recoveredExtent({ segments, terms }: RecoveredLog): Omit<LogExtent, "re
   };
 }
 
-/** The salt of the node that a shard's directory belongs to, for segments whose header is corrupt. */
+/**
+ * The salt of the node that a shard's directory belongs to, for segments whose header is corrupt.
+ */
 function saltFor(files: FileSystem, directory: string): number {
   try {
     return saltOf(readMeta(files, parentPath(directory))!);

@@ -69,7 +69,10 @@ export function storageError(operation: string, path: string, error: unknown): S
   return new (full ? DiskFullError : StorageFailedError)(operation, path, error);
 }
 
-/** Whether a file is missing, or has a bad sector. Like corruption, that is repaired by replacing it. */
+/**
+ * Whether a file is missing, or has a bad sector. Like corruption, that is repaired by replacing
+ * it.
+ */
 export function isUnreadable(error: unknown): error is StorageFailedError {
   if (!(error instanceof StorageFailedError)) return false;
   const code = errorCode(error.cause);
@@ -82,7 +85,9 @@ export function isDamage(error: unknown): error is Error & { readonly path: stri
     isUnreadable(error);
 }
 
-/** Converts a bad sector in a file to the error of a wrong checksum. Returns other errors unchanged. */
+/**
+ * Converts a bad sector in a file to the error of a wrong checksum. Returns other errors unchanged.
+ */
 export function asCorruption(path: string, error: unknown): unknown {
   const cause = error instanceof StorageFailedError ? error.cause : error;
   // A read-only view has converted it already.
@@ -91,8 +96,8 @@ export function asCorruption(path: string, error: unknown): unknown {
 }
 
 /**
- * Reads a whole file, with zeros in place of bad sectors. A missing file is empty. Use it only where
- * a checksum rejects the zeros, because they can look like the end of the data.
+ * Reads a whole file, with zeros in place of bad sectors. A missing file is empty. Use it only
+ * where a checksum rejects the zeros, because they can look like the end of the data.
  *
  * @throws {StorageFailedError} when the file system fails otherwise.
  */

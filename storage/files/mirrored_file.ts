@@ -1,9 +1,9 @@
 /**
  * A checked file with a second copy, `NAME.copy`, for what a node cannot start without.
  *
- * The file itself is written first, and wins if both are readable. A write is complete only when both
- * are durable, and opening equalizes them, so the copy never lacks a change that the node relied on.
- * On a full disk there is no copy, rather than an outdated one.
+ * The file itself is written first, and wins if both are readable. A write is complete only when
+ * both are durable, and opening equalizes them, so the copy never lacks a change that the node
+ * relied on. On a full disk there is no copy, rather than an outdated one.
  *
  * @module
  */

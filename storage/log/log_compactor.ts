@@ -96,7 +96,9 @@ export class LogCompactor {
   readonly #options: Required<SegmentedLogOptions>;
   readonly #log: SegmentedLog;
   readonly #archive: Archive;
-  /** By segment: the most bytes that an abandoned copy found, while it had that many live entries. */
+  /**
+   * By segment: the most bytes that an abandoned copy found, while it had that many live entries.
+   */
   readonly #abandoned = new WeakMap<RecordIndex, { liveCount: number; bytes: number }>();
   #rewriting = false;
   #deleting = false;
@@ -172,9 +174,9 @@ export class LogCompactor {
   }
 
   /**
-   * Deletes whole segments up to an index, unless a rewrite or another deletion is running. Resolves
-   * when the deletion is durable. Never waits for log writes, because on a full disk they may be
-   * waiting for this.
+   * Deletes whole segments up to an index, unless a rewrite or another deletion is running.
+   * Resolves when the deletion is durable. Never waits for log writes, because on a full disk they
+   * may be waiting for this.
    *
    * @throws {StorageFailedError} when the file system fails.
    */

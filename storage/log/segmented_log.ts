@@ -197,9 +197,9 @@ export class SegmentedLog {
   }
 
   /**
-   * Evicts the durable entries up to `index` until the cache has `bytesMax`, by default its size. The
-   * newest block stays. From now on, later entries may exceed the cache's size, up to a limit. A burst
-   * of large entries would otherwise be read back from the file as soon as it commits.
+   * Evicts the durable entries up to `index` until the cache has `bytesMax`, by default its size.
+   * The newest block stays. From now on, later entries may exceed the cache's size, up to a limit.
+   * A burst of large entries would otherwise be read back from the file as soon as it commits.
    */
   setApplied(index: number, bytesMax?: number): void {
     this.#contents.setApplied(index);
@@ -283,8 +283,8 @@ export class SegmentedLog {
 
   /**
    * An entry for a caller that copies from it at once: the next read may overwrite its data. This
-   * saves an allocation per block (`loaded_blocks.ts`). If entries are borrowed out of order, it may
-   * be a `PagedEntry`, which reads only the requested parts of its data (`page_checksums.ts`).
+   * saves an allocation per block (`loaded_blocks.ts`). If entries are borrowed out of order, it
+   * may be a `PagedEntry`, which reads only the requested parts of its data (`page_checksums.ts`).
    *
    * @throws {CorruptRecordError} when it had to be read from its file and is corrupt.
    */

@@ -25,7 +25,9 @@ interface Order {
   readonly size: number;
 }
 
-/** The entries of a live set that are needed only in part. The store cannot interpret their data. */
+/**
+ * The entries of a live set that are needed only in part. The store cannot interpret their data.
+ */
 export interface PartlyLive {
   /** The sum of the dead fractions of the entries `low <= index < high`, as they were appended. */
   deadIn(low: number, high: number): number;

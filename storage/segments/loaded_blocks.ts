@@ -72,8 +72,8 @@ export class LoadedBlocks<B extends LoadedBlock> {
   }
 
   /**
-   * Plans the read for an uncached index. It ends at an indexed offset, because a record that is cut
-   * off would have to be read again.
+   * Plans the read for an uncached index. It ends at an indexed offset, because a record that is
+   * cut off would have to be read again.
    */
   planRead(segment: B["segment"], index: number): BlockRead {
     const { nextIndex, position } = this.#positionBefore(segment, index);

@@ -205,7 +205,10 @@ class Pages {
   }
 }
 
-/** Reads and verifies the pages of one entry. It keeps the last ones, which often have the next range. */
+/**
+ * Reads and verifies the pages of one entry. It keeps the last ones, which often have the next
+ * range.
+ */
 class PageReader {
   readonly #files: FileSystem;
   readonly #pages: Pages;

@@ -134,7 +134,9 @@ export class RecentBlocks {
   readonly #costMax: number;
   #cost = 0;
 
-  /** `costMax` is how much memory the blocks may use, apart from records that are not yet durable. */
+  /**
+   * `costMax` is how much memory the blocks may use, apart from records that are not yet durable.
+   */
   constructor(costMax: number) {
     this.#costMax = costMax;
   }

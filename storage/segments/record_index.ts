@@ -9,7 +9,9 @@ import { lastAtMost } from "../files/search.ts";
 /** The minimum distance between indexed offsets. */
 const indexIntervalBytes = 64 * 1024;
 
-/** A record of this size is always indexed, so that reading its predecessors does not read it too. */
+/**
+ * A record of this size is always indexed, so that reading its predecessors does not read it too.
+ */
 export const largeRecordBytes = 4 * indexIntervalBytes;
 
 /** A record's index and file offset. */
@@ -34,7 +36,9 @@ export class RecordIndex {
     this.#intervalBytes = intervalBytes;
   }
 
-  /** Called for each appended record. Indexes it if it is large or far from the last indexed one. */
+  /**
+   * Called for each appended record. Indexes it if it is large or far from the last indexed one.
+   */
   note(index: number, position: number, bytes = 0): void {
     const last = this.#positions.at(-1);
     const isNear = last !== undefined && position - last < this.#intervalBytes;

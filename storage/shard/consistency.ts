@@ -95,8 +95,8 @@ export function checkRepair(
 }
 
 /**
- * Checks that the log has every committed entry and its last segment, and no entry with a term above
- * the stored one.
+ * Checks that the log has every committed entry and its last segment, and no entry with a term
+ * above the stored one.
  *
  * @throws {CorruptFileError} when that does not hold.
  */

@@ -126,7 +126,9 @@ export interface DataDirectoryMeta {
    * take over the node's identity at a new address.
    */
   readonly isCopy?: boolean;
-  /** A peer address that another cluster lists for this node. The directory must not start there. */
+  /**
+   * A peer address that another cluster lists for this node. The directory must not start there.
+   */
   readonly contestedAddress?: string;
   /**
    * A shard for which this directory has committed entries that the cluster has lost. The node must
@@ -425,7 +427,8 @@ export class DataDirectory {
   }
 
   /**
-   * Writes the meta file and its copy again if they are damaged or missing, and returns their paths.
+   * Writes the meta file and its copy again if they are damaged or missing, and returns their
+   * paths.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -691,8 +694,8 @@ function discardedPath(path: string, shard: number): string {
 }
 
 /**
- * The directory with a shard's data, for offline tools: that of a replica that awaits repair, unless
- * a leader has begun to rebuild it.
+ * The directory with a shard's data, for offline tools: that of a replica that awaits repair,
+ * unless a leader has begun to rebuild it.
  */
 export function replicaDirectory(files: FileSystem, path: string, shard: number): string {
   const current = joinPath(path, `shard-${shard}`);

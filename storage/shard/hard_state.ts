@@ -204,8 +204,8 @@ export class HardStateFiles {
   }
 
   /**
-   * Replaces the copies that are damaged or missing, and returns their paths. Nothing else may write
-   * meanwhile.
+   * Replaces the copies that are damaged or missing, and returns their paths. Nothing else may
+   * write meanwhile.
    *
    * @throws {StorageFailedError} when the file system fails.
    */

@@ -28,7 +28,9 @@ export interface ShardFile {
   readonly configuration: Configuration;
   /** The log's subdirectory, or `undefined` for the shard's own directory. */
   readonly log: string | undefined;
-  /** Where an offline repair has replaced the state. A replay from before it would undo the repair. */
+  /**
+   * Where an offline repair has replaced the state. A replay from before it would undo the repair.
+   */
   readonly repairedIndex?: number;
   /** An entry of the last segment that has any. The log is durable at least up to it. */
   readonly tailIndex?: number;
@@ -122,7 +124,10 @@ export function logNumber(log: string | undefined): number {
   return log === undefined ? 0 : Number(log.slice("log-".length));
 }
 
-/** Removes the segments and snapshots in a directory, durably, and with `whole` the directory itself. */
+/**
+ * Removes the segments and snapshots in a directory, durably, and with `whole` the directory
+ * itself.
+ */
 export async function removeLog(
   files: FileSystem,
   directory: string,

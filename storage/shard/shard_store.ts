@@ -163,7 +163,9 @@ export class ShardStore implements LogStorage {
   #reclaiming: Promise<void> = Promise.resolve();
   #failure: unknown;
   #closed = false;
-  /** Called when {@linkcode entries} fails from an index. Returns whether the error is repairable. */
+  /**
+   * Called when {@linkcode entries} fails from an index. Returns whether the error is repairable.
+   */
   onDamage: (error: unknown, index: number) => boolean = () => false;
 
   private constructor(
@@ -413,7 +415,9 @@ export class ShardStore implements LogStorage {
     this.#current.log.setApplied(index, bytesMax);
   }
 
-  /** See {@linkcode SegmentedLog.entries}. Returns none if {@linkcode onDamage} accepts an error. */
+  /**
+   * See {@linkcode SegmentedLog.entries}. Returns none if {@linkcode onDamage} accepts an error.
+   */
   entries(low: number, high: number, bytesMax: number): Entry[] {
     try {
       return this.#current.log.entries(low, high, bytesMax);
@@ -500,8 +504,8 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Closes the newest segment if at least `bytesMin` of it are dead, and that is worth a rewrite, or
-   * if `bytesMax` are. Resolves when it can be compacted; `undefined` if it stays open.
+   * Closes the newest segment if at least `bytesMin` of it are dead, and that is worth a rewrite,
+   * or if `bytesMax` are. Resolves when it can be compacted; `undefined` if it stays open.
    *
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */
@@ -607,7 +611,8 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Verifies the newest snapshot and its copy, and yields the bytes of each step. Ends early if it is replaced.
+   * Verifies the newest snapshot and its copy, and yields the bytes of each step. Ends early if it
+   * is replaced.
    *
    * @throws {CorruptFileError} when it is corrupt.
    * @throws {StorageFailedError} when the file system fails, or the file is missing.
@@ -667,8 +672,8 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Rewrites a corrupt covered segment with its live entries, and fetches those that it cannot read.
-   * If that has to wait, for example for disk space, {@linkcode hasSegment} remains true.
+   * Rewrites a corrupt covered segment with its live entries, and fetches those that it cannot
+   * read. If that has to wait, for example for disk space, {@linkcode hasSegment} remains true.
    *
    * @throws {CorruptRecordError} when a live entry can be neither read nor fetched.
    * @throws {StorageFailedError} when the file system fails.
@@ -902,8 +907,8 @@ export class ShardStore implements LogStorage {
 
   /**
    * Records the log's location and tail in `configuration`. On a full disk, deletes the spares of
-   * `logs` and waits, as log writes do. If a replacement failed instead, the next start would resume
-   * with the old log and fill the disk with the new one again.
+   * `logs` and waits, as log writes do. If a replacement failed instead, the next start would
+   * resume with the old log and fill the disk with the new one again.
    */
   async #recordLog(
     shardFile: ShardFile,
@@ -961,7 +966,9 @@ async function raiseTail(
   }
 }
 
-/** Replaces a damaged snapshot with its copy, if that is the file that was read. Returns its path. */
+/**
+ * Replaces a damaged snapshot with its copy, if that is the file that was read. Returns its path.
+ */
 function restoreSnapshot(
   files: FileSystem,
   directory: string,

@@ -382,7 +382,9 @@ Deno.test("ShardStore.changeIndexes() returns the membership changes found at st
 /** Seven entries fit into a segment. */
 const SMALL_SEGMENTS = { segmentBytesMax: 500 };
 
-/** Deletes the last segment that has entries, and checks that the store does not open without it. */
+/**
+ * Deletes the last segment that has entries, and checks that the store does not open without it.
+ */
 async function assertMissesLastSegment(rig: Rig): Promise<void> {
   for (const path of rig.segments().reverse()) {
     const isEmpty = rig.disk.readFile(path).subarray(64).every((byte) => byte === 0);

@@ -182,7 +182,8 @@ export class SnapshotFileReader {
   }
 
   /**
-   * Yields the state in chunks, then closes the file. An earlier check says nothing about this read.
+   * Yields the state in chunks, then closes the file. An earlier check says nothing about this
+   * read.
    *
    * @throws {CorruptFileError} in place of the last chunk, when the state is corrupt.
    */

@@ -1,6 +1,6 @@
 /**
- * The snapshots in a log's directory. Normally there is one, with a second copy, and briefly also its
- * predecessor.
+ * The snapshots in a log's directory. Normally there is one, with a second copy, and briefly also
+ * its predecessor.
  *
  * @module
  */

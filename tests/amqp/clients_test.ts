@@ -48,7 +48,8 @@ const clients: Readonly<Record<string, { readonly line: string; readonly isHere:
 };
 
 Deno.test("AMQP clients", { timeout: longSeconds * 1_000 }, async (test) => {
-  // Celery 5.6.3 loses `rpc://` results with any broker: https://github.com/celery/celery/issues/10284
+  // Celery 5.6.3 loses `rpc://` results with any broker:
+  // https://github.com/celery/celery/issues/10284
   const conda = hasConda ? ["python", "pika", "celery=5.5.3"] : [];
   using programs = await AmqpPrograms.install({ nest: true, conda });
   const givenUrls = Deno.env.get("FLOWMQ_AMQP_URLS")?.split(" ");

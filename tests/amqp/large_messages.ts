@@ -141,7 +141,9 @@ processTest("a released client reads a large message since 0.5.0, and gets an er
   }
 });
 
-/** Publishes over AMQP, which a node relays to the leader. Returns `ack`, or the channel's error. */
+/**
+ * Publishes over AMQP, which a node relays to the leader. Returns `ack`, or the channel's error.
+ */
 async function publishAt(server: string): Promise<string> {
   const connection = await amqplib.connect(amqpUrlOf(server));
   const channel = await connection.createConfirmChannel();

@@ -1,6 +1,7 @@
 /**
- * Deduplication, limits and key order for each source of messages, also during growth and moves, and dead-letter chains.
- * `docs/internals/design/admission.md` lists the other tests of each source.
+ * Deduplication, limits and key order for each source of messages, also during growth and moves,
+ * and dead-letter chains. `docs/internals/design/admission.md` lists the other tests of each
+ * source.
  *
  * @module
  */
@@ -22,7 +23,10 @@ function numbered(from: number, end: number): { body: string; key: string }[] {
   });
 }
 
-/** Consumes `count` numbered messages, and checks that each key has all of its messages once and in order. */
+/**
+ * Consumes `count` numbered messages, and checks that each key has all of its messages once and in
+ * order.
+ */
 async function assertKeyOrder(client: Client, queue: string, count: number): Promise<void> {
   const seen = new Map<string, number[]>();
   const acks: Promise<unknown>[] = [];
@@ -255,7 +259,8 @@ for (const [name, { from, checksSize, send }] of Object.entries(OUTBOX_SOURCES))
   Deno.test(`${name} wait for a full queue, and keep key order when source and target move`, async () => {
     await using cluster = await TestCluster.start(1, { shards: 2 });
     await using client = await cluster.connect();
-    // A queue with a dead-letter queue of its own may receive dead letters, and stays an ordinary queue.
+    // A queue with a dead-letter queue of its own may receive dead letters, and stays an ordinary
+    // queue.
     await client.createQueue("target", { historyMs: 60_000, deadLetterQueue: "target.dead" });
     const target = client.queue("target");
     await send(client, async () => {

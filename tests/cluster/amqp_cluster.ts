@@ -55,7 +55,9 @@ export class AmqpCluster implements AsyncDisposable {
     return `amqp://${login}@${address}/${encodeURIComponent(vhost)}`;
   }
 
-  /** Connects amqplib. The connection closes with the cluster, and its `error` events are ignored. */
+  /**
+   * Connects amqplib. The connection closes with the cluster, and its `error` events are ignored.
+   */
   async connect(
     id = 1,
     login: { name?: string; password?: string; vhost?: string; product?: string } = {},

@@ -12,7 +12,10 @@ import { HttpNode } from "./http_port.ts";
 import { RawAmqp } from "./raw_amqp.ts";
 import { TestClient, TestCluster } from "./test_cluster.ts";
 
-/** A native connection over a socket. Clients from `cluster.connect()` have no port, and are not listed. */
+/**
+ * A native connection over a socket. Clients from `cluster.connect()` have no port, and are not
+ * listed.
+ */
 async function logIn(address: Address, clientName: string, token?: string): Promise<TestClient> {
   const client = await TestClient.connectSilently(address);
   await client.ask({ kind: "hello", protocol: 1, clientName, ...(token && { token }) }, "welcome");

@@ -1,4 +1,7 @@
-/** The last disk space is for freeing. `tests/tenants/repeat/small_disk_test.ts` tries every request. */
+/**
+ * The last disk space is for freeing. `tests/tenants/repeat/small_disk_test.ts` tries every
+ * request.
+ */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, FlowMQError } from "../../mod.ts";
@@ -61,7 +64,9 @@ Deno.test("a job whose lease cannot be extended below the hard floor loses no at
   assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
 });
 
-/** Extends leases until that has written several times the reserve. Returns the lowest free space. */
+/**
+ * Extends leases until that has written several times the reserve. Returns the lowest free space.
+ */
 async function extendBesideLargeLog(
   cluster: TestCluster,
   client: Client,
@@ -108,8 +113,8 @@ Deno.test("it does so on a follower with a smaller disk that is needed for the q
   const [small, stopped] = [1, 2, 3].filter((id) => id !== leader);
   await cluster.stopNode(stopped!);
   await using client = await cluster.connect(leader);
-  // A segment that gets entries during a snapshot is freed only by the next one. Each pause outlasts
-  // the snapshot interval, so that the result does not depend on how often that happens.
+  // A segment that gets entries during a snapshot is freed only by the next one. Each pause
+  // outlasts the snapshot interval, so that the result does not depend on how often that happens.
   const pace = { requests: 20, pauseMs: 2_500 };
   const lowestBytes = await extendBesideLargeLog(cluster, client, small!, 20 * RESERVE_BYTES, pace);
   assert(lowestBytes >= hardDiskFloor(RESERVE_BYTES), `${lowestBytes}`);

@@ -80,7 +80,9 @@ Deno.test("a tenant of moderate size keeps room after another has overshot its s
   assertEquals(diskShare(use), 0);
 });
 
-/** Fills the disk with 24 queues of the tenant `lab`, each far below 1 MiB. Returns their errors. */
+/**
+ * Fills the disk with 24 queues of the tenant `lab`, each far below 1 MiB. Returns their errors.
+ */
 async function fillAsLab(cluster: TestCluster, client: Client, ids = [1]): Promise<string[]> {
   await client.policies.set("lab", { pattern: "lab.*" });
   await client.policies.set("shop", { pattern: "shop.*" });

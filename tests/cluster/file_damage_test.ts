@@ -221,8 +221,8 @@ Deno.test("every kind of file in a data directory is damaged by these tests", as
 });
 
 /**
- * A stopped node may have lost confirmed entries with these. If a second node of three loses its disk
- * at the same time, the third cannot know that it has them all, so an operator must decide.
+ * A stopped node may have lost confirmed entries with these. If a second node of three loses its
+ * disk at the same time, the third cannot know that it has them all, so an operator must decide.
  */
 const HAS_RECENT_ENTRIES: readonly Kind[] = ["recent segment", "active segment", "journal"];
 

@@ -84,7 +84,9 @@ export class Stage implements AsyncDisposable {
     return (await this.repairTogether([node], request))[0]!;
   }
 
-  /** Stops all the nodes first: once a majority is repaired, the others may discard their replica. */
+  /**
+   * Stops all the nodes first: once a majority is repaired, the others may discard their replica.
+   */
   async repairTogether(nodes: number[], request: SkipRequest): Promise<SkipResult[]> {
     for (const node of nodes) await this.cluster.stopNode(node);
     const results = await Promise.all(nodes.map((node) => this.skip(node, request)));

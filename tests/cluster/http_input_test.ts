@@ -1,4 +1,7 @@
-/** The HTTP API honors its input, rejects it, or warns. A 2xx status never hides that nothing happened. */
+/**
+ * The HTTP API honors its input, rejects it, or warns. A 2xx status never hides that nothing
+ * happened.
+ */
 
 import {
   assert,

@@ -6,7 +6,9 @@ import { memoryProblems } from "../../lib/health/memory.ts";
 /** Leaves 1.5 MiB for the state. */
 const memoryLimitBytes = 8 << 20;
 
-/** Calls `add` until it has waited for a while, and returns its error and the number of successes. */
+/**
+ * Calls `add` until it has waited for a while, and returns its error and the number of successes.
+ */
 async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>) {
   for (let count = 0; count < 10_000; count++) {
     const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));

@@ -22,7 +22,10 @@ function publishLarge(client: Client, queue: string, count: number, body = BODY)
   return client.queue(queue).publishBatch(new Array(count).fill({ body }));
 }
 
-/** Connects a user, whose node cannot write to it from `stall()` until `resume()`. With a token, it is a port's own client. */
+/**
+ * Connects a user, whose node cannot write to it from `stall()` until `resume()`. With a token, it
+ * is a port's own client.
+ */
 async function connectAs(cluster: TestCluster, node: RunningNode, owner: string, token?: string) {
   let gate: PromiseWithResolvers<void> | undefined;
   const via = { owner, logIn: () => undefined } as unknown as PortConnection;

@@ -1,4 +1,6 @@
-/** A cluster that is recreated at the same address, which reuses the partition ids of the old one. */
+/**
+ * A cluster that is recreated at the same address, which reuses the partition ids of the old one.
+ */
 
 import { assertEquals } from "@std/assert";
 import { until } from "../waiting.ts";

@@ -224,7 +224,8 @@ Deno.test("each path is routed to one API, regardless of headers", async () => {
     await response.body?.cancel();
     return response.headers.has("x-amzn-requestid");
   };
-  // The dashboard and the client module take seconds to build, so their own tests check their paths.
+  // The dashboard and the client module take seconds to build, so their own tests check their
+  // paths.
   for (const path of ["/", "/v1/queues", "/livez", "/metrics"]) {
     assertEquals(await isOfSqs(`GET ${path}`), false, path);
   }

@@ -53,7 +53,9 @@ async function start(nodes: number, settings: Partial<NodeConfig>) {
   return { cluster, running: () => shards.filter(({ isClosed }) => !isClosed) };
 }
 
-/** Writes and acks messages until every entry that exists now is in a rewritten segment, or deleted. */
+/**
+ * Writes and acks messages until every entry that exists now is in a rewritten segment, or deleted.
+ */
 async function compact(cluster: TestCluster, client: Client, shards: readonly RunningShard[]) {
   const indexes = shards.map(({ machine }) => machine.appliedIndex);
   const filler = client.queue("filler");

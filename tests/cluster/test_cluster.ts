@@ -65,7 +65,8 @@ function needsDisk({ threads = 1, dataDirectory = MEMORY_PATH }: Partial<NodeCon
 
 /**
  * An in-process cluster. Like the test broker, its nodes have in-memory disks and a clock that can
- * jump. They also listen on loopback addresses, for commands and for the clients of other protocols.
+ * jump. They also listen on loopback addresses, for commands and for the clients of other
+ * protocols.
  */
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
@@ -246,7 +247,9 @@ export class TestCluster implements AsyncDisposable {
     return until(what, async () => await condition() || this.advance(stepMs).then(() => false));
   }
 
-  /** Advances the clock until a promise settles. For operations that end by a timeout or a delay. */
+  /**
+   * Advances the clock until a promise settles. For operations that end by a timeout or a delay.
+   */
   async advanceDuring<T>(operation: PromiseLike<T>, stepMs = STEP_MS): Promise<T> {
     let isSettled = false;
     const settle = () => isSettled = true;
@@ -256,8 +259,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Like `advanceDuring()`, with the same steps, but hardly pauses between them. For operations that
-   * wait for many seconds, and use neither sockets nor the system clock.
+   * Like `advanceDuring()`, with the same steps, but hardly pauses between them. For operations
+   * that wait for many seconds, and use neither sockets nor the system clock.
    */
   async fastForward<T>(operation: PromiseLike<T>): Promise<T> {
     let isSettled = false;

@@ -312,7 +312,9 @@ Deno.test("a repair takes a peer's trimmed entry only once its own snapshot is a
   assertEquals(trimmedPositions(data), [4]);
 });
 
-/** Publishes 15 snapshot intervals. The first `delayedPerBatch` messages of each batch are delayed. */
+/**
+ * Publishes 15 snapshot intervals. The first `delayedPerBatch` messages of each batch are delayed.
+ */
 async function publishBacklog(client: Client, delayedPerBatch: number): Promise<Job[]> {
   const delayed: Job[] = [];
   for (let batch = 0; batch < 30; batch++) {

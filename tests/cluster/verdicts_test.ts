@@ -1,4 +1,7 @@
-/** Errors, `explain`, the status, policies and metrics show the same verdict, to those who may see it. */
+/**
+ * Errors, `explain`, the status, policies and metrics show the same verdict, to those who may see
+ * it.
+ */
 
 import {
   assert,

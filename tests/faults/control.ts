@@ -1,6 +1,6 @@
 /**
- * The control experiment of the trials: a power cut of a node whose syncs are disabled. It must lose
- * a confirmed message, or the other trials prove nothing.
+ * The control experiment of the trials: a power cut of a node whose syncs are disabled. It must
+ * lose a confirmed message, or the other trials prove nothing.
  *
  * @module
  */

@@ -127,8 +127,8 @@ export class LoopDisk implements TestDisk {
 
   async recover(): Promise<void> {
     await unmount(this.mount);
-    // A mount namespace that was created meanwhile keeps the old file system alive, and mounting the
-    // same file again would return that one, still shut down.
+    // A mount namespace that was created meanwhile keeps the old file system alive, and mounting
+    // the same file again would return that one, still shut down.
     await tool("cp", ["--sparse=always", `${this.#base}/image`, `${this.#base}/copy`]);
     await Deno.rename(`${this.#base}/copy`, `${this.#base}/image`);
     await tool("e2fsck", ["-f", "-y", `${this.#base}/image`], fsckDone);

@@ -2,8 +2,8 @@
  * Measures how one slow component affects the rest of a cluster: a follower with a slow disk, a
  * paused follower, a slow consumer, and a publisher that outpaces the cluster.
  *
- * `deno run -A tests/faults/slow_components.ts` measures all four. Rates are compared within one run, in
- * alternating periods with and without the slow component.
+ * `deno run -A tests/faults/slow_components.ts` measures all four. Rates are compared within one
+ * run, in alternating periods with and without the slow component.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * `deno task gate`: runs every suite that has not passed with its current inputs. A release needs it
- * to pass.
+ * `deno task gate`: runs every suite that has not passed with its current inputs. A release needs
+ * it to pass.
  *
  * @module
  */

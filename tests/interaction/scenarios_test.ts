@@ -17,7 +17,10 @@ const EXPLAINED: Readonly<Record<string, string>> = {
     "so the change is proposed again in the next Ready",
 };
 
-/** The sorted names of a directory's files. Fails if there are none, because a test would check nothing. */
+/**
+ * The sorted names of a directory's files. Fails if there are none, because a test would check
+ * nothing.
+ */
 function filesIn(directory: string | URL, extension: string): string[] {
   const names = [...Deno.readDirSync(directory)].map(({ name }) => name)
     .filter((name) => name.endsWith(extension)).sort();

@@ -2,9 +2,9 @@
  * A producer or a worker, with a counter. Arguments: the role, the path for its counts, and the
  * address of the node.
  *
- * Each role has a process, so that its turns do not depend on the order of the node's responses. The
- * worker writes a byte to stdout when it is ready for a job, and the producer reads it from stdin.
- * Jobs thus never overlap, however slow the machine is.
+ * Each role has a process, so that its turns do not depend on the order of the node's responses.
+ * The worker writes a byte to stdout when it is ready for a job, and the producer reads it from
+ * stdin. Jobs thus never overlap, however slow the machine is.
  *
  * @module
  */

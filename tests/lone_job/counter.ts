@@ -196,7 +196,9 @@ export class Counter {
     }
   }
 
-  /** Passes each result of a method to `callback`. The caller gets the original result or promise. */
+  /**
+   * Passes each result of a method to `callback`. The caller gets the original result or promise.
+   */
   #after<T>(owner: object, name: string, callback: (result: T, args: unknown[]) => void): void {
     wrap(owner, name, {
       apply: (method, self, args) => {

@@ -1,6 +1,6 @@
 /**
- * Fills a state machine in several ways, and prints the ledger's estimate and the measured memory of
- * each as JSON. Needs `--v8-flags=--expose-gc`.
+ * Fills a state machine in several ways, and prints the ledger's estimate and the measured memory
+ * of each as JSON. Needs `--v8-flags=--expose-gc`.
  *
  * @module
  */

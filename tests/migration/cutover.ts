@@ -1,6 +1,6 @@
 /**
- * The cutover and the rollback of docs/clients/migrating-from-rabbitmq.md, while Celery and amqplib programs run, and
- * the command and a leader are killed.
+ * The cutover and the rollback of docs/clients/migrating-from-rabbitmq.md, while Celery and amqplib
+ * programs run, and the command and a leader are killed.
  *
  * @module
  */

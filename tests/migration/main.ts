@@ -1,6 +1,7 @@
 /**
- * Moves real RabbitMQs to three secured nodes and back, with the commands of docs/clients/migrating-from-rabbitmq.md. Fails
- * if a confirmed message is lost, or if RabbitMQ's shovel is faster.
+ * Moves real RabbitMQs to three secured nodes and back, with the commands of
+ * docs/clients/migrating-from-rabbitmq.md. Fails if a confirmed message is lost, or if RabbitMQ's
+ * shovel is faster.
  *
  * @module
  */

@@ -100,7 +100,9 @@ export async function openSite(
   };
 }
 
-/** Waits for programs to succeed, after a signal if one is given. Returns the first one's output. */
+/**
+ * Waits for programs to succeed, after a signal if one is given. Returns the first one's output.
+ */
 export async function finish(
   programs: readonly ShellCommand[],
   signal?: Deno.Signal,

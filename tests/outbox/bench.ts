@@ -70,7 +70,9 @@ async function latency(client: Client, db: TestDatabase): Promise<string> {
   return `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms`;
 }
 
-/** Prints the rate for each tenth of a backlog. It is inserted first, so as not to take CPU time. */
+/**
+ * Prints the rate for each tenth of a backlog. It is inserted first, so as not to take CPU time.
+ */
 async function sustain(cluster: LocalCluster, db: TestDatabase, rows: number): Promise<void> {
   await using client = await connect(cluster.servers[0]!);
   const queue = "sustained";

@@ -1,6 +1,6 @@
 /**
- * Runs the manual's recipes for query builders, each as a program of its own. Their packages are not
- * in the lock file, so that only this test downloads them.
+ * Runs the manual's recipes for query builders, each as a program of its own. Their packages are
+ * not in the lock file, so that only this test downloads them.
  *
  * @module
  */

@@ -131,7 +131,9 @@ async function ignoring(db: TestDatabase, statement: string): Promise<AsyncDispo
   return { [Symbol.asyncDispose]: async () => void await db.run(drop) };
 }
 
-/** Passes each row that the relay reads through `change`, as a driver's settings or an ORM would. */
+/**
+ * Passes each row that the relay reads through `change`, as a driver's settings or an ORM would.
+ */
 function changing(db: TestDatabase, change: (row: object, sql: string) => unknown): TestDatabase {
   const query: RelayOptions["query"] = async (sql, values) => {
     const result = await db.query(sql, values) as object[] | { rows: object[] };

@@ -1,4 +1,6 @@
-/** The selection of the compile command, and its errors. Shell scripts stand in for the compiler. */
+/**
+ * The selection of the compile command, and its errors. Shell scripts stand in for the compiler.
+ */
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { withDirectory } from "../../cli/_testing.ts";

@@ -1,7 +1,8 @@
 /**
  * The job benchmark: jobs per second through the worker APIs of FlowMQ, BullMQ and pg-boss, with
- * every write synced to disk. It replaces `docs/guide/jobs.json` and `docs/guide/jobs.svg`. With `--results`,
- * it compares FlowMQ and BullMQ with job results kept, and replaces `docs/guide/job_results.json`.
+ * every write synced to disk. It replaces `docs/guide/jobs.json` and `docs/guide/jobs.svg`. With
+ * `--results`, it compares FlowMQ and BullMQ with job results kept, and replaces
+ * `docs/guide/job_results.json`.
  *
  * Every round starts fresh servers for each system in turn, so that a machine whose speed drifts
  * affects all systems alike. See `load.ts` for the load, and `clients.ts` for the client settings.

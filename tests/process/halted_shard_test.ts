@@ -1,4 +1,7 @@
-/** Follows "A halted shard" in docs/operations/recovery.md, with a program that has a planted exception. */
+/**
+ * Follows "A halted shard" in docs/operations/recovery.md, with a program that has a planted
+ * exception.
+ */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { selfCommand } from "../../cli/local_cluster/self_command.ts";

@@ -1,7 +1,7 @@
 /**
- * Measures a cluster of three while all of its HTTP ports are abused (`http_abuser.ts`). Each node has 1,024 file
- * descriptors, and is killed if its resident memory exceeds 512 MiB. Exits with 1 if a node exits, an election happens,
- * or a well-behaved request fails.
+ * Measures a cluster of three while all of its HTTP ports are abused (`http_abuser.ts`). Each node
+ * has 1,024 file descriptors, and is killed if its resident memory exceeds 512 MiB. Exits with 1 if
+ * a node exits, an election happens, or a well-behaved request fails.
  *
  * `deno run -A tests/process/http_abuse.ts --seconds 300` (Linux; needs `prlimit`)
  *

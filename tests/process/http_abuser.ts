@@ -1,5 +1,6 @@
 /**
- * The load of `http_abuse.ts`: abuses the HTTP ports of a local test cluster in every way at once, for a limited time.
+ * The load of `http_abuse.ts`: abuses the HTTP ports of a local test cluster in every way at once,
+ * for a limited time.
  *
  * Arguments: seconds, a token that may use the queues `big` and `abuse`, and the URLs of the ports.
  *

@@ -2,8 +2,8 @@
  * Repeatedly partitions the leader from the network under publish load, and measures the pause in
  * confirmations.
  *
- * `deno run -A tests/process/leader_partitions.ts --cuts 20` runs many partitions; `leader_partitions_test.ts`
- * runs a few.
+ * `deno run -A tests/process/leader_partitions.ts --cuts 20` runs many partitions;
+ * `leader_partitions_test.ts` runs a few.
  *
  * @module
  */

@@ -1,8 +1,9 @@
 /**
  * Measures how a node's CPU time, wall time and peak memory grow with the size of a workload. Each
  * case runs at a small and a large size, on fresh nodes. Neither time nor memory should grow by
- * more than the size does. The rate and the node's CPU time per item cover the whole case, including
- * its publishes and acks. The client's CPU time shows how much of the wall time is not the node's.
+ * more than the size does. The rate and the node's CPU time per item cover the whole case,
+ * including its publishes and acks. The client's CPU time shows how much of the wall time is not
+ * the node's.
  *
  * `deno run -A tests/process/scaling.ts --cases delayed,workers --nodes 1`
  *

@@ -1,6 +1,7 @@
 /**
- * Follows docs/operations/security.md command by command, with three nodes in separate networks and a fourth
- * machine for the admin. Skipped, with the reason, if this machine does not support such networks.
+ * Follows docs/operations/security.md command by command, with three nodes in separate networks and
+ * a fourth machine for the admin. Skipped, with the reason, if this machine does not support such
+ * networks.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * A worker process for `stalled_worker_test.ts` to stall. It runs on Deno and Node.js, prints a line
- * for each handler that starts, and stops after the job `last`.
+ * A worker process for `stalled_worker_test.ts` to stall. It runs on Deno and Node.js, prints a
+ * line for each handler that starts, and stops after the job `last`.
  *
  * Arguments: the server, the prefix of the queues' names, and the file that ends the stall.
  *

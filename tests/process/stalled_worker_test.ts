@@ -2,7 +2,8 @@
  * A worker that stalls for longer than its leases starts none of the jobs that waited for it, is
  * notified about the job that it was running, and gets no new jobs meanwhile.
  *
- * A slow machine may make the worker lose further leases, so nothing here assumes that it keeps one.
+ * A slow machine may make the worker lose further leases, so nothing here assumes that it keeps
+ * one.
  *
  * @module
  */

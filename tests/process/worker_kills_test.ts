@@ -2,8 +2,8 @@
  * Runs a worker through leader kills, a kill of all nodes, and a period without a quorum. No job
  * may be lost or run twice.
  *
- * `FLOWMQ_WORKER_KILLS=20 FLOWMQ_WORKER_OUTAGE=600` kills more leaders, and leaves the cluster without a quorum for ten
- * minutes.
+ * `FLOWMQ_WORKER_KILLS=20 FLOWMQ_WORKER_OUTAGE=600` kills more leaders, and leaves the cluster
+ * without a quorum for ten minutes.
  *
  * @module
  */

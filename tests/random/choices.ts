@@ -2,8 +2,8 @@
  * Draws the names, settings and options of a run. The tables are exhaustive: a new queue setting,
  * topic option or message property is a compile error until it has a row here.
  *
- * Each run uses only a random part of the features (swarm testing). With all of them at once, purges
- * and TTLs would keep the queues empty, and would excuse every loss.
+ * Each run uses only a random part of the features (swarm testing). With all of them at once,
+ * purges and TTLs would keep the queues empty, and would excuse every loss.
  *
  * @module
  */

@@ -3,8 +3,8 @@
  *
  * A confirmed message is owed to its queue, and a copy to each queue that it is certainly routed
  * to. The debt ends with an ack, or if a setting or an operation may have discarded the message in
- * any queue that it may have reached. The ledger sees only what a client sees, and shares no routing
- * code with the broker.
+ * any queue that it may have reached. The ledger sees only what a client sees, and shares no
+ * routing code with the broker.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
  * One seed of the random test: overlapping calls of the public client, with random settings, on a
- * simulated cluster. It checks that nothing crashes (the simulator's checkers), hangs (`calls.ts`) or
- * goes missing (`ledger.ts`, `audit.ts`), in that cluster and in a new one that a backup is restored
- * into. See docs/internals/testing.md.
+ * simulated cluster. It checks that nothing crashes (the simulator's checkers), hangs (`calls.ts`)
+ * or goes missing (`ledger.ts`, `audit.ts`), in that cluster and in a new one that a backup is
+ * restored into. See docs/internals/testing.md.
  *
  * @module
  */
@@ -46,7 +46,9 @@ export async function runRandomSeed(
   return { failure, log, counters };
 }
 
-/** Starts a cluster, and advances its time until `scenario` has ended. Returns the first failure. */
+/**
+ * Starts a cluster, and advances its time until `scenario` has ended. Returns the first failure.
+ */
 async function drive(
   run: Run,
   counters: Counters,

@@ -8,7 +8,9 @@ import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import type { ProcessTest } from "../process/process_test_case.ts";
 
-/** Three nodes with users. The programs from conda-forge are in `conda/` of the test's directory. */
+/**
+ * Three nodes with users. The programs from conda-forge are in `conda/` of the test's directory.
+ */
 export interface RecipeCluster {
   readonly test: ProcessTest;
   readonly admin: Client;

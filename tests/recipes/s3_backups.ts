@@ -1,5 +1,6 @@
 /**
- * Runs deploy/backup/backup-to-s3.sh against `rclone serve s3`, and injects faults through `shims/`.
+ * Runs deploy/backup/backup-to-s3.sh against `rclone serve s3`, and injects faults through
+ * `shims/`.
  *
  * @module
  */

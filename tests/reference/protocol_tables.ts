@@ -34,8 +34,8 @@ import type { Declarations } from "../../lib/wire/messages/message_table.ts";
 type Row = readonly string[];
 
 /**
- * The type names that `docs/internals/protocol.md` uses for fields whose readers are plain functions and so
- * carry no type.
+ * The type names that `docs/internals/protocol.md` uses for fields whose readers are plain
+ * functions and so carry no type.
  */
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   settings: "SETTINGS",

@@ -298,8 +298,9 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.6.0")))
 }
 
 /**
- * The contents that a restore preserves. Log positions are new, and a leased message is ready again. Delays resume
- * where they were at the backup, so due times are relative to the earliest one in their queue.
+ * The contents that a restore preserves. Log positions are new, and a leased message is ready
+ * again. Delays resume where they were at the backup, so due times are relative to the earliest one
+ * in their queue.
  */
 async function restorableContentsOf(client: Client): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};

@@ -146,7 +146,9 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.5.0")))
       await released("definitions export exported.yaml");
       await released("backup old.backup");
 
-      /** Restarts with the current version. With a command, the node is empty until that has run. */
+      /**
+       * Restarts with the current version. With a command, the node is empty until that has run.
+       */
       async function restart(command?: string): Promise<Client> {
         await test.closeClients(100);
         await node.kill();

@@ -1,6 +1,6 @@
 /**
- * The released clients respond to a liveness probe (`liveness_probes.ts`), and ignore the failure of
- * an extension that follows their own ack.
+ * The released clients respond to a liveness probe (`liveness_probes.ts`), and ignore the failure
+ * of an extension that follows their own ack.
  *
  * @module
  */

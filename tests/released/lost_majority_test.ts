@@ -47,11 +47,13 @@ for (const release of releases) {
       for (const queue of queues) assertEquals((await queue.info()).ready, 22);
       assertEquals((await shell.run("flowmq cluster status")).code, 0);
 
-      // A lost node that returns stops if it understands the removal notice, and is ignored otherwise.
+      // A lost node that returns stops if it understands the removal notice, and is ignored
+      // otherwise.
       const returned = lost[0]!;
       if (!hasMemberList) await returned.start();
       else if (isAtLeast(release, "0.4.0")) {
-        // It may serve for a few seconds, while it looks for evidence that the recovery was a mistake.
+        // It may serve for a few seconds, while it looks for evidence that the recovery was a
+        // mistake.
         await returned.start().then(() => returned.ended(), () => {});
         assertMatch(await Deno.readTextFile(returned.settings.logPath), /node 2 was excluded/);
       } else await assertRejects(() => returned.start(), Error, "was removed");

@@ -21,8 +21,8 @@ import { importCli, releases } from "./released_version.ts";
 const prelude = `
 type Method = (...args: never[]) => unknown;
 type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
-// Private fields make each version's messages distinct types. After an upgrade, a program has the new ones.
-// Old releases do not export ReceivedMessage, so it is recognized by a member.
+// Private fields make each version's messages distinct types. After an upgrade, a program has the
+// new ones. Old releases do not export ReceivedMessage, so it is recognized by a member.
 type Received = { readValueWith: unknown };
 type Message<V> = V extends R.Delivery ? T.Delivery : V extends Received ? T.ReceivedMessage : V;
 type Messages<V> = V extends Received ? Message<V> : Iterable<never> extends V ? V extends Iterable<Received> ? Iterable<T.ReceivedMessage> : V : V;

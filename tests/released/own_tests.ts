@@ -1,5 +1,6 @@
 /**
- * `deno task gate run previous`: runs the latest release's own client tests against the current node.
+ * `deno task gate run previous`: runs the latest release's own client tests against the current
+ * node.
  *
  * The current tests change along with the node, so they cannot show that it breaks a program. Here
  * the tests, their fixtures and the client are those of the release, and an import map replaces
@@ -24,8 +25,9 @@ import { latestRelease, pathIn } from "./released_version.ts";
 const { root, version } = latestRelease;
 
 /**
- * The entry points of a node, its ports, its runtime and the commands. Their imports are current too.
- * The released commands cannot read the backups of a later level; `programs_test.ts` covers them.
+ * The entry points of a node, its ports, its runtime and the commands. Their imports are current
+ * too. The released commands cannot read the backups of a later level; `programs_test.ts` covers
+ * them.
  */
 const PROGRAM_MODULES: readonly string[] = [
   "server/ports/amqp/mod.ts",

@@ -42,7 +42,9 @@ function catchingExpected(name: string, body: TestBody): TestBody {
   };
 }
 
-/** Wraps `Deno.test` or `step`, which take a name, options and a function, each of them optional. */
+/**
+ * Wraps `Deno.test` or `step`, which take a name, options and a function, each of them optional.
+ */
 function withExpectations<T extends (definition: Deno.TestDefinition) => unknown>(register: T): T {
   return new Proxy(register, {
     apply(target, _self, args): unknown {

@@ -1,6 +1,6 @@
 /**
- * What the HTTP, SQS and AMQP ports of a release have stored keeps its meaning: while the upgrade is
- * deferred, after a rollback, after the upgrade, and after a restore.
+ * What the HTTP, SQS and AMQP ports of a release have stored keeps its meaning: while the upgrade
+ * is deferred, after a rollback, after the upgrade, and after a restore.
  *
  * @module
  */

@@ -111,7 +111,9 @@ async function run(program: string, ...args: readonly string[]): Promise<void> {
   );
 }
 
-/** Imports a file of the command line. The releases up to 0.2.0 have no folders in `cli/` for these. */
+/**
+ * Imports a file of the command line. The releases up to 0.2.0 have no folders in `cli/` for these.
+ */
 // deno-lint-ignore no-explicit-any
 export function importCli(root: string, folder: string, name: string): Promise<any> {
   const path = pathIn({ root }, `cli/${folder}/${name}`);

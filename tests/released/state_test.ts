@@ -89,7 +89,10 @@ function withSettings(command: Command, fill: Fill, { level, laterNames }: Relea
   } as Command;
 }
 
-/** A command without debounce options or priorities over 9, which the leader rejects before the upgrade is complete. */
+/**
+ * A command without debounce options or priorities over 9, which the leader rejects before the
+ * upgrade is complete.
+ */
 function withoutDebounce(command: Command, { level }: ReleasedRules): Command {
   if (level >= FEATURES.debounce) return command;
   if (!("details" in command) || command.details === undefined) return command;

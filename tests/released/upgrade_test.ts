@@ -26,7 +26,10 @@ async function assertSameState(client: Client): Promise<void> {
   }
 }
 
-/** Checks the reason of a rejection. Repeats a request whose short timeout expired before any response. */
+/**
+ * Checks the reason of a rejection. Repeats a request whose short timeout expired before any
+ * response.
+ */
 async function assertNeedsUpgrade(request: () => Promise<unknown>, reason: RegExp): Promise<void> {
   await until(`${request} fails with ${reason}`, async () => {
     for (

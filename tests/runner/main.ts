@@ -1,6 +1,6 @@
 /**
- * `deno task test`: runs `deno test` with many test files per isolate. `docs/internals/design/testing.md` has
- * the reasons.
+ * `deno task test`: runs `deno test` with many test files per isolate.
+ * `docs/internals/design/testing.md` has the reasons.
  *
  * @module
  */

@@ -1,6 +1,7 @@
 /**
- * The guarantees of the interfaces in `lib/runtime/`. The simulator's results hold in production only
- * if its implementations and the real ones pass the same checks. This file also runs on Node.js.
+ * The guarantees of the interfaces in `lib/runtime/`. The simulator's results hold in production
+ * only if its implementations and the real ones pass the same checks. This file also runs on
+ * Node.js.
  *
  * @module
  */

@@ -168,7 +168,9 @@ export class Project {
     return project;
   }
 
-  /** Runs a command line that can use a node: `FLOWMQ_SERVER`, or `FLOWMQ_HTTP` for its HTTP port. */
+  /**
+   * Runs a command line that can use a node: `FLOWMQ_SERVER`, or `FLOWMQ_HTTP` for its HTTP port.
+   */
   async run(line: string): Promise<ShellResult> {
     await using cluster = await TestCluster.start(1);
     const listen = { hostname: "127.0.0.1", port: 0 };

@@ -1,5 +1,6 @@
 /**
- * Runs the client in every runtime and tool that `docs/guide/install.md` lists, as published on npm.
+ * Runs the client in every runtime and tool that `docs/guide/install.md` lists, as published on
+ * npm.
  *
  * @module
  */

@@ -157,7 +157,9 @@ export class SimulatedNode {
   keepsFirstCluster = false;
   /** The `--cluster` of its last start. */
   #startedWith: NodeConfig["cluster"] = [];
-  /** The cluster id that the flags of its last start imply. It uses that id if its disk is empty. */
+  /**
+   * The cluster id that the flags of its last start imply. It uses that id if its disk is empty.
+   */
   #assumedClusterId: string | undefined;
   /** The nodes that an operator has added to its `--cluster`. */
   readonly #introduced = new Set<SimulatedNode>();
@@ -187,7 +189,9 @@ export class SimulatedNode {
     return this.isGone || this.isDead;
   }
 
-  /** Whether no node can tell it that it was removed, for example because all it knows have left. */
+  /**
+   * Whether no node can tell it that it was removed, for example because all it knows have left.
+   */
   get isForgotten(): boolean {
     const { nodes, settings } = this.#cluster;
     // A removal notice is signed with the cluster id.
@@ -205,7 +209,8 @@ export class SimulatedNode {
 
   /**
    * An initial member without data is known only by its address. If no peer has that, this restarts
-   * one with the address in `--cluster`, as the manual tells an operator to. Returns whether it did.
+   * one with the address in `--cluster`, as the manual tells an operator to. Returns whether it
+   * did.
    */
   introduce(): boolean {
     const isWaiting = this.#isInitialMember && this.isForgetful && this.alive && !this.isLeaving;
@@ -318,7 +323,8 @@ export class SimulatedNode {
       if (this.#process !== process || !(error instanceof DuplicateNodeError && isOutdated)) {
         return this.#failed(process, error);
       }
-      // Addresses were swapped during the start, so the node looks like a copy. The operator follows the error's advice.
+      // Addresses were swapped during the start, so the node looks like a copy. The operator
+      // follows the error's advice.
       world.note(`node ${this.id} starts again with a corrected --cluster`);
       this.kill();
       this.start();

@@ -1,9 +1,11 @@
 /**
- * An operator runs `flowmq cluster recover` on one node although the others are not lost, and later repairs the split as
- * docs/operations/recovery.md describes. Few seeds have this fault, and other faults continue meanwhile.
+ * An operator runs `flowmq cluster recover` on one node although the others are not lost, and later
+ * repairs the split as docs/operations/recovery.md describes. Few seeds have this fault, and other
+ * faults continue meanwhile.
  *
- * The checkers follow the original cluster, which must lose nothing. The recovered node begins another history, so it runs as a
- * {@linkcode Clone} at the node's peer address. Clients cannot reach it.
+ * The checkers follow the original cluster, which must lose nothing. The recovered node begins
+ * another history, so it runs as a {@linkcode Clone} at the node's peer address. Clients cannot
+ * reach it.
  *
  * @module
  */

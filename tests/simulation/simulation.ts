@@ -57,7 +57,9 @@ const RECOVERY_MS = {
   publishing: 60_000,
   /** All messages are acked, including those leased by dead clients. */
   draining: 150_000,
-  /** Waiters and lease holders are notified. It is shorter than a long poll, which must be woken. */
+  /**
+   * Waiters and lease holders are notified. It is shorter than a long poll, which must be woken.
+   */
   notifying: 20_000,
   /** A backup completes or fails, which may take the timeout of a read. */
   backingUp: 90_000,

@@ -29,7 +29,8 @@ const FIGURES = {
   "resident memory": { unit: "MiB" },
   "heap": { unit: "MiB" },
   "native memory": { unit: "MiB" },
-  // No quota sees native memory, so it must not grow with the schedules or records that exist either.
+  // No quota sees native memory, so it must not grow with the schedules or records that exist
+  // either.
   "native memory before the drain": { unit: "MiB" },
   "state": { unit: "KiB" },
   // A shard's newest segments, and the files that it keeps for reuse, are filled to a random point.
@@ -120,8 +121,8 @@ export async function takeSnapshots({ cluster, nodes }: Stage): Promise<number> 
 }
 
 /**
- * Leaves out the tombstones of deleted and moved partitions, and the last offsets of deleted queues.
- * They grow to fixed bounds (`tests/memory/bounds_test.ts`), which the test does not reach.
+ * Leaves out the tombstones of deleted and moved partitions, and the last offsets of deleted
+ * queues. They grow to fixed bounds (`tests/memory/bounds_test.ts`), which the test does not reach.
  */
 function snapshotBytes(node: LocalNode, shard: number): number {
   const { state } = readShardSnapshot(denoFileSystem(), shardFolder(node, shard))!;

@@ -178,7 +178,9 @@ const COMMANDS = {
     });
   },
 
-  /** Publishes at least this many messages, waits until they are acked, and returns their number. */
+  /**
+   * Publishes at least this many messages, waits until they are acked, and returns their number.
+   */
   async stream(messages: number): Promise<number> {
     const length = Math.ceil(messages / streams.length / CALLS_PER_STREAM);
     const batch = Array(length).fill({ body: BODY });

@@ -18,7 +18,9 @@ import type { ProbeCommands } from "./probe.ts";
 export const LIMIT_MIB = 256;
 export const SHARDS: readonly number[] = [0, 1];
 
-/** Disk use and restart time rise and fall within these, so the defaults would hide their growth. */
+/**
+ * Disk use and restart time rise and fall within these, so the defaults would hide their growth.
+ */
 export const SEGMENT_BYTES: number = 1 << 20;
 const SNAPSHOT_BYTES = 8 << 20;
 

@@ -72,7 +72,8 @@ export async function checkSteadyState({ nodes, messages, rounds }: Size): Promi
   }
 
   try {
-    // The first use of anything loads code and fills caches, so a warm-up precedes the N operations.
+    // The first use of anything loads code and fills caches, so a warm-up precedes the N
+    // operations.
     await workload.useFeatures();
     coverage.replay(stage);
     await coverage.observe(() => workload.useOperations());

@@ -1,6 +1,7 @@
 /**
- * The loads of a tenant that uses as much as it can, through every port. Each runs until its process
- * is killed, and ignores errors. The process prints `STARTED` when the load's setup is complete.
+ * The loads of a tenant that uses as much as it can, through every port. Each runs until its
+ * process is killed, and ignores errors. The process prints `STARTED` when the load's setup is
+ * complete.
  *
  * `deno run -A floods.ts NAME TENANT_JSON`
  *

@@ -1,7 +1,7 @@
 /**
  * One tenant floods three nodes in several ways, while another measures its latency. The run fails
- * if a node exceeds its memory limit, if the calm tenant sees an error, if a flood causes a failover,
- * or if the cluster does not restart and empty afterward.
+ * if a node exceeds its memory limit, if the calm tenant sees an error, if a flood causes a
+ * failover, or if the cluster does not restart and empty afterward.
  *
  * ```text
  * --memory-limit N   per node, in MiB; 512 by default

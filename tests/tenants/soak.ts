@@ -1,6 +1,6 @@
 /**
- * Runs every feature through every port at a steady rate, and checks that the memory, disk use, file
- * descriptors and latency of three nodes stay flat.
+ * Runs every feature through every port at a steady rate, and checks that the memory, disk use,
+ * file descriptors and latency of three nodes stay flat.
  *
  * `deno task gate run soak --minutes 60`
  *
@@ -201,7 +201,8 @@ async function run(minutes: number): Promise<boolean> {
     samples.push(await sample(cluster, calm));
     console.log(`minute ${samples.length}: ${JSON.stringify(samples.at(-1))}`);
   }
-  // Disk use rises and falls with each snapshot, so whole quarters are compared. The first one warms up.
+  // Disk use rises and falls with each snapshot, so whole quarters are compared. The first one
+  // warms up.
   const median = (name: string, quarter: number): number => {
     const values = samples.slice(
       Math.floor(minutes * (quarter - 1) / 4),

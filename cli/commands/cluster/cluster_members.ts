@@ -356,7 +356,8 @@ function instructions(
     );
   }
   rejectIf(additionProblem(list, address, views));
-  // The client and HTTP ports must collide neither with the peer port nor with another node on the same host.
+  // The client and HTTP ports must collide neither with the peer port nor with another node on the
+  // same host.
   const defaultAddress = formatAddress({ hostname, port: DEFAULT_PORT });
   const isClientPort = port === DEFAULT_PORT || port === DEFAULT_PORT + 1;
   const isTaken = list.nodes.some(({ id, peerAddress }) =>

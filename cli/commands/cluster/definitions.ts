@@ -8,7 +8,9 @@ import { choicesFlag, durationFlag, switchFlag } from "../../flags/flags.ts";
 import { rabbitMqAccessOf, rabbitMqFlags } from "../../definitions/rabbitmq/access.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 
-/** The planner loads the state machine and a YAML parser, which no other command should wait for. */
+/**
+ * The planner loads the state machine and a YAML parser, which no other command should wait for.
+ */
 const load = () => import("./definitions_run.ts");
 
 const fileArgument = {

@@ -4,9 +4,9 @@
  * A stopped pod usually restarts, so the node leaves the cluster only if the StatefulSet was scaled
  * down below this pod's ordinal. Scaling to zero shuts the whole cluster down and removes no node.
  *
- * Kubernetes stops the node when the hook ends. If the removal fails, as while another pod restarts,
- * the hook therefore retries: the cluster may need this node for its quorum. The pod's grace period
- * limits that.
+ * Kubernetes stops the node when the hook ends. If the removal fails, as while another pod
+ * restarts, the hook therefore retries: the cluster may need this node for its quorum. The pod's
+ * grace period limits that.
  *
  * @module
  */

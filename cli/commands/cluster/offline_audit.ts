@@ -1,6 +1,6 @@
 /**
- * The audit log of commands that change the data directory of a stopped node. No node log exists at that time, so the
- * line is appended to a file in the directory.
+ * The audit log of commands that change the data directory of a stopped node. No node log exists at
+ * that time, so the line is appended to a file in the directory.
  *
  * @module
  */

@@ -70,7 +70,9 @@ function tooLate(verb: string, batch: BatchStatus): CommandOutput {
   return { ...outputOf(batch), notes: [note], exitCode: ExitCode.refused };
 }
 
-/** The batch whose completion job has this id; `undefined` if there is none, or the lookup fails. */
+/**
+ * The batch whose completion job has this id; `undefined` if there is none, or the lookup fails.
+ */
 export async function batchOfJob(client: Client, id: string): Promise<BatchStatus | undefined> {
   if (parseJobId(id) === undefined) return undefined;
   try {

@@ -98,7 +98,10 @@ function expandRange(id: string): string[] {
   return Array.from({ length }, (_, at) => `${prefix}${Number(first) + at}`);
 }
 
-/** Applies `change` to each id and prints its result. An error for one message does not stop the others. */
+/**
+ * Applies `change` to each id and prints its result. An error for one message does not stop the
+ * others.
+ */
 export function forEachMessageId<Result extends string>(
   verb: string,
   field: string,

@@ -252,7 +252,9 @@ const queueScheduleRm = clusterCommand({
   },
 });
 
-/** Returns the result of a request, and the owner of the schedules: "queue NAME" or "topic NAME". */
+/**
+ * Returns the result of a request, and the owner of the schedules: "queue NAME" or "topic NAME".
+ */
 function withSchedules<T>(
   withCluster: WithCluster,
   name: string,

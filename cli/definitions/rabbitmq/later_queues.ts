@@ -1,10 +1,10 @@
 /**
  * Translates RabbitMQ's policies to FlowMQ's, for the queues that are declared after the import.
  *
- * RabbitMQ applies one policy, chosen by priority, and FlowMQ merges the defaults of all that match,
- * by specificity. Each pattern therefore becomes a policy with the values that RabbitMQ resolves for
- * it, and resets those of the wider patterns. Where that could give a queue a TTL or limit that
- * RabbitMQ would not, the queue gets none.
+ * RabbitMQ applies one policy, chosen by priority, and FlowMQ merges the defaults of all that
+ * match, by specificity. Each pattern therefore becomes a policy with the values that RabbitMQ
+ * resolves for it, and resets those of the wider patterns. Where that could give a queue a TTL or
+ * limit that RabbitMQ would not, the queue gets none.
  *
  * Names with a slash get none either: they can belong to a virtual host that another file imports.
  *

@@ -1,6 +1,6 @@
 /**
- * Resolves the policies of a virtual host as RabbitMQ does: a queue or exchange gets the one matching
- * policy with the highest priority, and likewise one operator policy.
+ * Resolves the policies of a virtual host as RabbitMQ does: a queue or exchange gets the one
+ * matching policy with the highest priority, and likewise one operator policy.
  *
  * @module
  */
@@ -32,7 +32,9 @@ const CLASSIC = `${STREAMS}|delivery-limit|dead-letter-strategy|max-in-memory-.*
 const QUORUM =
   `${STREAMS}|ha-.*|max-priority|queue-mode|queue-master-locator|single-active-consumer`;
 
-/** Newest first. Some 3.8 and 3.9 releases check no keys for classic queues, so both rules count. */
+/**
+ * Newest first. Some 3.8 and 3.9 releases check no keys for classic queues, so both rules count.
+ */
 const RULES = [
   { from: 400, below: Infinity, classic: CLASSIC, quorum: QUORUM },
   { from: 310, below: 400, classic: `${CLASSIC}|queue-leader-locator`, quorum: QUORUM },
@@ -169,7 +171,9 @@ export class PolicySet {
     return result;
   }
 
-  /** Whether a quorum queue keeps undelivered dead letters or, from RabbitMQ 4.3, delayed retries. */
+  /**
+   * Whether a quorum queue keeps undelivered dead letters or, from RabbitMQ 4.3, delayed retries.
+   */
   mayHoldBack({ name, arguments: own }: RabbitQueue): boolean {
     const policy = this.#find(name, "quorum", false)?.definition ?? {};
     const valuesOf = (key: string): unknown[] => [own[`x-${key}`], policy[key]];

@@ -101,8 +101,8 @@ export class Regex {
   #matches: ReadonlySet<string> | undefined;
 
   /**
-   * @param names The names that are likely to be tested. The first test matches all of them, because
-   *   starting a time limit costs far more than a match.
+   * @param names The names that are likely to be tested. The first test matches all of them,
+   *   because starting a time limit costs far more than a match.
    */
   constructor(readonly source: string, names: ReadonlySet<string> = new Set()) {
     this.#native = translate(bytesOf(source));

@@ -91,7 +91,8 @@ class Parser {
     if (opener === "(?=" || opener === "(?!") {
       return { kind: "lookahead", body, isNegated: opener === "(?!" };
     }
-    // A lazy quantifier matches the same names. A possessive one does not, and fails as a next term.
+    // A lazy quantifier matches the same names. A possessive one does not, and fails as a next
+    // term.
     const [, sign, least, comma, most] = this.#take(/^([*+?]|\{(\d{1,3})(,)?(\d{1,3})?\})\??/) ??
       [];
     if (sign === undefined) return body;

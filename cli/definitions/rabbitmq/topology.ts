@@ -60,7 +60,9 @@ export class Topology {
   readonly listed = new Map<string, ListedQueue>();
   /** By `subscriptionKey()`. */
   readonly subscriptions = new Map<string, SubscriptionDefinition>();
-  /** The catalog names that are not imported, each with the inner virtual host whose prefix it has. */
+  /**
+   * The catalog names that are not imported, each with the inner virtual host whose prefix it has.
+   */
   readonly shadowed = new Map<string, string>();
   readonly #namespace: Namespace;
   readonly #policies: PolicySet;
@@ -141,7 +143,10 @@ export class Topology {
     });
   }
 
-  /** Lists the dead-letter and alternate routes that end in FlowMQ, but not in RabbitMQ. Call it last. */
+  /**
+   * Lists the dead-letter and alternate routes that end in FlowMQ, but not in RabbitMQ. Call it
+   * last.
+   */
   noteLostRoutes(): void {
     for (const { subject, path, kind, name } of this.#routes) {
       if (!this.#isLostTarget(kind, name)) continue;

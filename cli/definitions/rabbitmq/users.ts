@@ -133,7 +133,9 @@ export function convertUsers(
   });
 }
 
-/** Decides which grants fit within the limit: those in use, and among them patterns before names. */
+/**
+ * Decides which grants fit within the limit: those in use, and among them patterns before names.
+ */
 function importanceOf({ permission, isUsed }: Grant): number {
   return (isUsed ? 2 : 0) + (permission.includes("*") ? 1 : 0);
 }

@@ -4,7 +4,9 @@
  * @module
  */
 
-/** The lowest limit of the process's cgroups, or else the machine's memory; `Infinity` if unknown. */
+/**
+ * The lowest limit of the process's cgroups, or else the machine's memory; `Infinity` if unknown.
+ */
 export function memoryLimit(): number {
   let totalBytes = Infinity;
   try {
@@ -32,7 +34,8 @@ export function cgroupMemoryLimit(read: (path: string) => string): number {
         ...names.slice(0, depth),
       ];
       const file = (name: string): string => read([...directory, `memory.${name}`].join("/"));
-      // Above `high`, the kernel throttles the process. `stat` includes ancestors outside the mount.
+      // Above `high`, the kernel throttles the process. `stat` includes ancestors outside the
+      // mount.
       const limits = isVersion2
         ? [file("max"), file("high")]
         : [file("limit_in_bytes"), /^hierarchical_memory_limit (\d+)/m.exec(file("stat"))?.[1]];

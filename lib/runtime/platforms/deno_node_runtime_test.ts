@@ -4,7 +4,10 @@ import { acceptAll } from "../../../server/broker/listeners/accept.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { silentLogger } from "../../../server/broker/common/logger.ts";
 
-/** Connects and resets the connection at once, as health checks do. Deno's own sockets cannot do that. */
+/**
+ * Connects and resets the connection at once, as health checks do. Deno's own sockets cannot do
+ * that.
+ */
 function knock(port: number): void {
   const library = Deno.dlopen("libc.so.6", {
     socket: { parameters: ["i32", "i32", "i32"], result: "i32" },

@@ -35,23 +35,25 @@ const semiSpaceMiBMax = 16;
 
 /**
  * If a class's first instances are collected early, V8 stores all fields of later ones outside the
- * object, and beyond this many in a hash table. At the default of 12, they take four times the memory.
+ * object, and beyond this many in a hash table. At the default of 12, they take four times the
+ * memory.
  */
 const fastFieldsMax = 64;
 
 /**
- * Maglev, the fast optimizing compiler, starts after 100 calls of a function, and 50 calls after its
- * type feedback last changed. With the defaults of 400 and 500, a new node runs unoptimized code for
- * thousands of requests.
+ * Maglev, the fast optimizing compiler, starts after 100 calls of a function, and 50 calls after
+ * its type feedback last changed. With the defaults of 400 and 500, a new node runs unoptimized
+ * code for thousands of requests.
  */
 const tieringFlags = "--invocation-count-for-maglev=100,--minimum-invocations-after-ic-update=50";
 
 /**
  * The flags of a node, which V8 reads only at process start. `--expose-gc` lets a
- * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of a
- * full collection off the event loop: Deno runs V8's tasks until none is left, and each marking task
- * posts the next. Pretenuring is off, because one burst of waiting requests would make V8 allocate
- * all later ones in old space, where they retain what they refer to until a full collection.
+ * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of
+ * a full collection off the event loop: Deno runs V8's tasks until none is left, and each marking
+ * task posts the next. Pretenuring is off, because one burst of waiting requests would make V8
+ * allocate all later ones in old space, where they retain what they refer to until a full
+ * collection.
  */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +

@@ -381,7 +381,10 @@ function messages(): PublishBatch {
 
 const settles = commands.filter((command) => command.kind === "settle");
 
-/** Encoded commands that carry messages or other commands, and so have a binary layout instead of CBOR. */
+/**
+ * Encoded commands that carry messages or other commands, and so have a binary layout instead of
+ * CBOR.
+ */
 const packed: Uint8Array[] = [
   encodePublishCommand({ sessionId: 1, partitionId: 2, baseSequence: 3 }, [{
     body: "abc",

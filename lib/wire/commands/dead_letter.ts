@@ -96,7 +96,10 @@ export interface DeathNote extends FormerMessage {
   readonly atMs: number;
   /** The last reason that a consumer gave. */
   readonly detail?: string;
-  /** The stack trace of that reason, if it was an `Error`: the names and top frames of the error and its causes. */
+  /**
+   * The stack trace of that reason, if it was an `Error`: the names and top frames of the error and
+   * its causes.
+   */
   readonly stack?: string;
 }
 
@@ -142,8 +145,8 @@ export function otherIdsOf(headers: MessageHeaders, deadLetterQueue: string): st
 }
 
 /**
- * Removes the headers that name a job and hold its checkpoint. A publisher can set them to anything,
- * so they must not survive into a message that is published or returns to the queue.
+ * Removes the headers that name a job and hold its checkpoint. A publisher can set them to
+ * anything, so they must not survive into a message that is published or returns to the queue.
  *
  * @returns The same object if there is nothing to remove.
  */
@@ -195,10 +198,12 @@ function withFormerRoute(headers: MessageHeaders): MessageHeaders {
 }
 
 /**
- * The headers of a dead letter that is redriven to `queue`. In its source queue, it continues its job.
+ * The headers of a dead letter that is redriven to `queue`. In its source queue, it continues its
+ * job.
  *
- * @param firstPartitionId The id of the queue's partition 0. Ids only increase, so a dead letter with
- *   a lower one is from a deleted queue of the same name, whose job ids now refer to other jobs.
+ * @param firstPartitionId The id of the queue's partition 0. Ids only increase, so a dead letter
+ *   with a lower one is from a deleted queue of the same name, whose job ids now refer to other
+ *   jobs.
  */
 export function redrivenHeaders(
   headers: MessageHeaders,

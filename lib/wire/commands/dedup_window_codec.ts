@@ -109,7 +109,8 @@ export function readDedupWindows(
 /**
  * Validates the windows at `start`.
  *
- * @param optionsAt The options of the message at a position; `undefined` if there is no such message.
+ * @param optionsAt The options of the message at a position; `undefined` if there is no such
+ *   message.
  * @returns Whether any message is debounced.
  * @throws {MalformedFrameError} if a window is truncated or out of range.
  */

@@ -57,7 +57,9 @@ export class CommandLabels implements MessageLabels {
   }
 }
 
-/** The headers of batch members. Consecutive members usually have the same, which are decoded once. */
+/**
+ * The headers of batch members. Consecutive members usually have the same, which are decoded once.
+ */
 export class BatchMemberLabels implements MemberLabels {
   readonly #command: Uint8Array;
   /** The last headers, and the range of their record without its body. */

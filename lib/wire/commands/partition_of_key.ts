@@ -1,5 +1,6 @@
 /**
- * Which partition a key belongs to. This is part of the protocol: all clients, in all languages, agree on it.
+ * Which partition a key belongs to. This is part of the protocol: all clients, in all languages,
+ * agree on it.
  *
  * @module
  */

@@ -447,7 +447,9 @@ export function hasDebounce(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.debounce) !== 0;
 }
 
-/** Whether only the messages that fit are to be stored. Nodes before 0.4.0 reject such a command. */
+/**
+ * Whether only the messages that fit are to be stored. Nodes before 0.4.0 reject such a command.
+ */
 export function failsWhenFull(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & failWhenFullFeature) !== 0;
 }

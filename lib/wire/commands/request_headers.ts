@@ -18,7 +18,10 @@ export const RequestHeader = {
   id: "flowmq-request-id",
 } as const;
 
-/** The headers of a reply besides the request id. Workers before 0.4.0 set only `content-type`, and only for JSON. */
+/**
+ * The headers of a reply besides the request id. Workers before 0.4.0 set only `content-type`, and
+ * only for JSON.
+ */
 export const ReplyHeader = {
   /** The id of the message that the worker processed, as in `prices/0/17`. */
   messageId: "flowmq-reply-for",

@@ -1,6 +1,6 @@
 /**
- * The command that fires a schedule. It has the layout of a publish command of one message, so that a reader finds
- * the message in an entry without knowing which command it is:
+ * The command that fires a schedule. It has the layout of a publish command of one message, so that
+ * a reader finds the message in an entry without knowing which command it is:
  *
  * ```text
  *  0  the command header, see command_header.ts

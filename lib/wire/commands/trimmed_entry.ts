@@ -70,7 +70,8 @@ export function trimmedBounds(data: Uint8Array, position: number, bounds: Messag
 
 /**
  * Copies an entry with only the messages at `positions`, which ascend. Returns `undefined` if the
- * copy is not smaller, or the entry lacks one of them, or is of a kind that holds more than messages.
+ * copy is not smaller, or the entry lacks one of them, or is of a kind that holds more than
+ * messages.
  */
 export function trimEntry(
   data: Uint8Array,

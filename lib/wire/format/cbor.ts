@@ -31,8 +31,8 @@ const settings = {
   int64AsNumber: true,
 };
 /**
- * Matches arrays and bytes from another JavaScript realm (`lib/runtime/realms.ts`), which cbor-x does
- * not recognize.
+ * Matches arrays and bytes from another JavaScript realm (`lib/runtime/realms.ts`), which cbor-x
+ * does not recognize.
  */
 class Foreign {
   static [Symbol.hasInstance](value: unknown): boolean {
@@ -86,8 +86,8 @@ export function borrowCbor(value: unknown): Uint8Array {
  * Decodes one item that fills `bytes`.
  *
  * @param limits Unlimited by default.
- * @throws {MalformedFrameError} when it is not one item of the subset, or with the code `invalidArgument` when it
- *   is over a limit.
+ * @throws {MalformedFrameError} when it is not one item of the subset, or with the code
+ *   `invalidArgument` when it is over a limit.
  */
 export function decodeCbor(bytes: Uint8Array, limits?: PayloadLimits): unknown {
   if (limits !== undefined && bytes.length > limits.bytesMax) {

@@ -26,9 +26,9 @@ export interface FrameSink {
 /** Options of {@linkcode readFrames}: the parser's limits, and callbacks after each read. */
 export interface ReadFramesOptions extends FrameParserOptions {
   /**
-   * Called after each read, when all frames that it completed have been handed out. If it returns a promise, nothing
-   * more is read until that resolves. `longFrameBytes` is the length of an incomplete frame that needs memory of its
-   * own, else 0.
+   * Called after each read, when all frames that it completed have been handed out. If it returns a
+   * promise, nothing more is read until that resolves. `longFrameBytes` is the length of an
+   * incomplete frame that needs memory of its own, else 0.
    */
   readonly onChunkEnd?: (longFrameBytes: number) => Promise<void> | undefined | void;
   /**

@@ -1,13 +1,15 @@
 /**
- * The schema language of the protocol and the HTTP API. A shape reads like a type. Its TypeScript type, its validator
- * and its JSON Schema (`server/ports/http/common/json_schema.ts`) are all derived from it:
+ * The schema language of the protocol and the HTTP API. A shape reads like a type. Its TypeScript
+ * type, its validator and its JSON Schema (`server/ports/http/common/json_schema.ts`) are all
+ * derived from it:
  *
  * ```ts ignore
  * const person = { name: text, "born?": uint, friends: [text] };
  * type Person = TypeOf<typeof person>; // { name: string; born?: number; friends: readonly string[] }
  * ```
  *
- * Readers drop undeclared fields, so that a later version can add some. See docs/internals/design/schemas.md.
+ * Readers drop undeclared fields, so that a later version can add some. See
+ * docs/internals/design/schemas.md.
  *
  * @module
  */

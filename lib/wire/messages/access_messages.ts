@@ -1,5 +1,6 @@
 /**
- * Users, tokens and permissions. `server/queue/tables/access.ts` defines what each permission allows.
+ * Users, tokens and permissions. `server/queue/tables/access.ts` defines what each permission
+ * allows.
  *
  * Tokens are identified by their hash. The plaintext appears only in a client's hello and, for SQS
  * access keys, in the requests to and state of shard 0, because a hash cannot verify their

@@ -117,7 +117,10 @@ export interface CorruptData {
 export interface ShardStatus {
   /** The shard id. */
   readonly id: number;
-  /** `leader`, `follower`, `candidate`, `preCandidate` or `learner`; `starting` while it is not open yet. */
+  /**
+   * `leader`, `follower`, `candidate`, `preCandidate` or `learner`; `starting` while it is not open
+   * yet.
+   */
   readonly role: string;
   /** The id of the leader node, or 0 if unknown. */
   readonly leader: number;
@@ -304,7 +307,10 @@ export interface NodeStatus {
   readonly holdsUpgrade?: boolean;
   /** Distinguishes clusters with the same id, such as the two sides of a recovery. Since 0.4.0. */
   readonly clusterUid?: string;
-  /** Present while former members run as a separate cluster after `flowmq cluster recover`. Since 0.4.0. */
+  /**
+   * Present while former members run as a separate cluster after `flowmq cluster recover`. Since
+   * 0.4.0.
+   */
   readonly split?: {
     /** The nodes on the other side that this node is in contact with. */
     readonly nodes: readonly number[];

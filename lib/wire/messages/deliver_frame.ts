@@ -20,7 +20,9 @@ import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { newBytes } from "../format/new_bytes.ts";
 
-/** The share of a lease that is left when its delivery is sent, unless a `leaseNotice` precedes it. */
+/**
+ * The share of a lease that is left when its delivery is sent, unless a `leaseNotice` precedes it.
+ */
 export const deliveredLeaseShareMin = 7 / 8;
 
 const deliverHeadBytes = 16;

@@ -36,7 +36,9 @@ export interface TransitBacklog {
   readonly count: number;
   /** Why the last transfer attempt failed, if it did. */
   readonly obstacle?: string;
-  /** Present if corrupt messages block the others: their number. No reachable node can read them. */
+  /**
+   * Present if corrupt messages block the others: their number. No reachable node can read them.
+   */
   readonly corrupt?: number;
   /** Up to 10 of the queues and topics (`topic:NAME`) that the messages come from. */
   readonly sources: readonly string[];
@@ -48,7 +50,9 @@ export interface TransitStatus {
   readonly messages: number;
   /** The number of copies that wait in their topic or queue for room in the outbox. */
   readonly waitingCopies: number;
-  /** The number of queues that have rejected transfers for 5 seconds. Only the leader counts them. */
+  /**
+   * The number of queues that have rejected transfers for 5 seconds. Only the leader counts them.
+   */
   readonly blockedQueues: number;
   /** Up to 10 of those queues, the largest backlog first. */
   readonly blocked: readonly TransitBacklog[];

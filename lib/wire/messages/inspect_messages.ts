@@ -220,7 +220,9 @@ export interface PartitionInspection {
   readonly isQuarantined?: boolean;
   /** Its data that no reachable node can read, if any. Since 0.5.0. */
   readonly corruptData?: readonly CorruptData[];
-  /** Its longest cooldowns, if any. Those of keys need permission to consume or manage. Since 0.6.0. */
+  /**
+   * Its longest cooldowns, if any. Those of keys need permission to consume or manage. Since 0.6.0.
+   */
   readonly cooldowns?: readonly Cooldown[];
   /** The number of further cooldowns, if any. */
   readonly unlistedCooldowns?: number;

@@ -1,5 +1,6 @@
 /**
- * Jobs by their ids: status, waiting, progress, checkpoints and cooldowns. Results travel with acks (`job_results.ts`).
+ * Jobs by their ids: status, waiting, progress, checkpoints and cooldowns. Results travel with acks
+ * (`job_results.ts`).
  *
  * @module
  */
@@ -121,7 +122,10 @@ export const jobRequests = {
     "reads",
     { needs: "customJobIds" },
   ],
-  /** Lists the jobs of a partition that are in one state. For `failed`, send it to a dead-letter queue. */
+  /**
+   * Lists the jobs of a partition that are in one state. For `failed`, send it to a dead-letter
+   * queue.
+   */
   listJobs: [
     40,
     {
@@ -161,7 +165,10 @@ export const jobRequests = {
     "progressReported",
     { needs: "jobRecords" },
   ],
-  /** Replaces the checkpoint of a leased job. Its next deliveries have the header `flowmq-checkpoint`. */
+  /**
+   * Replaces the checkpoint of a leased job. Its next deliveries have the header
+   * `flowmq-checkpoint`.
+   */
   saveCheckpoint: [
     103,
     {
@@ -217,7 +224,9 @@ export const jobRequests = {
 
 export const jobReplies = {
   jobFound: [170, foundJob],
-  /** `after` is absent at the end. `isPartial` is set if the filters stopped at their scan limit. */
+  /**
+   * `after` is absent at the end. `isPartial` is set if the filters stopped at their scan limit.
+   */
   jobsListed: [151, { jobs: [listedJob], "last?": uint, "after?": uint, "isPartial?": boolean }],
   /** One byte per job: its status, as in `settled`. */
   progressReported: [171, { statuses: bytes, term: uint, index: uint }],

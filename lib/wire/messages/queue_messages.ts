@@ -53,8 +53,8 @@ export interface PartitionCounts extends PartitionStats, Partial<JobCounts> {
   /** Set while it has messages, and it or one of its keys is in a cooldown. Since 0.6.0. */
   readonly hasCooldown?: boolean;
   /**
-   * An estimate of its sessionless receivers (HTTP, SQS, `receive()`), which `consumers` excludes; absent if there are
-   * none. Since 0.4.0.
+   * An estimate of its sessionless receivers (HTTP, SQS, `receive()`), which `consumers` excludes;
+   * absent if there are none. Since 0.4.0.
    */
   readonly receivers?: number;
   /** Set while a bug has frozen the partition: see `flowmq cluster status`. Since 0.6.0. */
@@ -75,7 +75,10 @@ export interface PartitionStorage {
   readonly segments: number;
   /** The total size of those segments. */
   readonly segmentBytes: number;
-  /** When the oldest message that is not acked, or is kept by the history, was published; 0 for none. */
+  /**
+   * When the oldest message that is not acked, or is kept by the history, was published; 0 for
+   * none.
+   */
   readonly oldestAtMs: number;
   /** The records that are retained only for the queue's history. Older brokers report 0. */
   readonly historyRecords: number;
@@ -221,7 +224,8 @@ export const queueRequests = {
   /**
    * With `use`, the lookup restarts the idle timer of `removeUnusedMs`. With `forReply`, any user
    * who may consume can find another user's reply queue, in order to publish to it. `needs` lists
-   * the verbs that allow the request which follows the lookup. It only changes the text of a denial.
+   * the verbs that allow the request which follows the lookup. It only changes the text of a
+   * denial.
    */
   findQueue: [
     32,
@@ -322,7 +326,10 @@ export const queueReplies = {
   }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
   cancellation: [174, {
-    /** `waiting` or `running` if this request canceled the job; else `alreadyCanceled` or `finished`. */
+    /**
+     * `waiting` or `running` if this request canceled the job; else `alreadyCanceled` or
+     * `finished`.
+     */
     outcome: text,
     /** With `finished`: the record of a recent cancellation may have been evicted. */
     "isUncertain?": boolean,

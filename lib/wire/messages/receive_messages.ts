@@ -58,7 +58,9 @@ export const receiveReplies = {
     "waitMs?": uint,
     /** Since 0.4.0: the offsets of the messages that are dead-lettered if this attempt fails. */
     "lastAttempts?": [uint],
-    /** Since 0.6.0: for each message, how many of its deliveries were released; absent if none was. */
+    /**
+     * Since 0.6.0: for each message, how many of its deliveries were released; absent if none was.
+     */
     "releases?": [uint],
   }],
   /** The partitions that have messages, longest-awaited first; empty on timeout. */

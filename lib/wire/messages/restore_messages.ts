@@ -19,7 +19,10 @@ export interface UsedIds {
 
 const usedIds: Reader<UsedIds> = record({ offset: uint, partitionId: uint, atMs: uint });
 
-/** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
+/**
+ * The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in
+ * milliseconds.
+ */
 export const RESTORE_LEASE_MS = 15_000;
 
 /** The most queue names that a `restorationList` reply lists per restore. */
@@ -46,7 +49,9 @@ export const restoreRequests = {
   restorePartition: [
     96,
     {
-      /** An encoded `arriveMessages`, `arriveResults`, `arriveCheckpoint` or `arriveState` command. */
+      /**
+       * An encoded `arriveMessages`, `arriveResults`, `arriveCheckpoint` or `arriveState` command.
+       */
       arrival: bytes,
     },
     "arrivingReply",
@@ -97,7 +102,9 @@ export const restoreRequests = {
   renewRestoration: [124, { restoration: text }, "done", { needs: "atomicRestores" }],
   /** Lists the restores that are neither committed nor aborted. */
   listRestorations: [125, {}, "restorationList", "reads", { needs: "atomicRestores" }],
-  /** Counts a shard's messages in transit, by source and target. `after` is the `next` of a reply. */
+  /**
+   * Counts a shard's messages in transit, by source and target. `after` is the `next` of a reply.
+   */
   countInTransit: [126, { "after?": text }, "transitCounts", "reads", { needs: "atomicRestores" }],
   /** Adds the users that do not exist yet. */
   restoreUsers: [98, { users: [storedUser] }, "done", { needs: "restores" }],

@@ -25,7 +25,9 @@ export const sessionRequests = {
   }, "sessionOpened"],
   attachSession: [11, { sessionId: uint, "ifAlive?": boolean, "confirmed?": confirmed }, "done"],
   closeSession: [12, { sessionId: uint }, "done"],
-  /** Removes up to 1,000 named producers whose sessions have ended: those of `user`, or else all. */
+  /**
+   * Removes up to 1,000 named producers whose sessions have ended: those of `user`, or else all.
+   */
   removeProducers: [108, { "user?": text }, "purged", { needs: "producerRemoval" }],
   attachConsumer: [22, {
     sessionId: uint,
@@ -44,7 +46,9 @@ export const sessionRequests = {
     "jobSettings?": jobSettings,
     /** Requests the push `leaseNotice` for the consumers of this connection and shard. */
     "leaseNotices?": boolean,
-    /** Where notices are sent, the queue's setting applies, and `leaseMs` is its last known value. */
+    /**
+     * Where notices are sent, the queue's setting applies, and `leaseMs` is its last known value.
+     */
     "followsQueue?": boolean,
     /** The deliveries from this partition that the client has received and not yet settled. */
     held: [heldDelivery],

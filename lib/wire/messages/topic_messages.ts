@@ -1,6 +1,6 @@
 /**
- * Requests and replies about topics and subscriptions. All go to shard 0. The field `topic` is a name
- * without the prefix `topic:`.
+ * Requests and replies about topics and subscriptions. All go to shard 0. The field `topic` is a
+ * name without the prefix `topic:`.
  *
  * @module
  */
@@ -64,8 +64,8 @@ const needs = { needs: "topics" } as const;
 
 export const topicRequests = {
   /**
-   * Creates a topic. If it exists with other options, `ifExists` selects the outcome: `reject` fails,
-   * `accept` returns it unchanged, and `update` sets the options that are given.
+   * Creates a topic. If it exists with other options, `ifExists` selects the outcome: `reject`
+   * fails, `accept` returns it unchanged, and `update` sets the options that are given.
    */
   createTopic: [
     44,
@@ -146,7 +146,9 @@ export const topicReplies = {
       queues: [uint],
       /** Those of them that only a delayed AMQP exchange leads to. */
       "delayed?": [uint],
-      /** The number of further queues, which the user may not see or which exceed the size limit. */
+      /**
+       * The number of further queues, which the user may not see or which exceed the size limit.
+       */
       "unlisted?": uint,
       /** Whether all queues are listed, and the user may publish to each of them. */
       canPublish: boolean,

@@ -231,7 +231,10 @@ const connectionError = {
    * connected.
    */
   "lastProcess?": uint,
-  /** With `removal`, since 0.4.0: the uid of the sender's cluster, which differs from the receiver's after a recovery. */
+  /**
+   * With `removal`, since 0.4.0: the uid of the sender's cluster, which differs from the receiver's
+   * after a recovery.
+   */
   "uid?": text,
   /**
    * With `removal`, since 0.4.0: an upper bound on when the sender's cluster was recovered from a

@@ -59,7 +59,9 @@ export function encodeRelayCapacity(connectionId: number, hasCapacity: boolean):
   return concatBytes([encodeRelay(PeerFrameType.relayRoom, address, flag.length), flag]);
 }
 
-/** Encodes a grant of credit for deliveries, or in the direction of the client a request for one. */
+/**
+ * Encodes a grant of credit for deliveries, or in the direction of the client a request for one.
+ */
 export function encodeRelayCredit(address: RelayAddress, bytes: number): Uint8Array {
   const credit = Uint8Array.of(1, 0, 0, 0, 0);
   writeU32(credit, 1, bytes);

@@ -7,7 +7,8 @@
  * ```
  *
  * The response has the committed entries of a prefix of the indexes, which may be empty.
- * `anyEntriesRequest` and `anyEntriesResponse` have the same layout, and include uncommitted entries.
+ * `anyEntriesRequest` and `anyEntriesResponse` have the same layout, and include uncommitted
+ * entries.
  *
  * @module
  */

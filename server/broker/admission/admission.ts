@@ -76,7 +76,9 @@ export class Admission implements Context {
     return undefined;
   }
 
-  /** Charges the memory of an admitted demand to its owner until the returned function is called. */
+  /**
+   * Charges the memory of an admitted demand to its owner until the returned function is called.
+   */
   hold(demand: Demand): () => void {
     const { source, user, partitionId = 0, count = 0, bytes = 0 } = demand;
     const { pending, tenants } = this.host.memory;
@@ -155,7 +157,9 @@ export class Admission implements Context {
     return this.shard.machine.memory.overheadBytesOf(tenant, tenants, this.host.shardCount());
   }
 
-  /** The owners whose last refused demand would be refused again. The verdicts name no other owner. */
+  /**
+   * The owners whose last refused demand would be refused again. The verdicts name no other owner.
+   */
   blocked(): Verdict[] {
     const verdicts = new Map<string, Verdict>();
     for (const [key, { demand, atMs }] of this.#refused) {
@@ -201,7 +205,10 @@ export class Admission implements Context {
     return this.shard.machine.jobMemory(this.host.capacity.smallestMemory.stateBytesMax);
   }
 
-  /** How many of `count` more messages may be leased. A lease takes more memory than a waiting message. */
+  /**
+   * How many of `count` more messages may be leased. A lease takes more memory than a waiting
+   * message.
+   */
   leasesAllowed(partitionId: number, count: number): number {
     const { ready = 0, leased = 0 } = this.shard.machine.stats(partitionId) ?? {};
     const leaseBytes = this.leaseBytes(partitionId);

@@ -18,7 +18,9 @@ import {
   type UserState,
 } from "./wording.ts";
 
-/** The users divide this fraction of the budget as their quotas for sessions, consumers and waits. */
+/**
+ * The users divide this fraction of the budget as their quotas for sessions, consumers and waits.
+ */
 const USERS_FRACTION = 1 / 8;
 
 export interface MemoryMode {

@@ -102,7 +102,10 @@ export class RefusedAcks {
     if (step) this.delete(...step);
   }
 
-  /** Turns a nack into a release if the acks of all its jobs were refused. Returns other settles unchanged. */
+  /**
+   * Turns a nack into a release if the acks of all its jobs were refused. Returns other settles
+   * unchanged.
+   */
   withoutFailure(encoded: Uint8Array): Uint8Array {
     if (!isNack(encoded)) return encoded;
     // A release records no stack trace, and with one, the options could exceed their size limit.

@@ -80,7 +80,7 @@ type Rule = readonly [code: ErrorName, cells: CellsOf<typeof CHECKS>];
 
 // deno-fmt-ignore
 export const RULES: { readonly [S in Source]: Rule } = {
-  //                                backlog lowDisk  queue  lowMem. memory     disk          transit   copies rows
+  //                                backlog lowDisk queue lowMem. memory disk transit copies rows
   publish:      ["diskFull",       [YES,    RESERVE, YES,   YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],
   // The message of a schedule.
   firing:       ["diskFull",       [YES,    RESERVE, LATER, YES,    QUEUE,     ENTRIES,      EARLY,    YES,   NONE]],

@@ -138,8 +138,8 @@ export class BackupReader {
 
   /**
    * Lists the messages that were in transit between queues. Transfers that their target had already
-   * stored are omitted, even if they are still in the outbox. Copies that wait in a queue or topic of
-   * the backup are omitted too: see `ShardMachine.pendingCopies()`.
+   * stored are omitted, even if they are still in the outbox. Copies that wait in a queue or topic
+   * of the backup are omitted too: see `ShardMachine.pendingCopies()`.
    */
   *transfers(): Generator<SavedTransfer> {
     const catalog = this.machines[0]?.catalog;

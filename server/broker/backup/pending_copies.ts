@@ -43,7 +43,9 @@ export class PendingCopies {
   #runs: PartOf<"batches">[] = [];
   /** Built on demand, because most partitions have no pending copies. */
   #batches: BatchIndex | undefined;
-  /** Set at the arriving partitions, which are last in a snapshot. Their sources have the copies. */
+  /**
+   * Set at the arriving partitions, which are last in a snapshot. Their sources have the copies.
+   */
   #isAtArrivals = false;
 
   constructor(isWanted: CopySelector) {

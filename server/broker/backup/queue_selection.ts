@@ -86,8 +86,9 @@ export function findQueueInCutover(
 }
 
 /**
- * Yields the parts that belong to selected queues. The result is still a valid state, apart from the
- * transfers with `UNSENT_ID`: the copies for selected queues that wait in other queues or topics.
+ * Yields the parts that belong to selected queues. The result is still a valid state, apart from
+ * the transfers with `UNSENT_ID`: the copies for selected queues that wait in other queues or
+ * topics.
  *
  * @param partitionIds The partitions of the selected queues.
  */

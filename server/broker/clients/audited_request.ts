@@ -1,6 +1,6 @@
 /**
- * Describes a request and its reply for the audit log. Fields are copied from an allowlist, so a new field never
- * reaches the log by accident: no secret, message body or header is on it.
+ * Describes a request and its reply for the audit log. Fields are copied from an allowlist, so a
+ * new field never reaches the log by accident: no secret, message body or header is on it.
  *
  * @module
  */
@@ -134,7 +134,9 @@ export function requestDetails(request: ClientRequest): LogFields {
   return details;
 }
 
-/** The results of a reply that are safe to log. Error messages are not: they can quote the request. */
+/**
+ * The results of a reply that are safe to log. Error messages are not: they can quote the request.
+ */
 export function replyDetails(reply: ServerReply): LogFields {
   if (reply.kind === "error") return { error: reply.name };
   if (reply.kind === "cancellation") return { found: reply.outcome };

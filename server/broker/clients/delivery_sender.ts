@@ -53,7 +53,9 @@ const POOLED_COUNT_MIN = 16;
 /** A smaller message is copied, because it can share a write and a pooled buffer with others. */
 const UNCOPIED_BYTES_MIN = 256 << 10;
 
-/** A withheld delivery's lease is extended after a third of it, and before the shard can quiesce. */
+/**
+ * A withheld delivery's lease is extended after a third of it, and before the shard can quiesce.
+ */
 const EXTEND_AFTER_MS_MAX = 5_000;
 
 /** How many empty batches are kept for reuse, and the largest batch that is kept. */
@@ -83,8 +85,8 @@ function keyOf({ sessionId, consumerId, partitionId }: ConsumerRef): string {
  * Ends the consumers of clients before 0.5.0 at a message that is too large for their frames.
  *
  * The only error that such a client passes on to a running consumer is that of an attach. So the
- * leader detaches the consumer, makes the client reattach its session, and rejects that consumer. Its
- * messages are released without a failed attempt, and other consumers get them.
+ * leader detaches the consumer, makes the client reattach its session, and rejects that consumer.
+ * Its messages are released without a failed attempt, and other consumers get them.
  */
 class OutdatedConsumers {
   readonly #shard: RunningShard;
@@ -184,7 +186,9 @@ export class DeliverySender {
     this.#batch(sessionId, consumerId, partitionId).drained = true;
   }
 
-  /** Notifies a consumer that a delivery was canceled, and drops the delivery if it is still queued. */
+  /**
+   * Notifies a consumer that a delivery was canceled, and drops the delivery if it is still queued.
+   */
   canceled({ sessionId, consumerId, partitionId }: ConsumerRef, offset: number): void {
     const batch = this.#batches.get(sessionId)?.find(consumerId, partitionId);
     // The notice overtakes queued deliveries, and the client would run one that arrived after it.
@@ -368,7 +372,10 @@ export class DeliverySender {
     if (offsets.length > 0) propose();
   }
 
-  /** Releases the deliveries whose leases expired before they were sent, so that they use no attempt. */
+  /**
+   * Releases the deliveries whose leases expired before they were sent, so that they use no
+   * attempt.
+   */
   #refundUnsent(batch: DeliveryBatch): void {
     const { sessionId, consumerId, partitionId } = batch;
     const partition = this.#shard.machine.partition(partitionId);

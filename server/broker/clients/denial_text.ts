@@ -1,5 +1,6 @@
 /**
- * The message of a `permissionDenied` error. It names permissions that an admin can grant as written.
+ * The message of a `permissionDenied` error. It names permissions that an admin can grant as
+ * written.
  *
  * @module
  */

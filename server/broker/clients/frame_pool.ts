@@ -2,8 +2,8 @@
  * A pool of reusable buffers for large delivery frames.
  *
  * A new buffer per frame must be zero-filled, and soon triggers a full garbage collection in V8
- * (`docs/internals/design/process.md`). The pool is small; if slow clients hold all of it, frames are
- * allocated individually.
+ * (`docs/internals/design/process.md`). The pool is small; if slow clients hold all of it, frames
+ * are allocated individually.
  *
  * @module
  */

@@ -46,7 +46,10 @@ export class MessageCopier {
     return end - start;
   }
 
-  /** Adds the message at a position of an entry to a frame, unless that would then exceed `bytesMax`. */
+  /**
+   * Adds the message at a position of an entry to a frame, unless that would then exceed
+   * `bytesMax`.
+   */
   add(
     frame: DeliverBuilder,
     offset: number,
@@ -79,7 +82,9 @@ export class MessageCopier {
     return record;
   }
 
-  /** Returns bytes that have the message within the reader's `bounds`, and sets its publish time. */
+  /**
+   * Returns bytes that have the message within the reader's `bounds`, and sets its publish time.
+   */
   #read(offset: number, index: number, position: number): Uint8Array {
     const saved = this.#checkpoints?.get(offset);
     const checkpoint = saved && this.#reader.checkpoint(saved.entryIndex);

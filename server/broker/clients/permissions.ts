@@ -17,8 +17,9 @@
  *   publish to any reply queue that it names, so every recipient of a request can reply. A
  *   user who may consume can also look it up with `forReply`, and publish messages that contain
  *   its name.
- * - The permissions of the topic NAME are those of `topic:NAME`. A subscription or fallback also needs
- *   `publish` or `manage` on its target. A user who manages either end may remove a subscription.
+ * - The permissions of the topic NAME are those of `topic:NAME`. A subscription or fallback also
+ *   needs `publish` or `manage` on its target. A user who manages either end may remove a
+ *   subscription.
  *
  * A denial names a permission that, once granted, removes it. It does not reveal whether a named
  * queue exists. A partition of an invisible queue is

@@ -1,8 +1,9 @@
 /**
- * Stops a single-node cluster that was bootstrapped by mistake: a member lost its disk and was restarted without
- * `--cluster` or `--join`.
+ * Stops a single-node cluster that was bootstrapped by mistake: a member lost its disk and was
+ * restarted without `--cluster` or `--join`.
  *
- * A plain first start does not wait for callers, so the mistake shows only when the other members redial.
+ * A plain first start does not wait for callers, so the mistake shows only when the other members
+ * redial.
  *
  * @module
  */

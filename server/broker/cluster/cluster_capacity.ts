@@ -1,6 +1,6 @@
 /**
- * Decides whether there is disk space and memory for new messages. A publish is confirmed once a majority has
- * stored it, so a majority needs free space.
+ * Decides whether there is disk space and memory for new messages. A publish is confirmed once a
+ * majority has stored it, so a majority needs free space.
  *
  * Nodes announce when their disks are nearly full (`disk_space.ts`). While those are a minority,
  * publishes continue without them. Otherwise publishes are rejected, but existing messages can
@@ -9,8 +9,8 @@
  *
  * Nodes also announce their free space, so that an operation that would fill a disk is not started.
  *
- * Low memory follows the same rule. Every node holds the same state, however, so the smallest budget
- * for it applies to all, even while that node is down.
+ * Low memory follows the same rule. Every node holds the same state, however, so the smallest
+ * budget for it applies to all, even while that node is down.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The cluster clock (`ClusterClockState`): the wall-clock time that the nodes agree on. It keeps one wrong
- * clock from delivering messages early or making schedules skip a day.
+ * The cluster clock (`ClusterClockState`): the wall-clock time that the nodes agree on. It keeps
+ * one wrong clock from delivering messages early or making schedules skip a day.
  *
  * Nodes poll each other's clocks (`outgoing_stream.ts`). The cluster clock is the latest time that
  * a majority of clocks has reached, so only a majority of wrong clocks can put it ahead. With nodes

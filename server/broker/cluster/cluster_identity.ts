@@ -194,7 +194,10 @@ export function isFork(clusterId: string): boolean {
   return clusterId.startsWith(FORK_PREFIX);
 }
 
-/** The cluster id of a fork. It depends only on the original's uid and the name, so every machine computes the same. */
+/**
+ * The cluster id of a fork. It depends only on the original's uid and the name, so every machine
+ * computes the same.
+ */
 export function forkIdOf(uid: string, name: string): string {
   const digest = sha256(new TextEncoder().encode(`${uid}\n${name}`));
   return FORK_PREFIX + bytesToHex(digest).slice(0, 16);

@@ -13,7 +13,9 @@ const SMALL_DISK = { ownerBytes: MIB, partitionBytes: MIB / PARTITIONS };
 const size = fc.integer({ min: MIB, max: CAPACITY });
 const policy = fc.tuple(fc.option(size, { nil: undefined }), fc.option(size, { nil: undefined }));
 
-/** An owner adds up to 64 equal requests to one partition, or frees it. The last owner is no tenant. */
+/**
+ * An owner adds up to 64 equal requests to one partition, or frees it. The last owner is no tenant.
+ */
 const step = fc.record({
   owner: fc.nat(4),
   partition: fc.nat(PARTITIONS - 1),

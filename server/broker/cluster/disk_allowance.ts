@@ -52,7 +52,9 @@ interface Draw {
   readonly bytes: number;
 }
 
-/** Counts by how much one kind of job data has grown in each owner's partitions beyond their limits. */
+/**
+ * Counts by how much one kind of job data has grown in each owner's partitions beyond their limits.
+ */
 export class Draws {
   readonly #byPartition = new Map<number, Draw>();
   readonly #byOwner = new Counts<AllowanceOwner>();

@@ -20,7 +20,10 @@ import type { KnownMembers } from "./members.ts";
 /** The level that a node announces. */
 export type AnnouncedLevel = Pick<PeerState, "level" | "understands">;
 
-/** The level that a node advertises, given whether it defers the upgrade and the levels of its shards. */
+/**
+ * The level that a node advertises, given whether it defers the upgrade and the levels of its
+ * shards.
+ */
 export function announcedLevel(
   holds: boolean,
   levels: Iterable<number>,
@@ -65,7 +68,9 @@ export class FeatureLevels {
     return this.commonAfter(0);
   }
 
-  /** Like `common`, given a level that a shard has `reached`, which disconnected nodes must support. */
+  /**
+   * Like `common`, given a level that a shard has `reached`, which disconnected nodes must support.
+   */
   commonAfter(reached: number): number {
     const levels = this.#counted.map((node) => this.#peerLevels.get(node)?.level ?? reached);
     return Math.min(this.#own(), ...levels);

@@ -67,7 +67,9 @@ export interface CommandResponse {
   readonly acked?: number;
   /** After a transfer: the last ID that the target has accepted. */
   readonly takenId?: number;
-  /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
+  /**
+   * After a transfer that was rejected because a key has moved: the partition count of the queue.
+   */
   readonly grownTo?: number;
   /** After a transfer that was rejected because it does not fit: how many of its messages would. */
   readonly capacity?: number;

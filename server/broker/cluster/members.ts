@@ -2,8 +2,8 @@
  * This node's current view of the cluster membership.
  *
  * The members come from `--cluster` until shard 0 has a member list
- * (`server/queue/tables/member_table.ts`). Each node follows that list as its replica of shard 0 applies
- * the log, and persists the newest one, so that it can find its peers after a restart.
+ * (`server/queue/tables/member_table.ts`). Each node follows that list as its replica of shard 0
+ * applies the log, and persists the newest one, so that it can find its peers after a restart.
  *
  * Older lists that appear while the log is replayed at startup are ignored.
  *

@@ -25,7 +25,9 @@ export class TransitBackpressure {
   readonly #shard: Pick<RunningShard, "machine">;
   /** By partition: a congested queue to which its acks publish. */
   readonly #congested = new Map<number, string>();
-  /** By partition, oldest first: the shards whose transfers it has rejected, and when it last did. */
+  /**
+   * By partition, oldest first: the shards whose transfers it has rejected, and when it last did.
+   */
   readonly #rejected = new Map<number, { readonly shards: Set<number>; readonly atMs: number }>();
   readonly #clock: Clock;
 

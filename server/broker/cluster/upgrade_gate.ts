@@ -1,9 +1,11 @@
 /**
  * Defers the finalization of an upgrade while the state is above its memory budget. The previous
- * version may have had no budget, or lower estimates, so the operator keeps the option to roll back.
+ * version may have had no budget, or lower estimates, so the operator keeps the option to roll
+ * back.
  *
  * The size of the state is known only once all shards have replayed their logs, so leaders wait for
- * that. A level that any shard has reached is final, which is how `finishUpgrade` overrides the gate.
+ * that. A level that any shard has reached is final, which is how `finishUpgrade` overrides the
+ * gate.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * The fields of an audit line, shared by the node and the offline commands. See "Audit log" in docs/operations/security.md.
+ * The fields of an audit line, shared by the node and the offline commands. See "Audit log" in
+ * docs/operations/security.md.
  *
  * @module
  */
@@ -24,7 +25,9 @@ export interface AuditEntry {
 /** The message of every audit line. */
 export const AUDIT_MESSAGE = "audit";
 
-/** Writes one audit line. Text from callers is only ever a field value, which the logger escapes. */
+/**
+ * Writes one audit line. Text from callers is only ever a field value, which the logger escapes.
+ */
 export function logAudit(
   log: Pick<Logger, "info">,
   { user, client, action, target, outcome }: AuditEntry,

@@ -50,11 +50,17 @@ export interface ShardLimits {
   readonly appendBytesMax: number;
   /** Unacknowledged append messages per follower. @default {256} */
   readonly inflightMessagesMax: number;
-  /** Unacknowledged bytes per follower. @default {32 MiB, shared by all shards; less with little memory} */
+  /**
+   * Unacknowledged bytes per follower.
+   * @default {32 MiB, shared by all shards; less with little memory}
+   */
   readonly inflightBytesMax: number;
   /** Uncommitted bytes. Further proposals wait. @default {32 MiB; less with little memory} */
   readonly uncommittedBytesMax: number;
-  /** Bytes of waiting proposals. Further ones are rejected. @default {64 MiB; less with little memory} */
+  /**
+   * Bytes of waiting proposals. Further ones are rejected.
+   * @default {64 MiB; less with little memory}
+   */
   readonly proposalBytesMax: number;
   /**
    * Bytes of log between two snapshots. This bounds the replay at startup, and is roughly how much
@@ -108,7 +114,11 @@ export interface NodeConfig {
    * address.
    */
   readonly lookAt?: readonly Address[];
-  /** How long empty nodes wait to be dialed by an existing cluster before they bootstrap, in milliseconds. @default {0} */
+  /**
+   * How long empty nodes wait to be dialed by an existing cluster before they bootstrap, in
+   * milliseconds.
+   * @default {0}
+   */
   readonly bootstrapDelayMs?: number;
   /** The shard count of a new cluster. Ignored for an existing one. @default {DEFAULT_SHARDS} */
   readonly shards?: number;
@@ -131,14 +141,20 @@ export interface NodeConfig {
   readonly diskReserveBytes?: number;
   /** Holds a part of that reserve in a file, which other programs cannot take. @default {false} */
   readonly hasBallast?: boolean;
-  /** The memory that the process may use: see `memory_budgets.ts`. @default {that of the runtime} */
+  /**
+   * The memory that the process may use: see `memory_budgets.ts`.
+   * @default {that of the runtime}
+   */
   readonly memoryLimitBytes?: number;
   /**
    * Keeps the cluster at the previous feature level until a client calls `finishUpgrade`.
    * One node is enough. It does not lower a level that the log already has.
    */
   readonly holdsUpgrade?: boolean;
-  /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {the previous level} */
+  /**
+   * The level that `holdsUpgrade` keeps; tests use it to imitate older releases.
+   * @default {the previous level}
+   */
   readonly heldLevel?: number;
   readonly raft?: Partial<RaftTimings>;
   readonly limits?: Partial<ShardLimits>;
@@ -154,7 +170,10 @@ export interface NodeConfig {
    * with it.
    */
   readonly adminTokenHash?: string;
-  /** Lets the login derived from `peerSecret` add and remove nodes (`peer_login.ts`). @default {false} */
+  /**
+   * Lets the login derived from `peerSecret` add and remove nodes (`peer_login.ts`).
+   * @default {false}
+   */
   readonly trustsPeers?: boolean;
   /** Polled every few seconds for an admin recovery request from this machine. */
   readonly adminRequest?: () => AdminRequest | undefined;
@@ -200,7 +219,10 @@ export function memoryLimitOf(
   return config.memoryLimitBytes ?? runtime.memoryBytesMax ?? Infinity;
 }
 
-/** The highest configurable message size. It holds a body of 16 MiB, RabbitMQ's default, and its properties. */
+/**
+ * The highest configurable message size. It holds a body of 16 MiB, RabbitMQ's default, and its
+ * properties.
+ */
 export const MESSAGE_BYTES_MAX: number = 17 << 20;
 
 /** Backlog limits, each with what happens when it is exceeded. */
@@ -229,7 +251,10 @@ function backlogBytes(memoryLimitBytes: number): number {
   return Math.max(4 << 20, Math.floor(memoryLimitBytes / 64));
 }
 
-/** The backlog for one peer: what Raft and relays may have in flight, and as much again for Raft's retries. */
+/**
+ * The backlog for one peer: what Raft and relays may have in flight, and as much again for Raft's
+ * retries.
+ */
 export function peerBytesMax(memoryLimitBytes: number): number {
   return Math.min(
     WAITING_BYTES_MAX.peer,

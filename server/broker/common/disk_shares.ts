@@ -1,5 +1,6 @@
 /**
- * The disk space that tenants and partitions divide. `docs/internals/design/full-disks.md` has the reasons.
+ * The disk space that tenants and partitions divide. `docs/internals/design/full-disks.md` has the
+ * reasons.
  *
  * @module
  */
@@ -13,7 +14,9 @@ export const DISK_SHARES = 8;
 /** The overshoot depends on the write rate, so a larger reserve needs no larger second one. */
 const SECOND_RESERVE_BYTES_MAX = 64 << 20;
 
-/** Jobs may add this fraction of the second reserve to their owner's limit, for each kind of data. */
+/**
+ * Jobs may add this fraction of the second reserve to their owner's limit, for each kind of data.
+ */
 const ALLOWANCE_FRACTION = 1 / 8;
 
 /** The floor is this fraction of the reserve, or of the second reserve if that is smaller. */

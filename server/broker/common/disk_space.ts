@@ -203,7 +203,9 @@ export class DiskSpace {
     return this.isScarce(0) ? DEAD_TAIL_FRACTION * diskFloor(this.reserveBytes) : Infinity;
   }
 
-  /** Whether writing `bytes` more would take the last free space, which is kept for freeing space. */
+  /**
+   * Whether writing `bytes` more would take the last free space, which is kept for freeing space.
+   */
   isBelowFloor(bytes: number): boolean {
     // Compaction and other programs write too, which matters on a low disk.
     if (this.#isLow && bytes <= this.#bytesAboveFloor) this.check();

@@ -1,5 +1,6 @@
 /**
- * A histogram of durations that is cheap enough for the publish path: an observation allocates nothing.
+ * A histogram of durations that is cheap enough for the publish path: an observation allocates
+ * nothing.
  *
  * @module
  */

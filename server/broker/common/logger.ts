@@ -1,6 +1,6 @@
 /**
- * The log of a node: short messages with structured fields. The program that starts the node decides how they are
- * written, and where.
+ * The log of a node: short messages with structured fields. The program that starts the node
+ * decides how they are written, and where.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Reads single messages from the log. If they are out of log order, it reads only the parts of their
- * entries that it needs (`storage/segments/page_checksums.ts`).
+ * Reads single messages from the log. If they are out of log order, it reads only the parts of
+ * their entries that it needs (`storage/segments/page_checksums.ts`).
  *
  * The limits on bytes sent do not bound this work: a message of a few bytes can cost a read of
  * megabytes, and each connection has its own limit. The time spent on the disk is therefore
@@ -25,7 +25,9 @@ import {
 import type { RunningShard } from "./running_shard.ts";
 import { TimeShare } from "./slices.ts";
 
-/** The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog. */
+/**
+ * The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog.
+ */
 export const READ_SLICE_MS = 16;
 
 /**

@@ -1,9 +1,9 @@
 /**
  * Monitors a node's memory, as `disk_space.ts` does its disk.
  *
- * The state of the shards is estimated, and limited to a budget (`server/broker/admission/`). The resident
- * size is the second line of defense: near the limit the node collects garbage, and if that does not
- * help, its memory is low and nothing can be borrowed.
+ * The state of the shards is estimated, and limited to a budget (`server/broker/admission/`). The
+ * resident size is the second line of defense: near the limit the node collects garbage, and if
+ * that does not help, its memory is low and nothing can be borrowed.
  *
  * @module
  */
@@ -34,7 +34,9 @@ const COLLECT_PAUSE_MS = 250;
 /** The pause shrinks to this fraction if new garbage is about to make the memory low. */
 const URGENT_PAUSE_FRACTION = 1 / 5;
 
-/** Unless memory is low, the next collection also waits for this fraction of the limit to be added. */
+/**
+ * Unless memory is low, the next collection also waits for this fraction of the limit to be added.
+ */
 const COLLECT_GROWTH_FRACTION = 0.04;
 
 /** Above the budget, small queues may add this fraction of it. */
@@ -144,7 +146,9 @@ export class NodeMemory {
     return sumOverThreads(counters, thread, bytes, tenant);
   }
 
-  /** The hot path: default quotas reserve only half of the budget, so the other half needs no check. */
+  /**
+   * The hot path: default quotas reserve only half of the budget, so the other half needs no check.
+   */
   isPlentiful(budget: number, addedBytes = 0): boolean {
     return !this.#tenants.statesMemory &&
       this.#stateBytes + this.pending.bytes + addedBytes < budget / 2;
@@ -161,8 +165,8 @@ export class NodeMemory {
   }
 
   /**
-   * Whether a small queue may grow beyond its share. The margin counts only what such queues add, so
-   * it is also available after a start far above the budget.
+   * Whether a small queue may grow beyond its share. The margin counts only what such queues add,
+   * so it is also available after a start far above the budget.
    */
   lendMargin(budget: number, bytes: number): boolean {
     this.#marginBytes = Math.min(this.#marginBytes, Math.max(0, this.#stateBytes - budget));
@@ -205,8 +209,8 @@ export class NodeMemory {
   }
 
   /**
-   * Near the limit, a large buffer stays charged to its owner until it is collected. One owner could
-   * otherwise produce garbage faster than that.
+   * Near the limit, a large buffer stays charged to its owner until it is collected. One owner
+   * could otherwise produce garbage faster than that.
    */
   readonly whenCollected: WhenCollected = (bytes) => {
     const isLarge = bytes >= LARGE_BUFFER_BYTES && this.limitBytes !== Infinity;

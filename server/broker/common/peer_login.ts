@@ -1,8 +1,8 @@
 /**
  * The login that a node derives from the peer secret, to join or leave on the client port.
  *
- * It belongs to no user, so rotating or removing tokens does not affect it. It grants nothing that the secret does not
- * already grant on the peer port.
+ * It belongs to no user, so rotating or removing tokens does not affect it. It grants nothing that
+ * the secret does not already grant on the peer port.
  *
  * @module
  */
@@ -16,7 +16,9 @@ import type { NodeConfig } from "./config.ts";
 /** How a node recognizes the peer login, and what it allows. */
 export interface PeerLogin {
   readonly tokenHash: string;
-  /** Whether it may add and remove nodes. Otherwise it only lets a member return with an empty disk. */
+  /**
+   * Whether it may add and remove nodes. Otherwise it only lets a member return with an empty disk.
+   */
   readonly isTrusted: boolean;
 }
 

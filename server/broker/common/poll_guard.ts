@@ -3,7 +3,8 @@
  *
  * Yielding to the event loop is not enough. While some operation, such as a sync, has always just
  * finished, Deno polls its sockets only every 61 turns. Work that its own syncs drive would leave
- * requests unread for hundreds of milliseconds. Once all such work pauses, the loop idles and polls.
+ * requests unread for hundreds of milliseconds. Once all such work pauses, the loop idles and
+ * polls.
  *
  * @module
  */

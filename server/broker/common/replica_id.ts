@@ -37,7 +37,10 @@ export function nodeOf(replica: ReplicaId): NodeId {
   return replica % GENERATION_UNIT;
 }
 
-/** When a replica was created, in milliseconds since 1970; `undefined` for the first replicas of a cluster. */
+/**
+ * When a replica was created, in milliseconds since 1970; `undefined` for the first replicas of a
+ * cluster.
+ */
 export function createdAtMs(replica: ReplicaId): number | undefined {
   const generation = Math.floor(replica / GENERATION_UNIT);
   return generation === 0 ? undefined : EPOCH_MS + generation;

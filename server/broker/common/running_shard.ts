@@ -118,9 +118,13 @@ export interface RunningShard extends ReplicaName, LogDates {
   entry(index: number): Entry;
   /** Like `entry()`, but returns `undefined` while the entry awaits repair. */
   intactEntry(index: number): Entry | undefined;
-  /** Schedules a repair if an error is corruption that the shard can outlive. Returns whether it is. */
+  /**
+   * Schedules a repair if an error is corruption that the shard can outlive. Returns whether it is.
+   */
   reportDamage(error: unknown): boolean;
-  /** Stops the node after a read outside the loop failed, unless `reportDamage` accepts the error. */
+  /**
+   * Stops the node after a read outside the loop failed, unless `reportDamage` accepts the error.
+   */
   failOnCorruption(error: unknown): void;
   /** Schedules a turn of the loop. */
   wake(): void;

@@ -9,7 +9,9 @@
 /** With this factor, a single owner can use 91% of the capacity. */
 const SHARE_FACTOR = 128;
 
-/** An owner's limit is at least this multiple of its quota, so that one queue can fill the quota. */
+/**
+ * An owner's limit is at least this multiple of its quota, so that one queue can fill the quota.
+ */
 const QUOTA_SLACK = 1.1;
 
 /** Stated quotas may total this fraction of the capacity. */
@@ -96,7 +98,9 @@ export function quotasOf(stated: readonly (number | undefined)[], capacity: numb
 /** A policy's numbers for one resource. */
 export type Stated = readonly [quota: number | undefined, max: number | undefined];
 
-/** The quotas of all tenants for one resource, and their unused parts at the time of its creation. */
+/**
+ * The quotas of all tenants for one resource, and their unused parts at the time of its creation.
+ */
 export class Quotas {
   /** The unused parts of all quotas, and of the stated ones. */
   readonly unused: number = 0;

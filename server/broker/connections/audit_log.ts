@@ -1,12 +1,14 @@
 /**
- * Logs the administrative requests of the clients that are connected to this thread. Relayed requests and those of the
- * internal client do not pass through here, so an action is logged once, by the node that has the caller's address.
+ * Logs the administrative requests of the clients that are connected to this thread. Relayed
+ * requests and those of the internal client do not pass through here, so an action is logged once,
+ * by the node that has the caller's address.
  *
  * Each audited request is served over a link of its own. Its reply is therefore identified without
  * the correlation ID, which a client could reuse to forge the outcome. The reply also reaches the
  * log if the client disconnects.
  *
- * Routine requests are sampled and counted, so that the log does not grow with an application's work.
+ * Routine requests are sampled and counted, so that the log does not grow with an application's
+ * work.
  *
  * @module
  */
@@ -207,7 +209,8 @@ export class AuditLog implements RequestRouter {
 
   /**
    * Whether an application sends a request for each job or channel. Anything that affects a lasting
-   * queue as a whole is never routine. Decided on arrival, because a deleted queue leaves the catalog.
+   * queue as a whole is never routine. Decided on arrival, because a deleted queue leaves the
+   * catalog.
    */
   #isRoutine(request: ClientRequest): boolean {
     switch (request.kind) {

@@ -207,7 +207,10 @@ export class ClientConnection implements ClientLink {
     if (silentMs > silentMsMax || nowMs - this.#drainedAtMs > IDLE_MS_MAX) this.close();
   }
 
-  /** Serves the connection until it ends, and returns the error that has ended it, if any. Never rejects. */
+  /**
+   * Serves the connection until it ends, and returns the error that has ended it, if any. Never
+   * rejects.
+   */
   async run(): Promise<unknown> {
     let failure: unknown;
     try {
@@ -244,7 +247,10 @@ export class ClientConnection implements ClientLink {
     return this.#isHandshakeDone && tokenHash ? this.#events.timeShareOf?.(tokenHash) : undefined;
   }
 
-  /** A client within this process handles its frames on the node's event loop, so they take turns too. */
+  /**
+   * A client within this process handles its frames on the node's event loop, so they take turns
+   * too.
+   */
   #writeToPort(bytes: Uint8Array): Promise<number> {
     const time = this.#sharedTime;
     if (time === undefined) return this.#stream.write(bytes);

@@ -36,7 +36,9 @@ export class OutgoingRelay {
   readonly #nodesOf = new Map<ClientLink, Map<number, NodeId>>();
   /** The bytes of all unsent requests. */
   #requestBytes = 0;
-  /** The size of the largest request so far. One such frame must not stop the relaying of others. */
+  /**
+   * The size of the largest request so far. One such frame must not stop the relaying of others.
+   */
   #largestBytes = 0;
   readonly #backpressureWaiters: (() => void)[] = [];
   /** Clients whose deliveries are paused because of their backlog. */

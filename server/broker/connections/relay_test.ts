@@ -325,7 +325,10 @@ Deno.test("a leader pauses deliveries to a relayed client that is not reading", 
   assertEquals([isFlushed, served[0]!.waitingBytes], [true, 0]);
 });
 
-/** Returns a function that relays one more client, whose node has `buffers`, and returns the leader's link. */
+/**
+ * Returns a function that relays one more client, whose node has `buffers`, and returns the
+ * leader's link.
+ */
 function relayedClients(buffers: BufferPool): () => ClientLink {
   const connectionsTo = (receive: (frame: Frame) => boolean) => ({
     connected: () => true,

@@ -37,7 +37,9 @@ export class SendBuffer implements DeliveryCredit {
     });
   }
 
-  /** Whether reading must pause. Deliveries alone never cause that, so acks and pings get through. */
+  /**
+   * Whether reading must pause. Deliveries alone never cause that, so acks and pings get through.
+   */
   get isFull(): boolean {
     return this.writer.waitingBytes > WAITING_BYTES_MAX.client ||
       this.#responseBytes > EXEMPT_BYTES && this.#responseBytes > this.#account.shareBytes();

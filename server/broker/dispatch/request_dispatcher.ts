@@ -64,7 +64,9 @@ export class RequestDispatcher {
     if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
   }
 
-  /** Runs the checks that follow the permission. Returns `undefined` if one rejected the request. */
+  /**
+   * Runs the checks that follow the permission. Returns `undefined` if one rejected the request.
+   */
   #admit(
     link: ClientLink,
     frame: Frame,

@@ -18,7 +18,9 @@ import { ShardClients } from "../shard/shard_clients.ts";
 import { RequestDispatcher } from "./request_dispatcher.ts";
 import { REQUESTS } from "./request_table.ts";
 
-/** What the leader of a shard at `level` does with a request: its reads, proposals and responses. */
+/**
+ * What the leader of a shard at `level` does with a request: its reads, proposals and responses.
+ */
 function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = false } = {}): string {
   const steps: string[] = [];
   const machine = new ShardMachine({ shard: id });

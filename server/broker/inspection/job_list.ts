@@ -28,7 +28,9 @@ const STEP_JOBS_MAX = 256;
 const STEP_OFFSETS_MAX = 1 << 18;
 const STEP_BYTES_MAX = 1 << 20;
 
-/** Finds the next few jobs after a position. `after` is where to continue, and absent at the end. */
+/**
+ * Finds the next few jobs after a position. `after` is where to continue, and absent at the end.
+ */
 type Walk = (
   partition: PartitionView,
   after: number | undefined,

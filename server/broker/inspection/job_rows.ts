@@ -177,7 +177,9 @@ function rowOf(state: JobListState, fields: Fields): JobRow {
   return omitUndefined({ state, ...fields }) as JobRow;
 }
 
-/** Drops a value that the protocol cannot carry, such as one from a header that a publisher has set. */
+/**
+ * Drops a value that the protocol cannot carry, such as one from a header that a publisher has set.
+ */
 function validNumber(value: number | undefined): number | undefined {
   return Number.isSafeInteger(value) && value! >= 0 ? value : undefined;
 }

@@ -11,7 +11,9 @@ import { sleep } from "../../../lib/runtime/waiting.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 
-/** The pause after `accept()` has failed, for example for lack of file descriptors, in milliseconds. */
+/**
+ * The pause after `accept()` has failed, for example for lack of file descriptors, in milliseconds.
+ */
 const RETRY_MS = 100;
 
 /**

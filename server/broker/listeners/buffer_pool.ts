@@ -47,7 +47,9 @@ interface Waiter {
 export class BufferPool implements BufferMeasures {
   /** The number of users, each of whom has a quota. Nested pools use that of their parent. */
   userCount = 0;
-  /** Keeps released buffers charged while they are garbage. Nested pools use that of their parent. */
+  /**
+   * Keeps released buffers charged while they are garbage. Nested pools use that of their parent.
+   */
   whenCollected: WhenCollected | undefined;
   #bytesMax: number;
   readonly #parent: BufferPool | undefined;
@@ -55,7 +57,9 @@ export class BufferPool implements BufferMeasures {
   /** Oldest first. All pools of a node use the same set. */
   readonly #waiters: Set<Waiter>;
   #isWakeScheduled = false;
-  /** For {@linkcode BufferAccount}: by owner, the connections that wait for others to free memory. */
+  /**
+   * For {@linkcode BufferAccount}: by owner, the connections that wait for others to free memory.
+   */
   readonly starved: Counts<string> = new Counts();
 
   constructor(bytesMax: number, parent?: BufferPool) {
@@ -77,7 +81,9 @@ export class BufferPool implements BufferMeasures {
     return Math.min(this.#bytesMax - this.bytes, this.#parent?.freeBytes ?? Infinity);
   }
 
-  /** Creates the pool of a port. This pool grows to its size, so that a port's setting takes effect. */
+  /**
+   * Creates the pool of a port. This pool grows to its size, so that a port's setting takes effect.
+   */
   forPort(bytesMax: number): BufferPool {
     this.#bytesMax = Math.max(this.#bytesMax, bytesMax);
     return new BufferPool(bytesMax, this);
@@ -122,7 +128,9 @@ export class BufferPool implements BufferMeasures {
     else if (this.bytes < before) this.wake();
   }
 
-  /** For {@linkcode BufferAccount}. Returns a promise if the bytes stay charged until it resolves. */
+  /**
+   * For {@linkcode BufferAccount}. Returns a promise if the bytes stay charged until it resolves.
+   */
   chargeGarbage(owner: string, bytes: number): Promise<void> | undefined {
     const collected = (this.#parent ?? this).whenCollected?.(bytes);
     if (collected === undefined) return undefined;
@@ -194,8 +202,8 @@ export class BufferAccount implements Holder {
   }
 
   /**
-   * How many bytes may be added to `reservedBytes`; 0 if a message of `bytes` must wait. A message that
-   * exceeds the share is admitted alone, if it fits into that of the user.
+   * How many bytes may be added to `reservedBytes`; 0 if a message of `bytes` must wait. A message
+   * that exceeds the share is admitted alone, if it fits into that of the user.
    */
   capacityFor(bytes: number, reservedBytes: number, factor = 1): number {
     const capacity = this.shareBytes(factor) - reservedBytes;
@@ -224,7 +232,10 @@ export class BufferAccount implements Holder {
     starved.add(owner, -1);
   }
 
-  /** Releases everything, and counts nothing from now on. Returns a promise if that takes a collection. */
+  /**
+   * Releases everything, and counts nothing from now on. Returns a promise if that takes a
+   * collection.
+   */
   close(): Promise<void> | undefined {
     const collected = this.#resize(0);
     this.#isClosed = true;

@@ -1,6 +1,6 @@
 /**
- * The layer that every listener of a node shares: it accepts connections, bounds their number, and hands them to a
- * protocol.
+ * The layer that every listener of a node shares: it accepts connections, bounds their number, and
+ * hands them to a protocol.
  *
  * A connection is **anonymous** until its protocol reports a login. A new connection is always
  * accepted. At the limit it evicts the oldest anonymous connection of the host that has the most:
@@ -25,7 +25,9 @@ import {
   type ConnectionRegistry,
 } from "./connection_registry.ts";
 
-/** Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number. */
+/**
+ * Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number.
+ */
 const ANONYMOUS_RESERVED = 128;
 
 /**
@@ -50,7 +52,10 @@ export interface PortConnection {
    */
   readonly owner: string | undefined;
   readonly charge: ConnectionCharge;
-  /** Set by the protocol while the connection is idle, on the monotonic clock: idle connections are evicted first. */
+  /**
+   * Set by the protocol while the connection is idle, on the monotonic clock: idle connections are
+   * evicted first.
+   */
   waitingSinceMs: number | undefined;
   /** Called before the port closes the stream to make space for another connection. */
   onEvicted: ((reason: string) => void) | undefined;
@@ -74,7 +79,10 @@ export interface PortConnection {
   warn(message: string, reason: string): void;
 }
 
-/** Serves a connection until it ends, and resolves with the error that ended it, if any. Never rejects. */
+/**
+ * Serves a connection until it ends, and resolves with the error that ended it, if any. Never
+ * rejects.
+ */
 export type Protocol = (connection: PortConnection) => Promise<unknown>;
 
 export interface PortHost {

@@ -35,7 +35,10 @@ export interface PortOptions extends ListenOptions {
 /** A port that accepts connections. */
 export interface OpenPort {
   readonly address: Address;
-  /** Stops accepting, and resolves when the address is free. Open connections belong to the protocol, and stay. */
+  /**
+   * Stops accepting, and resolves when the address is free. Open connections belong to the
+   * protocol, and stay.
+   */
   close(): Promise<void>;
 }
 

@@ -3,18 +3,19 @@
  *
  * A notice from the node's own cluster reports a committed removal: every shard has moved its data
  * elsewhere. A notice from a cluster that was recovered without this node
- * (`server/broker/recovery/recover_node.ts`) does not guarantee that the data is safe elsewhere, so it
- * never marks a replica as removed. Instead:
+ * (`server/broker/recovery/recover_node.ts`) does not guarantee that the data is safe elsewhere, so
+ * it never marks a replica as removed. Instead:
  *
  * - If the original cluster has had a leader since the recovery, it was not lost. The node records
  *   that and keeps running.
- * - Otherwise it stops, so that lost nodes that return together do not revive the original cluster. It keeps its data, and
- *   `flowmq cluster recover --undo` lets it start again.
+ * - Otherwise it stops, so that lost nodes that return together do not revive the original cluster.
+ *   It keeps its data, and `flowmq cluster recover --undo` lets it start again.
  *
- * Two survivors that were recovered separately do not dial each other, so a recovered node probes the former members in its
- * `--cluster`.
+ * Two survivors that were recovered separately do not dial each other, so a recovered node probes
+ * the former members in its `--cluster`.
  *
- * The choice compares dates from different machines. A wrong clock can therefore cause the wrong choice, but no data loss.
+ * The choice compares dates from different machines. A wrong clock can therefore cause the wrong
+ * choice, but no data loss.
  *
  * @module
  */
@@ -278,12 +279,17 @@ export class ClusterSplit {
   }
 }
 
-/** Whether a cluster with this uid has been recovered at some time: see {@linkcode isRecoveredFrom}. */
+/**
+ * Whether a cluster with this uid has been recovered at some time: see {@linkcode isRecoveredFrom}.
+ */
 function isRecoveredUid(uid: string): boolean {
   return isRecoveredFrom(uid, rootOf(uid));
 }
 
-/** Whether a notice comes from the recorded cluster, or from a later recovery of it. An unknown uid matches any. */
+/**
+ * Whether a notice comes from the recorded cluster, or from a later recovery of it. An unknown uid
+ * matches any.
+ */
 function isSameRecovery(recorded: string | undefined, uid: string | undefined): boolean {
   return recorded === undefined || uid === undefined || uid === recorded ||
     isRecoveredFrom(uid, recorded);

@@ -1,8 +1,10 @@
 /**
- * Checks whether a data directory that starts at a new address is a copy, before its node talks to any peer.
+ * Checks whether a data directory that starts at a new address is a copy, before its node talks to
+ * any peer.
  *
- * A move and a copy look alike on disk. It is a copy if the node still runs at its listed address, or if `--cluster`
- * puts all other nodes at new addresses while one of them still runs at its listed one.
+ * A move and a copy look alike on disk. It is a copy if the node still runs at its listed address,
+ * or if `--cluster` puts all other nodes at new addresses while one of them still runs at its
+ * listed one.
  *
  * @module
  */
@@ -32,7 +34,10 @@ import { sameNumberReason } from "../peers/peer_listener.ts";
 /** How long a listed address may take to answer, in milliseconds. */
 const PROBE_MS_MAX = 2_000;
 
-/** The listed entry of a node that was started at another address; `undefined` if it has not moved, or is alone. */
+/**
+ * The listed entry of a node that was started at another address; `undefined` if it has not moved,
+ * or is alone.
+ */
 export function formerEntry(
   { nodeId, cluster }: Pick<NodeConfig, "nodeId" | "cluster">,
   { members }: DataDirectoryMeta,
@@ -73,7 +78,8 @@ export async function checkNotCopy(
     await directory.setOrigin({ isCopy: true });
     throw new DuplicateNodeError(`${path} is a copy of ${original}, which is running`);
   }
-  // A peer that last saw the process that shut this directory down confirms a move: no original has run since.
+  // A peer that last saw the process that shut this directory down confirms a move: no original has
+  // run since.
   const isMove = meta.stoppedProcess !== undefined &&
     others.some((reply) => reply?.lastProcess === meta.stoppedProcess);
   if (isMove) return [];
@@ -85,7 +91,10 @@ export async function checkNotCopy(
   );
 }
 
-/** The listed entries of the other nodes in `--cluster`, if it gives every one of them a new address. */
+/**
+ * The listed entries of the other nodes in `--cluster`, if it gives every one of them a new
+ * address.
+ */
 function relocatedPeers(
   { nodeId, cluster }: NodeConfig,
   { members, clusterId, firstShards = 0 }: DataDirectoryMeta,

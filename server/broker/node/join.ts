@@ -52,7 +52,10 @@ export interface JoinOptions
   readonly members: readonly Address[];
   /** The address at which peers will reach this node. */
   readonly peerAddress: Address;
-  /** A join token's login or an admin token, where the cluster has users. The peer login is the fallback. */
+  /**
+   * A join token's login or an admin token, where the cluster has users. The peer login is the
+   * fallback.
+   */
   readonly login?: string | undefined;
 }
 

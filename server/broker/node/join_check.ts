@@ -1,5 +1,6 @@
 /**
- * Reports a `--join` that has no effect because the data directory already belongs to another cluster.
+ * Reports a `--join` that has no effect because the data directory already belongs to another
+ * cluster.
  *
  * @module
  */

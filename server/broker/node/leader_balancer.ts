@@ -21,7 +21,10 @@ export const BALANCE_CHECK_MS = 1_000;
 /** Leaders and eligible nodes must be unchanged for this long before any transfer. */
 export const STABLE_MS = 30_000;
 
-/** The wait doubles with each attempt, up to this, in case a node cannot keep the shards that it gets. */
+/**
+ * The wait doubles with each attempt, up to this, in case a node cannot keep the shards that it
+ * gets.
+ */
 const STABLE_MS_MAX = 30 * 60_000;
 
 /** The backoff is reset once this node has had nothing to transfer for this long. */
@@ -44,7 +47,8 @@ export interface Transfer {
  * Plans the fewest transfers after which the nodes' leader counts differ by at most one.
  *
  * @param leaders The leader of each shard, by shard.
- * @param nodes The nodes that can lead. If a shard has another leader or none, the plan is empty: leaders are moving.
+ * @param nodes The nodes that can lead. If a shard has another leader or none, the plan is empty:
+ *   leaders are moving.
  */
 export function planTransfers(leaders: readonly NodeId[], nodes: readonly NodeId[]): Transfer[] {
   if (leaders.length === 0 || !leaders.every((leader) => nodes.includes(leader))) return [];
@@ -83,7 +87,10 @@ export interface BalancerHost {
 export class LeaderBalancer {
   readonly #host: BalancerHost;
   #stableMs = STABLE_MS;
-  /** The leaders and eligible nodes at the last check that found work, and since when they have been the same. */
+  /**
+   * The leaders and eligible nodes at the last check that found work, and since when they have been
+   * the same.
+   */
   #imbalance: { readonly state: string; readonly sinceMs: number } | undefined;
   #imbalancedAtMs = -Infinity;
   #candidates: string | undefined;
@@ -136,7 +143,10 @@ export class LeaderBalancer {
     return nodes;
   }
 
-  /** The candidates that have disk space, and are responsive voters in every shard that this node leads. */
+  /**
+   * The candidates that have disk space, and are responsive voters in every shard that this node
+   * leads.
+   */
   #eligible(candidates: readonly NodeId[], leaders: readonly NodeId[]): readonly NodeId[] {
     const { nodeId } = this.#host;
     const led = leaders.flatMap((leader, shard) => leader === nodeId ? [shard] : []);

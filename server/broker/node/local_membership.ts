@@ -3,8 +3,8 @@
  * list current, and stops the node when it is removed.
  *
  * A node that starts at a new address announces it to the peers that it connects to
- * (`peer_addresses.ts`); the rest learn it from the list. If all nodes moved while none was running,
- * the list is useless, and the node queries the `--join` addresses.
+ * (`peer_addresses.ts`); the rest learn it from the list. If all nodes moved while none was
+ * running, the list is useless, and the node queries the `--join` addresses.
  *
  * @module
  */

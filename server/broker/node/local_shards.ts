@@ -1,5 +1,6 @@
 /**
- * Opens, lists and counts a node's replicas across all of its threads, and transfers their leadership.
+ * Opens, lists and counts a node's replicas across all of its threads, and transfers their
+ * leadership.
  *
  * The node persists its replica count before the replicas run. After a crash, a replica beyond that
  * count has never voted or acknowledged an entry, and a missing one within it was lost.

@@ -79,14 +79,16 @@ const LEVEL_CHECK_MS = 250;
  * @param config The node's identity, addresses and settings.
  * @param runtime The I/O and clock implementation.
  * @param signal Aborts the wait for the initial members of a new cluster.
- * @param onListening Called once clients can request the node's status, before the shards are opened.
+ * @param onListening Called once clients can request the node's status, before the shards are
+ *   opened.
  * @throws {TypeError} If the configuration is inconsistent.
  * @throws {RangeError} If a setting is out of its range.
  * @throws {DataDirectoryLockedError} If another process uses the data directory.
  * @throws {DataDirectoryMismatchError} If the directory belongs to another cluster or node.
  * @throws {CorruptRecordError} If the log is corrupt, and there is no other node to repair it from.
  * @throws {DuplicateNodeError} If the directory is a copy of a running node's.
- * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
+ * @throws {SecondClusterError} If the directory was bootstrapped at the address of another
+ *   cluster's member.
  * @throws {DivergedNodeError} If the directory has committed entries that the cluster has lost.
  * @throws {ListenError} If an address cannot be bound.
  */

@@ -120,7 +120,9 @@ export class NodeFailure {
     this.#report(new DuplicateNodeError(reason));
   }
 
-  /** Stops a node that has just bootstrapped a cluster at the address of another cluster's member. */
+  /**
+   * Stops a node that has just bootstrapped a cluster at the address of another cluster's member.
+   */
   calledByOtherCluster(peer: NodeId, peerAddress: string): void {
     const { guard } = this.#host;
     if (this.#hasFailed || !guard.isArmed) return;

@@ -43,7 +43,10 @@ export interface PeersHost {
   isReleased(): boolean;
 }
 
-/** The parts of the node that receive peer events. They need the network, so they are created after it. */
+/**
+ * The parts of the node that receive peer events. They need the network, so they are created after
+ * it.
+ */
 export interface PeerReceivers {
   readonly thread: NodeThread;
   readonly threads: ShardThreads | undefined;

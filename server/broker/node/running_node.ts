@@ -49,7 +49,8 @@ export interface RunningNode {
    */
   measure(request: MeasureRequest): Promise<readonly ThreadMeasures[]>;
   /**
-   * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
+   * Opens a port for another protocol, with the TLS settings of the client port and within the
+   * node's connection limits.
    *
    * @throws {ListenError} If the address cannot be bound.
    */

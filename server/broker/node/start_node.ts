@@ -1,6 +1,6 @@
 /**
- * Starts a node on Deno's runtime by default. It is separate from `node.ts`, so that the test broker
- * does not load Deno's runtime on Node and Bun.
+ * Starts a node on Deno's runtime by default. It is separate from `node.ts`, so that the test
+ * broker does not load Deno's runtime on Node and Bun.
  *
  * @module
  */

@@ -42,7 +42,10 @@ interface Candidate {
   readonly key: number | string | undefined;
   readonly firstCallMs: number;
   lastCallMs: number;
-  /** Stays set while the caller keeps dialing, so that it does not take over when the original restarts. */
+  /**
+   * Stays set while the caller keeps dialing, so that it does not take over when the original
+   * restarts.
+   */
   isDuplicate: boolean;
 }
 

@@ -6,8 +6,8 @@
  * moved while none was running. Last comes the address at which another node reports reaching it.
  * So after all nodes have moved, each needs to reach only one peer to find the rest.
  *
- * A change of the list takes priority over an earlier announcement, but never removes it: a node that
- * is catching up can learn an address that the peer has already left.
+ * A change of the list takes priority over an earlier announcement, but never removes it: a node
+ * that is catching up can learn an address that the peer has already left.
  *
  * @module
  */
@@ -62,7 +62,10 @@ export class PeerAddresses {
     return addresses.filter((_, i) => texts.indexOf(texts[i]!) === i);
   }
 
-  /** Adds an address to try for a member, which it has not reported itself. Returns whether the address is new. */
+  /**
+   * Adds an address to try for a member, which it has not reported itself. Returns whether the
+   * address is new.
+   */
   hint(node: NodeId, text: string): boolean {
     const address = parseIfAddress(text);
     if (address === undefined || !this.#members.others.includes(node)) return false;

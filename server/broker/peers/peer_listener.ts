@@ -163,7 +163,10 @@ export class PeerListener {
     return true;
   }
 
-  /** Ends a peer's incoming connection if a different process has since answered at the peer's address. */
+  /**
+   * Ends a peer's incoming connection if a different process has since answered at the peer's
+   * address.
+   */
   verify(peer: NodeId, process: number | undefined, pingedAtMs: number): void {
     const connection = this.#incoming.get(peer);
     if (connection === undefined || connection.hello!.process === process) return;

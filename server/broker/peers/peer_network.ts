@@ -83,7 +83,9 @@ export interface PeerEvents {
   duplicated?(reason: string): void;
   /** A peer reports that this node is no longer a member of the peer's cluster. */
   removed?(peer: NodeId, notice: RemovalNotice): void;
-  /** A node that is no longer a member has connected. Returns the details for its removal notice. */
+  /**
+   * A node that is no longer a member has connected. Returns the details for its removal notice.
+   */
   formerMemberCalled?(hello: PeerHello): RemovalNotice;
   /** A node has sent a probe, to check which member runs at this address (`copy_check.ts`). */
   probed?(node: NodeId, hello: PeerHello): void;
@@ -126,7 +128,9 @@ export class PeerNetwork implements PeerConnections {
   readonly #outgoing = new Map<NodeId, OutgoingStream>();
   readonly #listener: PeerListener;
   readonly #connectionErrors: PeerConnectionErrors;
-  /** Unknown members that have connected. They are dialed back until the member list covers them. */
+  /**
+   * Unknown members that have connected. They are dialed back until the member list covers them.
+   */
   readonly #invited = new Map<NodeId, Address>();
   #followMembers = (): void => {};
   #closed = false;

@@ -38,7 +38,9 @@ export class CatalogReconciler extends Reconciler<PartitionTask> {
     return this.shard.machine.catalog!;
   }
 
-  /** Thousands of one tenant's partitions would otherwise keep the event loop from other clients. */
+  /**
+   * Thousands of one tenant's partitions would otherwise keep the event loop from other clients.
+   */
   override check(): void {
     if (this.host.memory.tenants.owners.length === 0) return super.check();
     if (this.#isCheckWaiting) return;
@@ -75,7 +77,8 @@ export class CatalogReconciler extends Reconciler<PartitionTask> {
   }
 
   protected override *tasks(): Generator<PartitionTask> {
-    // This runs after every task, so building the running ones again would dominate a bulk creation.
+    // This runs after every task, so building the running ones again would dominate a bulk
+    // creation.
     const isStarted = (id: number): boolean => this.isBusy(id);
     // Each tenant's next queue goes ahead of another's thousands of partitions.
     const share = Math.ceil(TASKS_MAX / 2 / this.#awaited.size);

@@ -3,8 +3,9 @@
  * wait for their queues.
  *
  * A copy keeps its whole log entry, which it shares with the other copies of that batch. The state
- * machine does not know the sizes of entries, so the leader measures them in the background, and adds
- * what was published since. It measures again when that sum is halfway to the limit, or above it.
+ * machine does not know the sizes of entries, so the leader measures them in the background, and
+ * adds what was published since. It measures again when that sum is halfway to the limit, or above
+ * it.
  *
  * The copies for a queue that a topic no longer reaches cannot grow, and have a higher limit. So
  * unsubscribing a stalled queue lets the publishers continue, and loses no confirmed copy. For a
@@ -31,8 +32,8 @@ import type { OutboxReconciler } from "./outbox_reconciler.ts";
 import { Reconciler } from "./reconciler.ts";
 
 /**
- * The default limit is this part of the disk space that can still be written. It shrinks as the disk
- * fills, so any number of blocked sources leaves some for the other queues.
+ * The default limit is this part of the disk space that can still be written. It shrinks as the
+ * disk fills, so any number of blocked sources leaves some for the other queues.
  */
 const DISK_SHARE = 1 / 4;
 const DEFAULT_BYTES_MIN = 4 << 20;
@@ -225,8 +226,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
   }
 
   /**
-   * The subscriptions that `evictStalled` would remove, each with its stalled queue. On each path to
-   * the queue, that is the last subscription of a topic with the setting.
+   * The subscriptions that `evictStalled` would remove, each with its stalled queue. On each path
+   * to the queue, that is the last subscription of a topic with the setting.
    */
   #stalledSubscriptions(topic: string, backlogs: Counts<string>): [Subscription, string][] {
     const { catalog, level } = this.shard.machine;
@@ -268,7 +269,9 @@ export class CopyLimitReconciler extends Reconciler<number> {
     return await liveBytesIn(this.shard.store.segments, await gatherLiveSet(parts, slices), slices);
   }
 
-  /** A topic's pending copies by queue. A queue with `feeds` has no subscriptions, so it gets none. */
+  /**
+   * A topic's pending copies by queue. A queue with `feeds` has no subscriptions, so it gets none.
+   */
   #backlogsOf({ id, isTopic }: PartitionIdentity, transfers: readonly Transfer[]): Counts<string> {
     const backlogs = new Counts<string>();
     if (!isTopic) return backlogs;
@@ -286,7 +289,9 @@ export class CopyLimitReconciler extends Reconciler<number> {
     return own !== undefined && largest !== undefined && tenants.of(largest) !== own;
   }
 
-  /** Only shard 0 has the policies, so they are fetched in the background, while copies are pending. */
+  /**
+   * Only shard 0 has the policies, so they are fetched in the background, while copies are pending.
+   */
   #policyOf(identity: PartitionIdentity): Policy | undefined {
     const { clock, client } = this.host;
     const known = this.#policies.get(identity.id) ?? { policy: undefined, nextAtMs: 0 };

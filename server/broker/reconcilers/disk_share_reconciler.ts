@@ -210,7 +210,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
     };
   }
 
-  /** Whether a write may use the reserve, because the estimate for snapshots has taken its quota. */
+  /**
+   * Whether a write may use the reserve, because the estimate for snapshots has taken its quota.
+   */
   honorsQuota(queue: string, bytes: number): boolean {
     const { disk: { freeBytes, reserveBytes }, memory: { tenants } } = this.host;
     const owner = this.usageOf(tenants.of(queue), 0)?.owner;
@@ -219,7 +221,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return addedBytes + bytes < LOW_FRACTION * reserveBytes;
   }
 
-  /** Counts a proposal until the returned function is called, or each of many queues could add one. */
+  /**
+   * Counts a proposal until the returned function is called, or each of many queues could add one.
+   */
   hold(id: number, bytes: number): (() => void) | undefined {
     if (this.#shares === undefined || bytes === 0) return undefined;
     const add = (change: number): void => {
@@ -327,7 +331,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return measurement;
   }
 
-  /** Whether a partition may take a transfer of any size, so that a pipeline of large messages drains. */
+  /**
+   * Whether a partition may take a transfer of any size, so that a pipeline of large messages
+   * drains.
+   */
   lendTo(id: number): boolean {
     const { name } = this.#measurements.get(id)!;
     return this.#transferLoans.take(this.host.memory.tenants.of(name), id);
@@ -340,7 +347,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
       drawnBytes < allowances * jobAllowance(this.#shares!.use);
   }
 
-  /** How much of its allowance a partition's owner has used; `undefined` if the partition needs none. */
+  /**
+   * How much of its allowance a partition's owner has used; `undefined` if the partition needs
+   * none.
+   */
   #drawnBy(data: JobData, id: number): number | undefined {
     const name = this.excess(id, 0, JOB_SHARES)?.use.name;
     if (name === undefined) return void this.#draws[data].delete(id);
@@ -549,7 +559,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     });
   }
 
-  /** A tenant's small partitions divide what one owner may always keep, so that a pipeline can drain. */
+  /**
+   * A tenant's small partitions divide what one owner may always keep, so that a pipeline can
+   * drain.
+   */
   #smallBytes(tenant = -1): number {
     const siblings = 1 + (this.#sums().get(tenant)?.partitions ?? 0);
     return SMALL_DISK_BYTES / siblings / this.host.shardCount();

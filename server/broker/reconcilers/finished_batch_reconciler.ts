@@ -16,7 +16,9 @@ const PAUSE_MS = 250;
 /** An idle shard checks too, because the queues of other shards can grow. */
 const IDLE_PAUSE_MS = 1_000;
 
-/** An owner keeps this much in each shard, so that a client can read a batch that has just finished. */
+/**
+ * An owner keeps this much in each shard, so that a client can read a batch that has just finished.
+ */
 const KEPT_BYTES = 64 << 10;
 
 /** The part of an owner's finished batches that one check drops. */

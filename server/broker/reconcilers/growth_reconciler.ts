@@ -39,7 +39,9 @@ interface Task {
   readonly undrained?: UndrainedKeys;
 }
 
-/** The only keys that an old partition has yet to drain, in the growth that `identity` describes. */
+/**
+ * The only keys that an old partition has yet to drain, in the growth that `identity` describes.
+ */
 interface UndrainedKeys {
   readonly identity: PartitionIdentity;
   readonly keys: readonly string[];
@@ -60,7 +62,10 @@ const POLL_COST_FACTOR = 20;
 const KEYS_PER_COMMAND = 1_000;
 const KEYS_PER_STEP = 250;
 
-/** Each retry of a handover scans its keys again, so all retries together scan at most this many per millisecond. */
+/**
+ * Each retry of a handover scans its keys again, so all retries together scan at most this many per
+ * millisecond.
+ */
 const RETRY_KEYS_PER_MS = 25;
 
 export class GrowthReconciler extends Reconciler<Task> {

@@ -2,8 +2,8 @@
  * Connects job batches with their members in other partitions.
  *
  * For a partition with members, it reports changed counts to their batch. The response is the
- * batch's verdict, which ends the counting if the batch has finished. For a batch that has finished,
- * it sends the verdict to all partitions that have reported.
+ * batch's verdict, which ends the counting if the batch has finished. For a batch that has
+ * finished, it sends the verdict to all partitions that have reported.
  *
  * @module
  */
@@ -32,7 +32,9 @@ export class JobBatchReconciler extends Reconciler<JobBatchTask> {
   protected override readonly failureMessage = "Failed to update a job batch; retrying";
   protected override readonly tasksMax = 64;
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
-  /** The partitions of a queue, by the id of the local partition that needs them and the queue name. */
+  /**
+   * The partitions of a queue, by the id of the local partition that needs them and the queue name.
+   */
   readonly #lookups = new Map<string, readonly PartitionInfo[]>();
   /** When all sources are reported next, in monotonic time. */
   #recheckAtMs = 0;

@@ -1,5 +1,6 @@
 /**
- * Finds out whether a job with a custom id is on its way to a queue: see `docs/internals/design/jobs.md`.
+ * Finds out whether a job with a custom id is on its way to a queue: see
+ * `docs/internals/design/jobs.md`.
  *
  * The id is a header, which only the log has. The leader therefore reads the messages in transit to
  * a queue when it is asked about them, and indexes their ids, so that it reads each message once.
@@ -75,7 +76,9 @@ export class JobsInTransit {
     return false;
   }
 
-  /** Whether this shard may have the job for one of the targets. It is `true` if it cannot tell yet. */
+  /**
+   * Whether this shard may have the job for one of the targets. It is `true` if it cannot tell yet.
+   */
   async search(targets: readonly string[], customId: string): Promise<boolean> {
     const { clock } = this.#host;
     const slices = new Slices(clock);

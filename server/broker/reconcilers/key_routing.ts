@@ -40,10 +40,11 @@ export class KeyRouting {
   }
 
   /**
-   * The highest id, up to `lastId`, that may go to a partition without overtaking a misrouted transfer. Returns
-   * `undefined` if there are more keys to read: call it again.
+   * The highest id, up to `lastId`, that may go to a partition without overtaking a misrouted
+   * transfer. Returns `undefined` if there are more keys to read: call it again.
    *
-   * @param partitions The partition count of the queue. It may be outdated, as long as it includes the target.
+   * @param partitions The partition count of the queue. It may be outdated, as long as it includes
+   *   the target.
    */
   sendableTo(target: TransferTarget, partitions: number, lastId: number): number | undefined {
     if (target.partition === 0) return lastId;
@@ -86,7 +87,9 @@ export class KeyRouting {
   }
 }
 
-/** The next partition that a transfer's key moves to as the queue grows; `Infinity` without a key. */
+/**
+ * The next partition that a transfer's key moves to as the queue grows; `Infinity` without a key.
+ */
 function nextPartition(reader: StepReader, { target, entryIndex, position }: Transfer): number {
   const { key } = readMessageDetails(reader.read(entryIndex, position), reader.bounds.start);
   return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);

@@ -2,8 +2,8 @@
  * Reconciles a shard's Raft configuration with the member list in shard 0
  * (`server/queue/tables/member_table.ts`).
  *
- * The reconciler takes one step at a time (`server/broker/replication/member_plan.ts`). It reports to
- * shard 0 when the shard matches the newest revision, and which joining nodes it still lacks.
+ * The reconciler takes one step at a time (`server/broker/replication/member_plan.ts`). It reports
+ * to shard 0 when the shard matches the newest revision, and which joining nodes it still lacks.
  *
  * Before it moves votes between nodes, it checks with shard 0 that its list is no older than the
  * last one the shard followed. A leader with an older list could return a vote to a node that is
@@ -182,7 +182,10 @@ export class MemberReconciler extends Reconciler<"look"> {
     }
   }
 
-  /** Reports this shard's progress to shard 0, unless the list already shows it. Returns whether it did. */
+  /**
+   * Reports this shard's progress to shard 0, unless the list already shows it. Returns whether it
+   * did.
+   */
   async #report(list: MemberList, missing: readonly NodeId[]): Promise<boolean> {
     const { id: shard, machine } = this.shard;
     // Below feature level 3, a report cannot list missing nodes, so it must wait until the shard

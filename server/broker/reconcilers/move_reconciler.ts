@@ -105,8 +105,8 @@ export class MoveReconciler extends Reconciler<number> {
   }
 
   /**
-   * Throws unless the remaining messages and a copy of the state, plus those of moves that began earlier, fit on every
-   * node. Otherwise several moves could stall halfway.
+   * Throws unless the remaining messages and a copy of the state, plus those of moves that began
+   * earlier, fit on every node. Otherwise several moves could stall halfway.
    */
   #checkCapacity(partitionId: number): void {
     let [bytes, memoryBytes] = [0, 0];
@@ -261,7 +261,10 @@ class Move {
     return move;
   }
 
-  /** Waits until the transfers that are in the outbox now have arrived, except those for this partition. */
+  /**
+   * Waits until the transfers that are in the outbox now have arrived, except those for this
+   * partition.
+   */
   async #awaitOutbox(): Promise<void> {
     const { queueName, number } = this.#shard.machine.identity(this.partitionId)!;
     const { newestId } = this.#shard.machine.outbox;

@@ -8,8 +8,8 @@
  * (`key_routing.ts`).
  *
  * A missing dead-letter queue is created. Any other missing queue was deleted after the messages
- * were published, so they are dropped. Dead letters for a topic or an ordinary queue create nothing,
- * and may be diverted first (`routed_dead_letters.ts`).
+ * were published, so they are dropped. Dead letters for a topic or an ordinary queue create
+ * nothing, and may be diverted first (`routed_dead_letters.ts`).
  *
  * @module
  */
@@ -68,13 +68,17 @@ interface PartitionLocation {
 const BATCH_COUNT_MAX = 2_048;
 const BATCH_BYTES_MAX = 1 << 20;
 
-/** A transfer is in memory several times, so a tenant starts no more to a shard beyond this size. */
+/**
+ * A transfer is in memory several times, so a tenant starts no more to a shard beyond this size.
+ */
 const SENT_BYTES_MAX = 4 << 20;
 
 /** The most log entries read for one transfer. Each may block the event loop for a disk read. */
 const BATCH_READS_MAX = 256;
 
-/** A tenant's failed transfers of the first size or more are retried at the second, per millisecond. */
+/**
+ * A tenant's failed transfers of the first size or more are retried at the second, per millisecond.
+ */
 const LARGE_BYTES = 32 << 10;
 const RETRY_BYTES_PER_MS = 16 << 10;
 
@@ -84,7 +88,9 @@ const BEHIND_MISROUTED =
 /** Dropped dead letters are logged as a warning at most this often. */
 const DROP_WARNING_MS = 10_000;
 
-/** A dead letter that does not go to its current target. `replyQueue` is set for a dropped request. */
+/**
+ * A dead letter that does not go to its current target. `replyQueue` is set for a dropped request.
+ */
 type Diverted = Diversion & {
   readonly transfer: Transfer;
   readonly replyQueue: string | undefined;
@@ -120,7 +126,10 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard, this.host.clock);
   readonly #delayedCopies = new DelayedCopies(() => this.shard.machine.catalog);
-  /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
+  /**
+   * The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts
+   * afresh.
+   */
   readonly #countsMax = new WeakMap<TransferLane, number>();
 
   /** By queue, while it has lanes. */
@@ -164,8 +173,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   }
 
   /**
-   * Whether a queue has rejected every transfer as full for `STALLED_MS`, and each of its lanes once
-   * more after that. A retry delay thus cannot hide that a partition has capacity.
+   * Whether a queue has rejected every transfer as full for `STALLED_MS`, and each of its lanes
+   * once more after that. A retry delay thus cannot hide that a partition has capacity.
    */
   isStalled(queue: string): boolean {
     const confirmed = this.#stalls.get(queue)?.confirmed;
@@ -196,8 +205,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   }
 
   /**
-   * Stops the transfers to a queue until the returned function is called. It waits briefly for those
-   * in flight, which would otherwise arrive after a purge has removed them.
+   * Stops the transfers to a queue until the returned function is called. It waits briefly for
+   * those in flight, which would otherwise arrive after a purge has removed them.
    */
   async suspend(queue: string): Promise<() => void> {
     const { promise, resolve } = Promise.withResolvers<void>();

@@ -1,6 +1,6 @@
 /**
- * Encodes a partition's messages, job results, checkpoints and state as commands for another shard's log, for a
- * move or a restore.
+ * Encodes a partition's messages, job results, checkpoints and state as commands for another
+ * shard's log, for a move or a restore.
  *
  * @module
  */
@@ -124,7 +124,8 @@ export interface PackedResults {
 }
 
 /**
- * Encodes the results of as many whole entries as fit into one round; `undefined` if there are none.
+ * Encodes the results of as many whole entries as fit into one round; `undefined` if there are
+ * none.
  *
  * @param target Its `after` is an entry index.
  */

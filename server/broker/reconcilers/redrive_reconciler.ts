@@ -43,7 +43,10 @@ const STEP_BYTES_MAX = 1 << 20;
 /** How many steps a rate-limited redrive takes per second, if it has enough to do. */
 const STEPS_PER_SECOND = 10;
 
-/** How long an awaited redrive waits for consumers to free capacity in a full queue, in milliseconds. */
+/**
+ * How long an awaited redrive waits for consumers to free capacity in a full queue, in
+ * milliseconds.
+ */
 const FULL_WAIT_MS = 1_000;
 
 /** A selected dead letter. */
@@ -232,7 +235,10 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     return isAllowed ? queue : { cause: "denied", queue };
   }
 
-  /** Looks up the target queues that exist. They are not cached, because they may have changed since the last step. */
+  /**
+   * Looks up the target queues that exist. They are not cached, because they may have changed since
+   * the last step.
+   */
   async #findTargets(
     { to, awaited }: Redrive,
     letters: readonly SelectedDeadLetter[],

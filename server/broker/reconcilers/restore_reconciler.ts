@@ -1,6 +1,6 @@
 /**
- * Aborts a restore whose client has stopped renewing its lease, so that a killed `flowmq restore` neither blocks queue
- * names nor holds disk space.
+ * Aborts a restore whose client has stopped renewing its lease, so that a killed `flowmq restore`
+ * neither blocks queue names nor holds disk space.
  *
  * Renewals are not replicated. A new leader restarts every lease, so a lease may expire late, but
  * never early.

@@ -2,8 +2,9 @@
  * Fires schedules when they are due.
  *
  * For each due schedule, the reconciler proposes a `fireSchedule` with the message and the next due
- * time. The state machine never fires a due time twice (`server/queue/machine/schedule_commands.ts`). If
- * several due times passed while there was no leader, only the latest is fired.
+ * time. The state machine never fires a due time twice
+ * (`server/queue/machine/schedule_commands.ts`). If several due times passed while there was no
+ * leader, only the latest is fired.
  *
  * Due schedules take turns by tenant and queue, so an overload delays the schedules that cause it.
  *

@@ -41,7 +41,9 @@ const PORTION_MIN = 8;
 /** The pause after a portion doubles up to this while each one adds memory. */
 const PAUSE_MS_MAX = 16_000;
 
-/** A partition may first grow by a sixteenth, up to this, for the leases of consumers that drain it. */
+/**
+ * A partition may first grow by a sixteenth, up to this, for the leases of consumers that drain it.
+ */
 const SLACK_BYTES_MAX = 256 << 10;
 
 export class ThrottleReconciler extends Reconciler<Change> {
@@ -124,7 +126,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
       const allowance = this.#allowanceOf(id);
       const next = this.#pace(id, allowance);
       const wasThrottled = throttles.has(id);
-      // If a throttle ended during a purge, the remaining jobs would keep their records and custom ids.
+      // If a throttle ended during a purge, the remaining jobs would keep their records and custom
+      // ids.
       const staysThrottled = this.#unrecordedPurges.of(id) > 0 ||
         wasThrottled && (!mayEnd || !!this.shard.machine.activityOf(id)?.jobs?.isPurging);
       const isThrottled = next < Infinity || staysThrottled || !this.#mayRecord(id);
@@ -225,7 +228,10 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 }
 
-/** An estimate that follows each ack at once. A result may take the space of the message that it frees. */
+/**
+ * An estimate that follows each ack at once. A result may take the space of the message that it
+ * frees.
+ */
 function logBytesOf(partition: PartitionView): number {
   const { ready, leased, delayed, published, bytesPublished } = partition.stats();
   const messageBytes = bytesPublished / Math.max(1, published);

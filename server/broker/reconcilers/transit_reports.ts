@@ -72,7 +72,9 @@ export class TransitReports {
     return this.#cached.status;
   }
 
-  /** The visible queues that reject transfers, or for which copies wait. Their sources are omitted. */
+  /**
+   * The visible queues that reject transfers, or for which copies wait. Their sources are omitted.
+   */
   backlogs(canSee: (queue: string) => boolean): TransitBacklog[] {
     const slow = this.#all().filter(({ queue, obstacle, waitingIn }) =>
       (obstacle !== undefined || waitingIn.size > 0) && canSee(queue)

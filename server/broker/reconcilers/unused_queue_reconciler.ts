@@ -2,10 +2,10 @@
  * Deletes queues that have not been consumed from for `removeUnusedMs`. A `findQueue` with `use`
  * counts too, for AMQP's `queue.declare`.
  *
- * Shards track the last use of their partitions (`server/broker/clients/last_uses.ts`). The reconciler
- * polls them, and tracks how long a queue's result has been unchanged. None of this is in the log,
- * so the idle timer restarts after a failover of shard 0 or of the queue's shards. A queue may thus
- * expire late, but never early.
+ * Shards track the last use of their partitions (`server/broker/clients/last_uses.ts`). The
+ * reconciler polls them, and tracks how long a queue's result has been unchanged. None of this is
+ * in the log, so the idle timer restarts after a failover of shard 0 or of the queue's shards. A
+ * queue may thus expire late, but never early.
  *
  * @module
  */

@@ -13,8 +13,8 @@
  * All of these counters are therefore advanced by a large margin. Log indexes are reused, so an
  * unfinished move discards the job results and the state that it has received, and gets them again.
  *
- * A partition may also have older or newer settings than the catalog, which therefore sends its own to
- * every partition again.
+ * A partition may also have older or newer settings than the catalog, which therefore sends its own
+ * to every partition again.
  *
  * @module
  */

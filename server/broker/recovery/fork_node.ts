@@ -1,5 +1,6 @@
 /**
- * Gives a copied data directory the identity of a fork (`cluster_identity.ts` in `server/broker/cluster/`).
+ * Gives a copied data directory the identity of a fork (`cluster_identity.ts` in
+ * `server/broker/cluster/`).
  *
  * @module
  */

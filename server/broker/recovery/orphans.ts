@@ -33,7 +33,9 @@ export function isStranded(catalog: RolledBackCatalog, { target, death }: Transf
   return needsTarget && catalog.find(target.queue) === undefined;
 }
 
-/** Adds the live messages of a shard's orphans, and its stranded transfers, to `counts`, by queue. */
+/**
+ * Adds the live messages of a shard's orphans, and its stranded transfers, to `counts`, by queue.
+ */
 export function countOrphans(
   catalog: RolledBackCatalog,
   machine: ShardMachine,

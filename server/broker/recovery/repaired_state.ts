@@ -1,7 +1,7 @@
 /**
- * Builds the state with which a shard resumes after a failed entry (`docs/internals/design/halted-shards.md`).
- * It depends only on the state before the entry, on the entry and on the request, because all
- * replicas need the same.
+ * Builds the state with which a shard resumes after a failed entry
+ * (`docs/internals/design/halted-shards.md`). It depends only on the state before the entry, on the
+ * entry and on the request, because all replicas need the same.
  *
  * @module
  */

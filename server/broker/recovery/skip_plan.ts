@@ -259,7 +259,10 @@ function keepsOffsets(
   return repaired.stats(partitionId)?.nextOffset !== before.stats(partitionId)?.nextOffset;
 }
 
-/** Decoding checks the invariants, so that a skip does not store damage that an earlier skip could avoid. */
+/**
+ * Decoding checks the invariants, so that a skip does not store damage that an earlier skip could
+ * avoid.
+ */
 function decodeChecked(
   shard: number,
   state: readonly Uint8Array[],

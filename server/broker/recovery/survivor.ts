@@ -105,7 +105,10 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
 interface ReplayedShards {
   readonly shards: readonly SurvivingShard[];
   readonly members: MemberList | undefined;
-  /** The shard count in shard 0, without shards that are still being added; `undefined` if none was ever added. */
+  /**
+   * The shard count in shard 0, without shards that are still being added; `undefined` if none was
+   * ever added.
+   */
   readonly workingShards: number | undefined;
   readonly losses: Losses;
 }
@@ -164,7 +167,8 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
 }
 
 /**
- * The date of the newest entry in any log of a data directory, which may be in use; 0 if there is none.
+ * The date of the newest entry in any log of a data directory, which may be in use; 0 if there is
+ * none.
  *
  * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  */

@@ -1,5 +1,6 @@
 /**
- * Returns a node to its original cluster after a mistaken recovery left it out (`server/broker/node/cluster_split.ts`).
+ * Returns a node to its original cluster after a mistaken recovery left it out
+ * (`server/broker/node/cluster_split.ts`).
  *
  * Only the meta file changes. If the original cluster has really removed the node, the node gets
  * another removal notice at its next start.
@@ -16,7 +17,10 @@ import { RecoveryError, replayShards } from "./survivor.ts";
 export interface ExcludedNode {
   readonly node: number;
   readonly directory: string;
-  /** Whether the node refuses to start. If not, an earlier undo or the node itself has kept it in the cluster. */
+  /**
+   * Whether the node refuses to start. If not, an earlier undo or the node itself has kept it in
+   * the cluster.
+   */
   readonly isStopped: boolean;
   /** How many messages its replicas hold. */
   readonly messages: number;

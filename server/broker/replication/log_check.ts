@@ -3,8 +3,8 @@
  *
  * Raft compares only indexes and terms. After a rollback, a term can be used twice: by a second
  * leader, or by a leader that was resumed from a memory snapshot. Until a follower has acknowledged
- * an append, its leader therefore adds a checksum of the preceding entry. The follower also compares
- * entries that it receives again. Steady replication does neither.
+ * an append, its leader therefore adds a checksum of the preceding entry. The follower also
+ * compares entries that it receives again. Steady replication does neither.
  *
  * @module
  */

@@ -122,7 +122,10 @@ export function keepsUp({ state, nextIndex }: ProgressStatus, commitIndex: numbe
   return state === "replicate" && nextIndex > commitIndex;
 }
 
-/** The listed nodes that do not respond to the leader. For a node with a vote, only the voting replica counts. */
+/**
+ * The listed nodes that do not respond to the leader. For a node with a vote, only the voting
+ * replica counts.
+ */
 export function unreachableNodes(group: Group): NodeId[] {
   const { id: self, list, progress, commitIndex } = group;
   const responding = seatsOf(group).filter(({ newest, voter }) => {
@@ -138,7 +141,9 @@ function stays(nodes: readonly ListedNode[] | undefined, node: NodeId): boolean 
   return nodes?.some(({ id, change }) => id === node && change !== "leaving") ?? true;
 }
 
-/** Whether a replica can soon vote: it is catching up, or is a non-voting member in a short outage. */
+/**
+ * Whether a replica can soon vote: it is catching up, or is a non-voting member in a short outage.
+ */
 function isVoteDue({ list, absent }: Group, { node, newest, voter, pace }: Seat): boolean {
   if (newest === voter || pace === "current") return false;
   const isMember = list?.nodes.some(({ id, change }) => id === node && change === undefined);

@@ -235,7 +235,8 @@ Deno.test("nextMemberStep() never moves the quorum to unreachable nodes", () => 
 });
 
 Deno.test("nextMemberStep() waits while the group has a node that the list does not know yet", () => {
-  // Found by a simulated cluster: the replica of a new node was removed, and the node did not notice.
+  // Found by a simulated cluster: the replica of a new node was removed, and the node did not
+  // notice.
   const shard = new FollowedList(3);
   const { list } = shard;
   shard.join();
@@ -401,7 +402,8 @@ Deno.test("nextMemberStep() keeps five voters unless three would tolerate more f
 });
 
 Deno.test("nextMemberStep() keeps the number of voters during any short outage of any nodes", () => {
-  // Found by seed 640254669: reset connections left two of three voters, and one then lost its disk.
+  // Found by seed 640254669: reset connections left two of three voters, and one then lost its
+  // disk.
   for (const count of [4, 6]) {
     for (const losesDisk of [false, true]) {
       const shard = new FollowedList(count);

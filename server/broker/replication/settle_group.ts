@@ -65,6 +65,7 @@ function notify(callbacks: (OutcomeCallback | undefined)[], outcome: Outcome): v
   } else {
     for (const done of callbacks) done?.(outcome);
   }
-  // A dead array in old space would otherwise retain the frames (`docs/internals/design/process.md`).
+  // A dead array in old space would otherwise retain the frames
+  // (`docs/internals/design/process.md`).
   callbacks.length = 0;
 }

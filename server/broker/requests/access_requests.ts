@@ -64,7 +64,8 @@ export function changeUsers(
   call: ShardCall,
   request: RequestOf<"removeUser" | "restoreUsers">,
 ): void {
-  // An older replica would ignore these fields and accept the users, so they must not reach the log.
+  // An older replica would ignore these fields and accept the users, so they must not reach the
+  // log.
   const problem = ("users" in request ? request.users : [])
     .map((user) => newerFieldsProblem(user, call.shard.machine.level)).find(Boolean);
   if (problem !== undefined) return call.reject("invalidArgument", problem);

@@ -1,5 +1,6 @@
 /**
- * Serves `flowmq backup`. `server/broker/backup/shard_backups.ts` holds the shard and captures its state.
+ * Serves `flowmq backup`. `server/broker/backup/shard_backups.ts` holds the shard and captures its
+ * state.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Declares the requests about client connections, which `server/broker/dispatch/connection_handler.ts`
- * serves.
+ * Declares the requests about client connections, which
+ * `server/broker/dispatch/connection_handler.ts` serves.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * The declaration of a request in the broker: who may make it, and how it is served. Its number,
- * fields and required feature (`needs`) are in its row in `lib/wire/messages/`, which the client shares.
- * That row decides which members the compiler requires here.
+ * fields and required feature (`needs`) are in its row in `lib/wire/messages/`, which the client
+ * shares. That row decides which members the compiler requires here.
  *
  * @module
  */
@@ -38,11 +38,15 @@ export type PackedKind = Extract<ClientRequest, { command: Uint8Array }>["kind"]
  * it, so it never changes after a release. Use `"unknown"` for a new request.
  */
 export type BelowLevel =
-  /** `unknownRequest`, as from an older node, or `overloaded` if the level is about to be raised. */
+  /**
+   * `unknownRequest`, as from an older node, or `overloaded` if the level is about to be raised.
+   */
   | "unknown"
   /** `overloaded`, which clients retry. */
   | "overloaded"
-  /** `overloaded`, after the handler's own checks: from `ShardCall.propose`, or else the handler. */
+  /**
+   * `overloaded`, after the handler's own checks: from `ShardCall.propose`, or else the handler.
+   */
   | "atProposal"
   /** The normal response: the request writes nothing that an older node could not apply. */
   | "served";

@@ -1,5 +1,6 @@
 /**
- * Serves the requests that inspect a queue or peek at its messages, and those about messages in transit.
+ * Serves the requests that inspect a queue or peek at its messages, and those about messages in
+ * transit.
  *
  * @module
  */

@@ -19,7 +19,10 @@ export function limitsAtLevel({ machine }: Shard, limits: WireLimits): WireLimit
   return isCapped ? { ...limits, messageBytesMax } : limits;
 }
 
-/** Rejects a batch with an oversized message. The error is retryable if the level is about to allow it. */
+/**
+ * Rejects a batch with an oversized message. The error is retryable if the level is about to allow
+ * it.
+ */
 export function rejectOversized(
   link: ClientLink,
   frame: Frame,
@@ -34,7 +37,10 @@ export function rejectOversized(
   else rejectTooLarge(link, frame, position, limits);
 }
 
-/** Rejects a request that an older follower could not receive as a log entry. Returns whether it did. */
+/**
+ * Rejects a request that an older follower could not receive as a log entry. Returns whether it
+ * did.
+ */
 export function rejectLargeFrame(link: ClientLink, frame: Frame, shard: Shard): boolean {
   const fits = frame.payload.length <= legacyLimits.frameBytesMax ||
     hasFeature(shard.machine.level, "largeMessages");

@@ -91,7 +91,8 @@ function joinCluster(
  */
 function rejectNewPeer(call: ShardCall, peerAddress: string): void {
   const other = call.shard.machine.members?.nodes.find((node) => node.peerAddress === peerAddress);
-  // The joining node retries this error for a while: the cluster may not have noticed yet that the member is down.
+  // The joining node retries this error for a while: the cluster may not have noticed yet that the
+  // member is down.
   if (other !== undefined) {
     return call.reject(
       "invalidArgument",

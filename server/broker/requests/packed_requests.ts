@@ -283,7 +283,9 @@ function admit(link: ClientLink, frame: Frame, shard: Shard, demand: Demand): bo
   return false;
 }
 
-/** Proposes the validated settle command of a request. `transit` is given for an ack with messages. */
+/**
+ * Proposes the validated settle command of a request. `transit` is given for an ack with messages.
+ */
 function proposeSettle(
   link: ClientLink,
   frame: Frame,

@@ -117,7 +117,9 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   });
 }
 
-/** Responds once the catalog records the move. The partitions then move one by one, while in use. */
+/**
+ * Responds once the catalog records the move. The partitions then move one by one, while in use.
+ */
 function moveQueue(call: ShardCall, request: RequestOf<"moveQueue">): void {
   call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
     respondWithQueue(call, request.name, false);
@@ -155,7 +157,8 @@ function awaitsLift({ host }: ShardCall, queue: QueueInfo | undefined): boolean 
 
 /**
  * The end of a session cannot be refused, but a quarantined partition keeps its messages until the
- * lift. If that is all of a temporary queue, it is reported as existing, so that it can be exported.
+ * lift. If that is all of a temporary queue, it is reported as existing, so that it can be
+ * exported.
  */
 function asReported(call: ShardCall, queue: QueueInfo): QueueInfo {
   const isKept = queue.owner && queue.partitions.length === 1 && awaitsLift(call, queue);
@@ -222,7 +225,9 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
   });
 }
 
-/** Rejects a new `maxResults` for a queue that keeps no records. A policy may give it an unused one. */
+/**
+ * Rejects a new `maxResults` for a queue that keeps no records. A policy may give it an unused one.
+ */
 function rejectUnusedMaxResults(
   call: ShardCall,
   current: QueueSettings,

@@ -32,7 +32,10 @@ const SMALL_BYTES = 64 << 10;
 /** More than the fields of a response beside its messages. */
 const OTHER_FIELDS_BYTES = 64 << 10;
 
-/** By partition: the size of the largest message in its last response. An average hides a run of large ones. */
+/**
+ * By partition: the size of the largest message in its last response. An average hides a run of
+ * large ones.
+ */
 const lastSizes = new WeakMap<PartitionIdentity, number>();
 
 type Received = Extract<Reply, { kind: "received" }>;
@@ -225,7 +228,10 @@ function isLeased(shard: Shard, partitionId: number, one: Received["messages"][n
   return lease !== undefined && deliveryCount === one.deliveryCount;
 }
 
-/** The releases of the messages, and those that one more failure would dead-letter, if there are any. */
+/**
+ * The releases of the messages, and those that one more failure would dead-letter, if there are
+ * any.
+ */
 function attemptsOf(
   { machine }: Shard,
   partitionId: number,

@@ -221,7 +221,8 @@ function restorePartition(
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;
     if (reply.kind !== "arriving") return call.rejectWithReply(reply);
-    // The size of a part in memory is known only now. The client aborts the restore, which frees it.
+    // The size of a part in memory is known only now. The client aborts the restore, which frees
+    // it.
     if (!call.admit({ source: "arrival" })) return;
     if (reply.isThere) shard.flow.arrived(shard.machine, commandPartitionId(arrival));
     const { copiedTo, parts, isThere } = reply;

@@ -233,7 +233,9 @@ function detachConsumer(call: ShardCall, request: RequestOf<"detachConsumer">): 
   });
 }
 
-/** Proposes the end of a session or a consumer, after releasing a large number of leases in slices. */
+/**
+ * Proposes the end of a session or a consumer, after releasing a large number of leases in slices.
+ */
 function proposeClose(
   call: ShardCall,
   command: CommandOf<"closeSession" | "detachConsumer">,

@@ -15,13 +15,16 @@ import type { ShardCall } from "./shard_call.ts";
 /** The most queues that one route lists. */
 const LISTED_MAX = 10_000;
 
-/** A reply ends after the message with which it has reached this many topics and queues, or taken this long. */
+/**
+ * A reply ends after the message with which it has reached this many topics and queues, or taken
+ * this long.
+ */
 const STEPS_MAX = 10_000;
 const DURATION_MS_MAX = 5;
 
 /**
- * One message cannot be interrupted, so this bounds its extra routing keys times its visits to topics.
- * A topic counts at least twice.
+ * One message cannot be interrupted, so this bounds its extra routing keys times its visits to
+ * topics. A topic counts at least twice.
  */
 const EXTRA_STEPS_MAX = 20_000;
 

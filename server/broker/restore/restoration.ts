@@ -2,9 +2,9 @@
  * Restores a backup into a cluster (`docs/internals/design/backups.md`).
  *
  * First the backup's state is quiesced: all leases are released, and messages in transit arrive.
- * Each partition then enters the cluster as in a move between shards: its messages and job results as
- * they are read from the file, and its state last, so that its timers resume from there. No queue is usable until
- * all are restored.
+ * Each partition then enters the cluster as in a move between shards: its messages and job results
+ * as they are read from the file, and its state last, so that its timers resume from there. No
+ * queue is usable until all are restored.
  *
  * @module
  */

@@ -170,7 +170,9 @@ export class RestorePlan {
     ];
   }
 
-  /** Why the cluster would reject these queues beside its current ones; `undefined` if it would not. */
+  /**
+   * Why the cluster would reject these queues beside its current ones; `undefined` if it would not.
+   */
   conflictWith(current: readonly QueueInfo[]): string | undefined {
     const restored = this.queues.map(({ saved, name, settings }) => ({ ...saved, name, settings }));
     const existing = new Map(current.map((queue) => [queue.name, queue]));
@@ -272,7 +274,10 @@ export class RestorePlan {
   }
 }
 
-/** A renamed topic keeps its fallback only if that is restored too, so that no live queue gets messages. */
+/**
+ * A renamed topic keeps its fallback only if that is restored too, so that no live queue gets
+ * messages.
+ */
 function restoredTopic(
   savedName: string,
   saved: TopicSettings,
@@ -282,7 +287,9 @@ function restoredTopic(
   return topicSettings({ ...saved, fallback: names.get(saved.fallback ?? "") ?? "" });
 }
 
-/** Reports the fallback that a renamed topic loses, and the live subscriptions that it takes over. */
+/**
+ * Reports the fallback that a renamed topic loses, and the live subscriptions that it takes over.
+ */
 function renamedTopicWarnings(
   { saved, name, topic }: PlannedQueue,
   current: readonly QueueInfo[] = [],

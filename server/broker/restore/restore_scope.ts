@@ -1,6 +1,6 @@
 /**
- * Which messages in transit a restore keeps (`docs/internals/design/backups.md`). A message belongs to its
- * target, so it is kept if the target is restored, whether or not its source is.
+ * Which messages in transit a restore keeps (`docs/internals/design/backups.md`). A message belongs
+ * to its target, so it is kept if the target is restored, whether or not its source is.
  *
  * @module
  */

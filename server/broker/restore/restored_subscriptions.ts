@@ -1,9 +1,10 @@
 /**
- * Selects the subscriptions that a restore brings along: those from or to a restored queue or topic.
- * The commit drops the ones whose other end does not exist (`server/queue/topics/topics.ts`).
+ * Selects the subscriptions that a restore brings along: those from or to a restored queue or
+ * topic. The commit drops the ones whose other end does not exist
+ * (`server/queue/topics/topics.ts`).
  *
- * A renamed copy gets none. It is for inspection or reprocessing, so it must neither fill up with new
- * messages nor deliver to live queues.
+ * A renamed copy gets none. It is for inspection or reprocessing, so it must neither fill up with
+ * new messages nor deliver to live queues.
  *
  * @module
  */

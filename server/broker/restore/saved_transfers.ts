@@ -2,9 +2,10 @@
  * Completes the transfers that were in transit between queues when a backup was taken, so that each
  * message is in exactly one queue before the restore.
  *
- * This works as in a cluster (`server/broker/reconcilers/outbox_reconciler.ts`), but on the backup's state
- * machines. A message without a target queue is dropped; a missing dead-letter queue is created.
- * Pending copies are delivered too, unless they are restored with the queue or topic they wait in.
+ * This works as in a cluster (`server/broker/reconcilers/outbox_reconciler.ts`), but on the
+ * backup's state machines. A message without a target queue is dropped; a missing dead-letter queue
+ * is created. Pending copies are delivered too, unless they are restored with the queue or topic
+ * they wait in.
  *
  * @module
  */

@@ -21,7 +21,9 @@ const STREAK_MIN = 8;
 const BACKOFF_MIN = 16;
 const BACKOFF_MAX = 2_048;
 
-/** The initial credit pays for aligning the clients. The limit lets it run out when a load changes. */
+/**
+ * The initial credit pays for aligning the clients. The limit lets it run out when a load changes.
+ */
 const CREDIT_INITIAL = 8;
 const CREDIT_MAX = 32;
 

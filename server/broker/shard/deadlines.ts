@@ -33,8 +33,8 @@ export class Deadlines {
   }
 
   /**
-   * Calls `done` once a partition has no bulk change (`server/queue/features/bulk_change.ts`), so that a
-   * response never precedes its effect.
+   * Calls `done` once a partition has no bulk change (`server/queue/features/bulk_change.ts`), so
+   * that a response never precedes its effect.
    *
    * @param lost Called instead if this node stops leading. The next leader finishes the change.
    */

@@ -257,7 +257,10 @@ export class FlowMeter {
     return this.#newest = { atMs: this.#clock.monotonic(), index, flows };
   }
 
-  /** Progress is an ack, a dead letter, or the start of a backlog or of work on it. Redeliveries are not progress. */
+  /**
+   * Progress is an ack, a dead letter, or the start of a backlog or of work on it. Redeliveries are
+   * not progress.
+   */
   #recordProgress(partitionId: number, before: PartitionFlow, now: PartitionFlow): void {
     const hasProgressed = now.acked !== before.acked || now.dead !== before.dead ||
       before.ready === 0 || before.leased === 0 && now.leased > 0;

@@ -2,9 +2,10 @@
  * Counts, for each partition, the messages that were published, delivered and settled while this
  * node led its shard.
  *
- * The lifetime counts of the state machine cannot be exported as counters: they would move from node to node with the
- * leadership, and Prometheus would count the messages of other leaders again when a node leads a second time. These
- * counters are differences between lifetime counts, so they cost nothing per message.
+ * The lifetime counts of the state machine cannot be exported as counters: they would move from
+ * node to node with the leadership, and Prometheus would count the messages of other leaders again
+ * when a node leads a second time. These counters are differences between lifetime counts, so they
+ * cost nothing per message.
  *
  * @module
  */

@@ -41,8 +41,8 @@ export interface StartedNode {
 }
 
 /**
- * Waits until each shard is halted, or served by this node or another one. Returns early if the node is
- * stopping, or if it has peers and makes no progress for {@linkcode STALL_TIMEOUT_MS}.
+ * Waits until each shard is halted, or served by this node or another one. Returns early if the
+ * node is stopping, or if it has peers and makes no progress for {@linkcode STALL_TIMEOUT_MS}.
  */
 export async function whenServing(
   { clock, shards, hasPeers, isStopping }: StartedNode,

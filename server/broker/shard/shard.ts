@@ -342,7 +342,10 @@ export class Shard implements RunningShard {
     this.wake();
   }
 
-  /** Keeps the retries of a command that would be rejected out of the log. Returns whether it is one. */
+  /**
+   * Keeps the retries of a command that would be rejected out of the log. Returns whether it is
+   * one.
+   */
   #rejectQuarantined(encoded: Uint8Array, done: OutcomeCallback | undefined): boolean {
     const command = decodeCommand(encoded);
     const reply = this.#machine.quarantineRejection(command);
@@ -401,8 +404,8 @@ export class Shard implements RunningShard {
   }
 
   /**
-   * Whether so much is uncommitted that reading from clients should pause until {@linkcode whenUncongested}
-   * resolves.
+   * Whether so much is uncommitted that reading from clients should pause until
+   * {@linkcode whenUncongested} resolves.
    */
   get congested(): boolean {
     return this.#proposals.isCongested;
@@ -722,7 +725,8 @@ export class Shard implements RunningShard {
         this.#host.clock.setTimeout(() => this.wake(), 0);
       }
       this.clients.deliveries.flush();
-      // A follower does not read applied entries again. Cached, they would be promoted to old space.
+      // A follower does not read applied entries again. Cached, they would be promoted to old
+      // space.
       this.store.setApplied(this.#raft.appliedIndex, this.#leading ? undefined : 0);
       if (this.#hasBackgroundWork) soon(this.#runBackgroundChecks);
     } catch (error) {

@@ -118,7 +118,8 @@ export class ShardClients {
   }
 
   /**
-   * Resends the leased deliveries, and the cancellations, that a reattached consumer has not received.
+   * Resends the leased deliveries, and the cancellations, that a reattached consumer has not
+   * received.
    *
    * @param held The deliveries that the consumer reports having.
    */

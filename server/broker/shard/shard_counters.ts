@@ -1,5 +1,6 @@
 /**
- * Counts events of one shard that leave no trace in its state machine. The counts start at 0 in every process.
+ * Counts events of one shard that leave no trace in its state machine. The counts start at 0 in
+ * every process.
  *
  * @module
  */
@@ -9,8 +10,8 @@ import type { ErrorName } from "../../../lib/wire/mod.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
 
 /**
- * The errors that count as a rejected publish. Others, such as `notLeader` and `sequenceGap`, are steps of the protocol
- * that a client handles without the application noticing.
+ * The errors that count as a rejected publish. Others, such as `notLeader` and `sequenceGap`, are
+ * steps of the protocol that a client handles without the application noticing.
  */
 const REJECTION_REASONS = [
   "queueFull",
@@ -26,7 +27,10 @@ export type RejectionReason = typeof REJECTION_REASONS[number];
 /** A copy of the counters, as plain data that can pass between threads. */
 export interface ShardCounts {
   readonly publishLatency: LatencyCounts;
-  /** Rejected publish requests. Every reason is present, so that its first rejection shows as an increase. */
+  /**
+   * Rejected publish requests. Every reason is present, so that its first rejection shows as an
+   * increase.
+   */
   readonly rejections: ReadonlyMap<RejectionReason, number>;
   readonly leaderChanges: number;
 }

@@ -108,8 +108,8 @@ export class ShardPeers {
   }
 
   /**
-   * Reports to the other nodes why this replica stops, so that they raise the alert. A node that has
-   * just started may not be connected to them yet.
+   * Reports to the other nodes why this replica stops, so that they raise the alert. A node that
+   * has just started may not be connected to them yet.
    */
   async reportDivergence(index: number): Promise<void> {
     const { members, clock } = this.#host;
@@ -213,7 +213,9 @@ export class ShardPeers {
     this.stopped(from);
   }
 
-  /** Call when a peer's replica is unreachable or halted. Starts an election if it was the leader. */
+  /**
+   * Call when a peer's replica is unreachable or halted. Starts an election if it was the leader.
+   */
   stopped(node: NodeId): void {
     const shard = this.#shard;
     if (shard.failedEntry === undefined) shard.leaderSearch.disconnected(node);

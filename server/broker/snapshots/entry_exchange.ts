@@ -62,8 +62,8 @@ export class EntryExchange {
   }
 
   /**
-   * Fetches the entries of a prefix of `indexes` from the first peer that has any. Only one call may
-   * be pending.
+   * Fetches the entries of a prefix of `indexes` from the first peer that has any. Only one call
+   * may be pending.
    *
    * @param termMax Their highest possible term, because the terms of archived entries are unknown.
    */

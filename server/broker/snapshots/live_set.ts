@@ -19,7 +19,9 @@ import { PartlyLiveEntries } from "./partly_live_entries.ts";
 /** The live set of a larger snapshot would delay startup noticeably. */
 const AT_ONCE_BYTES_MAX = 1 << 20;
 
-/** The minimum time from a snapshot, or from a measurement of a backlog, to the next measurement. */
+/**
+ * The minimum time from a snapshot, or from a measurement of a backlog, to the next measurement.
+ */
 const BACKLOG_CHECK_MS = 30_000;
 
 /** Measurements of a backlog take at most this fraction of the time. */

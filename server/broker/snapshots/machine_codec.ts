@@ -6,8 +6,8 @@
  *  4 parts, concatenated (`format/machine_snapshot.ts`)
  * ```
  *
- * A part is a small, self-contained section of the state. `lib/wire/commands/part_codec.ts` defines its
- * layout.
+ * A part is a small, self-contained section of the state. `lib/wire/commands/part_codec.ts` defines
+ * its layout.
  *
  * Parts are small, so neither side holds a large encoded state in memory, and other work can run in
  * between. The store adds a checksum.
@@ -93,7 +93,8 @@ export class MachineDecoder {
   }
 
   /**
-   * Restores the next part, which takes a millisecond or two. Returns `false` if more bytes are needed.
+   * Restores the next part, which takes a millisecond or two. Returns `false` if more bytes are
+   * needed.
    *
    * @throws {MalformedStateError} If the bytes are not a part.
    */

@@ -16,7 +16,9 @@ export class PartlyLiveEntries implements PartlyLive {
   readonly shared: IndexSet = new IndexSet();
   /** The index of the snapshot. */
   snapshotIndex = 0;
-  /** One row per entry, in columns, because an object per entry would take three times the memory. */
+  /**
+   * One row per entry, in columns, because an object per entry would take three times the memory.
+   */
   readonly #indexes: number[] = [];
   readonly #deadShares: number[] = [];
   /** Where each row starts in `#positions`. */

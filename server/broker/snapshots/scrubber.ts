@@ -2,7 +2,8 @@
  * Verifies in the background everything that a restart or a delivery would need, while the state in
  * memory can still repair it. There are two passes, and no timer runs between them:
  *
- * - the segments that the snapshot covers, soon after the start, because startup does not read them;
+ * - the segments that the snapshot covers, soon after the start, because startup does not read
+ *   them;
  * - all other files, and that the covered segments exist. This is little data, so it repeats often.
  *
  * @module

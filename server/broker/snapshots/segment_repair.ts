@@ -4,10 +4,11 @@
  * The state in memory is intact, so a new snapshot replaces a damaged one. It also covers a damaged
  * segment, after the log has moved on to a new file, and then only the live entries are needed.
  *
- * A repair rewrites the segment as compaction does, and fetches the live entries that it cannot read
- * from a peer. The replica is never discarded for such damage, because it may hold the only intact
- * copy of another entry. If no peer has an entry, the file stays as it is, and the repair is retried
- * until one does or the entry is no longer needed. Meanwhile, the messages that need it are reported.
+ * A repair rewrites the segment as compaction does, and fetches the live entries that it cannot
+ * read from a peer. The replica is never discarded for such damage, because it may hold the only
+ * intact copy of another entry. If no peer has an entry, the file stays as it is, and the repair is
+ * retried until one does or the entry is no longer needed. Meanwhile, the messages that need it are
+ * reported.
  *
  * @module
  */
@@ -95,8 +96,8 @@ export class SegmentRepair {
   }
 
   /**
-   * Whether a snapshot at this index would make progress. A restart tolerates a damaged segment only
-   * if the snapshot includes the entry after it.
+   * Whether a snapshot at this index would make progress. A restart tolerates a damaged segment
+   * only if the snapshot includes the entry after it.
    */
   needsSnapshot(appliedIndex: number): boolean {
     const index = this.#shard.store.storedSnapshot?.index ?? 0;
@@ -150,7 +151,9 @@ export class SegmentRepair {
     return this.#current.some((damage) => this.#isDue(damage));
   }
 
-  /** The backoff ends early when the lost messages are removed, and again after the next snapshot. */
+  /**
+   * The backoff ends early when the lost messages are removed, and again after the next snapshot.
+   */
   #isDue({ segment, retryAtMs, lostIndex, data = [], transfer }: Damage): boolean {
     const { machine, store } = this.#shard;
     if (!store.isCovered(segment)) return false;
@@ -164,7 +167,9 @@ export class SegmentRepair {
     return this.#damages.some(({ segment }) => segment.places === places);
   }
 
-  /** Schedules a repair if the error is damage to a segment or the snapshot. Returns whether it is. */
+  /**
+   * Schedules a repair if the error is damage to a segment or the snapshot. Returns whether it is.
+   */
   report(error: unknown): boolean {
     const { id: shard, store } = this.#shard;
     if (!isDamage(error) || store.deletion !== undefined) return false;
@@ -198,8 +203,8 @@ export class SegmentRepair {
   }
 
   /**
-   * Attempts the repairs that are due. No compaction may run meanwhile. Returns whether one lacks an
-   * entry, which a newer snapshot may no longer need.
+   * Attempts the repairs that are due. No compaction may run meanwhile. Returns whether one lacks
+   * an entry, which a newer snapshot may no longer need.
    *
    * @throws {StorageFailedError} If the file system fails.
    */

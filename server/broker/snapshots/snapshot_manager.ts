@@ -10,8 +10,9 @@
  * are three exceptions. While the disk is low, snapshots are taken early, to reclaim acked messages
  * before acks use up the remaining space. The same applies while a follower drops entries for lack
  * of space, since a newer snapshot may fit on its disk. And the first snapshot is taken as soon as
- * a new replica needs it, as is one that repairs damage. A snapshot that may not fit is first encoded without being written, to
- * learn its size. A node that stops takes a last snapshot if its next start would replay much.
+ * a new replica needs it, as is one that repairs damage. A snapshot that may not fit is first
+ * encoded without being written, to learn its size. A node that stops takes a last snapshot if its
+ * next start would replay much.
  *
  * An entry is no longer needed if it holds no message of the snapshot, and no follower is about to
  * request it. A follower that is slightly behind gets entries, which is far cheaper than a
@@ -96,8 +97,8 @@ const REPLAY_STEPS_MAX = 250_000;
 const SMALL_STATE_PAUSE_MS = 30_000;
 
 /**
- * How long a stopping node waits for its last snapshot, and then for the second copy. Docker kills a
- * process after 10 s, and the next process waits 5 s for the directory's lock (`lock_retry.ts`).
+ * How long a stopping node waits for its last snapshot, and then for the second copy. Docker kills
+ * a process after 10 s, and the next process waits 5 s for the directory's lock (`lock_retry.ts`).
  */
 const STOP_SNAPSHOT_MS_MAX = 3_000;
 const STOP_COPY_MS_MAX = 1_000;
@@ -131,7 +132,9 @@ const PAUSE_WHEN_LOW_MS = 2_000;
 /** The pause doubles up to this limit while snapshots fail despite free space, as under a quota. */
 const FAILURE_PAUSE_MS_MAX = 60_000;
 
-/** Measurements, and early snapshots for a gain in space, take at most this fraction of the time. */
+/**
+ * Measurements, and early snapshots for a gain in space, take at most this fraction of the time.
+ */
 const TIME_FRACTION_MAX = 1 / 4;
 
 /**
@@ -188,7 +191,10 @@ export class SnapshotManager {
   #reclaimAgain = false;
   /** When the last snapshot started. */
   #begunMs = 0;
-  /** The earliest time for the next snapshot, because the disk is low or was full; 0 if there is none. */
+  /**
+   * The earliest time for the next snapshot, because the disk is low or was full; 0 if there is
+   * none.
+   */
   #pauseEndMs = 0;
   #failurePauseMs = PAUSE_WHEN_LOW_MS;
   /** The earliest time for the work that `TIME_FRACTION_MAX` limits. */

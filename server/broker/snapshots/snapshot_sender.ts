@@ -121,7 +121,9 @@ export class SnapshotSender {
     this.#host.log.info("Sending a snapshot", { shard, to, index, stateBytes });
   }
 
-  /** Returns `undefined` while a damaged snapshot is being replaced. Raft then offers the new one. */
+  /**
+   * Returns `undefined` while a damaged snapshot is being replaced. Raft then offers the new one.
+   */
   #pin(): PinnedSnapshot | undefined {
     if (this.#shard.repair.isSnapshotDamaged) return undefined;
     try {

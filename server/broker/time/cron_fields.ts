@@ -1,6 +1,6 @@
 /**
- * Translates the fields of a cron expression, as the crontab, Quartz, Spring, AWS and Azure write them, into the
- * form that `cron_times.ts` reads.
+ * Translates the fields of a cron expression, as the crontab, Quartz, Spring, AWS and Azure write
+ * them, into the form that `cron_times.ts` reads.
  *
  * These dialects mostly agree. They differ in whether seconds come first or the year last, whether
  * Sunday is day 0 or 1, and which values a field allows. A field that means the same in all of them

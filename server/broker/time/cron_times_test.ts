@@ -162,7 +162,10 @@ const fields: fc.Arbitrary<Fields> = fc.tuple(field(0, 59), field(0, 23), field(
   }),
 );
 
-/** The clocks of these zones change by one hour, by half an hour, by two, at midnight, at noon of UTC, and never. */
+/**
+ * The clocks of these zones change by one hour, by half an hour, by two, at midnight, at noon of
+ * UTC, and never.
+ */
 const ZONES = [
   "Europe/Berlin",
   "Europe/Dublin",

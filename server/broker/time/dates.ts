@@ -1,6 +1,6 @@
 /**
- * Converts log times to cluster clock dates (`server/queue/machine/cluster_clock.ts`). The two differ only if
- * clocks were set.
+ * Converts log times to cluster clock dates (`server/queue/machine/cluster_clock.ts`). The two
+ * differ only if clocks were set.
  *
  * @module
  */

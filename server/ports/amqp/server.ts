@@ -57,7 +57,9 @@ export interface AmqpServer {
 /** The memory limit is at least this many times the maximum message size. */
 const BUFFERED_MESSAGES_MIN = 16;
 
-/** Without a limit, the kernel buffers megabytes of deliveries for each client that does not read. */
+/**
+ * Without a limit, the kernel buffers megabytes of deliveries for each client that does not read.
+ */
 const UNSENT_BYTES_MAX = 256 * 1024;
 
 /**

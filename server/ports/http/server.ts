@@ -69,7 +69,10 @@ export interface HttpServer {
 
 type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 
-/** The grace period for requests at shutdown, or when an operator closes their connection, in milliseconds. */
+/**
+ * The grace period for requests at shutdown, or when an operator closes their connection, in
+ * milliseconds.
+ */
 const CLOSE_MS = 2_000;
 
 /** How often the time limits are checked, in milliseconds. */

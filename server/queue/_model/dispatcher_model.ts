@@ -208,7 +208,9 @@ export class DispatcherModel {
     this.#partition.noteLease(HistoryEventKind.leased, message);
   }
 
-  /** Whether it has all the leases that it gets when the limit is dealt to the partitions in turn. */
+  /**
+   * Whether it has all the leases that it gets when the limit is dealt to the partitions in turn.
+   */
   get isAtConcurrencyLimit(): boolean {
     const { settings: { maxConcurrency, partitions }, number, messages } = this.#partition;
     if (maxConcurrency === 0) return false;

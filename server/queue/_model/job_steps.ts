@@ -1,5 +1,6 @@
 /**
- * Adds results, progress, checkpoints, cooldowns and redriven jobs to the random commands of the model test.
+ * Adds results, progress, checkpoints, cooldowns and redriven jobs to the random commands of the
+ * model test.
  *
  * @module
  */

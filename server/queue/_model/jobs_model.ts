@@ -106,7 +106,10 @@ export class JobsModel {
     return isSkipped ? 0 : jobs.length;
   }
 
-  /** Drops up to `countMax` expired records in the order in which they ended, and returns their number. */
+  /**
+   * Drops up to `countMax` expired records in the order in which they ended, and returns their
+   * number.
+   */
   dropExpired(countMax: number): number {
     const due = [...this.#expiries()].filter(([, atMs]) => atMs <= this.#shard.nowMs)
       .slice(0, Math.max(0, countMax));

@@ -193,7 +193,10 @@ export class KeyModel {
     }
   }
 
-  /** Ends up to `countMax` of the chosen cooldowns, in the order of their ends, and returns their number. */
+  /**
+   * Ends up to `countMax` of the chosen cooldowns, in the order of their ends, and returns their
+   * number.
+   */
   endCooldowns(
     messages: Messages,
     isChosen: (key: Key, untilMs: number) => boolean,

@@ -126,7 +126,10 @@ export class Model implements ModelShard {
     return this.liveEntries()[0];
   }
 
-  /** The entries that hold a live, retained or in-transit message, a result or a checkpoint, ascending. */
+  /**
+   * The entries that hold a live, retained or in-transit message, a result or a checkpoint,
+   * ascending.
+   */
   liveEntries(): number[] {
     const live = [
       ...this.partitions.flatMap(({ messages, history: { kept } }) =>

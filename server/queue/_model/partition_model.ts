@@ -587,7 +587,9 @@ export class PartitionModel {
     this.keys.setAwaited(this.messages, [...reports.values()].flat());
   }
 
-  /** Whether an old partition has yet to rule out a message with `unique` for a partitioning key. */
+  /**
+   * Whether an old partition has yet to rule out a message with `unique` for a partitioning key.
+   */
   holdsUnique(key: string): boolean {
     const bySender = [...Map.groupBy(this.#uniqueReports, ({ from }) => from).values()];
     return bySender.length !== this.growingFrom ||

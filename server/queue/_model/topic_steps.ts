@@ -1,6 +1,6 @@
 /**
- * Random steps for topics: subscriptions change, and their queues grow and are deleted, while copies
- * wait for the outbox.
+ * Random steps for topics: subscriptions change, and their queues grow and are deleted, while
+ * copies wait for the outbox.
  *
  * @module
  */
@@ -78,7 +78,9 @@ const createTopic: fc.Arbitrary<Command> = fc.record({
 
 const subscribe = subscription.map((one): Command => ({ kind: "subscribe", subscription: one }));
 
-/** Creates the queues first, so that the topics get partition ids that the main setup leaves free. */
+/**
+ * Creates the queues first, so that the topics get partition ids that the main setup leaves free.
+ */
 export const topicSetUp: fc.Arbitrary<Step[]> = fc.array(subscribe, { minLength: 6 }).map((
   subscribes,
 ) => [

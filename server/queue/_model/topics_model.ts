@@ -1,6 +1,6 @@
 /**
- * Topics and subscriptions in the reference model. A topic is an entry of the catalog's list, and the
- * subscriptions of all topics are one list.
+ * Topics and subscriptions in the reference model. A topic is an entry of the catalog's list, and
+ * the subscriptions of all topics are one list.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
  * The members of job batches in one partition.
  *
- * For each batch, the partition is a **source** of counts, which the batch reconciler reports to the
- * batch. Consecutive members of one batch and generation share a range.
+ * For each batch, the partition is a **source** of counts, which the batch reconciler reports to
+ * the batch. Consecutive members of one batch and generation share a range.
  *
  * @module
  */
@@ -22,7 +22,9 @@ import { MemberCounts, MemberOutcome } from "./member_counts.ts";
 import { type ListsOwner, MemberLists } from "./member_lists.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
-/** How long the source of a canceled batch stays, to cancel late members before they are delivered. */
+/**
+ * How long the source of a canceled batch stays, to cancel late members before they are delivered.
+ */
 export const CANCELED_SOURCE_MS = 60_000;
 
 /** The items per snapshot part of lists whose items have counts for up to 1,000 generations. */
@@ -99,7 +101,10 @@ export class BatchMembers {
   readonly #canceled = new LargeSet<MemberSource>();
   /** The canceled sources that still have ranges. */
   readonly #canceling = new LargeSet<MemberSource>();
-  /** Ascending. Unused ranges are removed when they exceed a quarter, so that the array stays within V8's maximum. */
+  /**
+   * Ascending. Unused ranges are removed when they exceed a quarter, so that the array stays within
+   * V8's maximum.
+   */
   #ranges: MemberRange[] = [];
   #unusedRanges = 0;
 
@@ -216,7 +221,9 @@ export class BatchMembers {
     if (source.ranges.size > 0) this.#canceling.add(source);
   }
 
-  /** Cancels members and drops canceled sources: up to `countMax` in total. Returns their number. */
+  /**
+   * Cancels members and drops canceled sources: up to `countMax` in total. Returns their number.
+   */
   advanceTime(nowMs: number, countMax: number): number {
     let count = 0;
     for (const { ranges } of this.#canceling) {

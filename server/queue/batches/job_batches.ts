@@ -2,9 +2,9 @@
  * The job batch state of one partition: the batches whose completion jobs it has, and its members
  * of any batches. It exists only while there is either.
  *
- * A completion job is **gated**: delayed until the expiry date of its batch. When the batch finishes,
- * the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has ended, or
- * until the leader needs its memory.
+ * A completion job is **gated**: delayed until the expiry date of its batch. When the batch
+ * finishes, the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has
+ * ended, or until the leader needs its memory.
  *
  * @module
  */

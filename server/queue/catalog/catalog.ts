@@ -2,10 +2,10 @@
  * The catalog, stored in shard 0: all queues, their settings, and the shard of each partition.
  *
  * The catalog holds the desired state, and a reconciler on the leader of shard 0 brings the shards
- * in line with it (`server/broker/reconcilers/catalog_reconciler.ts`). The reconciler takes a task from the
- * catalog, proposes `createPartition`, `updatePartition` or `deletePartition` in the affected
- * shard, and then `partitionDone` here. Every step is idempotent, so after a failover the next
- * leader resumes from the task list.
+ * in line with it (`server/broker/reconcilers/catalog_reconciler.ts`). The reconciler takes a task
+ * from the catalog, proposes `createPartition`, `updatePartition` or `deletePartition` in the
+ * affected shard, and then `partitionDone` here. Every step is idempotent, so after a failover the
+ * next leader resumes from the task list.
  *
  * ```text
  *   createQueue ─▶ creating ── all partitions created ─▶ ready
@@ -16,8 +16,8 @@
  * state. Existing partitions get the change through an update, others at their creation. A
  * partition has no task once it has the latest revision.
  *
- * See `growing_queues.ts` for adding partitions, `restore_index.ts` for restores, and `topics.ts` for
- * the entries that are topics.
+ * See `growing_queues.ts` for adding partitions, `restore_index.ts` for restores, and `topics.ts`
+ * for the entries that are topics.
  *
  * @module
  */
@@ -146,7 +146,10 @@ export class Catalog {
     return this.#restorations.open;
   }
 
-  /** The pending tasks, sorted by partition id. Started ones count toward `countMax`, but are omitted. */
+  /**
+   * The pending tasks, sorted by partition id. Started ones count toward `countMax`, but are
+   * omitted.
+   */
   tasks(
     countMax = Infinity,
     isStarted?: (partitionId: number) => boolean,
@@ -328,7 +331,10 @@ export class Catalog {
     return outcome.kind === "refused" ? outcome : reply;
   }
 
-  /** Skips the ids that the cluster of a backup may have assigned. The bounds leave enough for later. */
+  /**
+   * Skips the ids that the cluster of a backup may have assigned. The bounds leave enough for
+   * later.
+   */
   #skipIds({ name, firstOffset = 0, firstPartitionId = 0 }: CommandOf<"stageQueue">): void {
     const { level } = this.#shard;
     const floor = Math.min(firstOffset, FLOOR_MAX);
@@ -597,7 +603,9 @@ export class Catalog {
     this.#delete(this.#queues.get(name)!);
   }
 
-  /** A queue that a restore replaces leaves its subscriptions and incoming copies to its successor. */
+  /**
+   * A queue that a restore replaces leaves its subscriptions and incoming copies to its successor.
+   */
   #delete(queue: CatalogQueue, { isReplaced = false } = {}): void {
     if (queue.info.state === "deleting") return;
     this.#owned.remove(queue);

@@ -1,6 +1,6 @@
 /**
- * Edge cases of the rules in `docs/internals/design/repartitioning.md`, on a shard with one old and one new
- * partition. The general behavior is compared with the reference model.
+ * Edge cases of the rules in `docs/internals/design/repartitioning.md`, on a shard with one old and
+ * one new partition. The general behavior is compared with the reference model.
  */
 
 import { assertEquals } from "@std/assert";

@@ -1,6 +1,6 @@
 /**
- * Plans which partitions of a queue move, and to which shards (`docs/internals/design/moving.md`). Each moves
- * independently:
+ * Plans which partitions of a queue move, and to which shards (`docs/internals/design/moving.md`).
+ * Each moves independently:
  *
  * ```text
  * moveQueue ─▶ `movingTo` is set ── the move reconciler copies it ─▶ `shard` is the new shard

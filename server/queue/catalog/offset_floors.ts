@@ -1,10 +1,10 @@
 /**
  * The offset at which new partitions of a queue start, so that an id never names another message.
  *
- * A message id is a queue name, a partition number and an offset. A queue with the name of a deleted
- * one therefore starts above that queue's offsets. After a restore or a recovery, the ids that the
- * cluster has forgotten are unknown, so queues start above any offset that it can have reached: all
- * queues of a recovered or empty cluster, and otherwise only the restored ones.
+ * A message id is a queue name, a partition number and an offset. A queue with the name of a
+ * deleted one therefore starts above that queue's offsets. After a restore or a recovery, the ids
+ * that the cluster has forgotten are unknown, so queues start above any offset that it can have
+ * reached: all queues of a recovered or empty cluster, and otherwise only the restored ones.
  *
  * @module
  */

@@ -78,7 +78,10 @@ export class QueueLinks {
     return this.#deadLetterSources.to(queue).size > 0;
   }
 
-  /** Marks the settings of a queue as `forDeadLetters` if it keeps the dead letters of another queue. */
+  /**
+   * Marks the settings of a queue as `forDeadLetters` if it keeps the dead letters of another
+   * queue.
+   */
   asTarget(queue: string, settings: QueueSettings): QueueSettings {
     const keeps = this.isDeadLetterTarget(queue) && !this.forwardsDeadLetters(settings);
     return keeps ? { ...settings, forDeadLetters: true } : settings;
@@ -123,7 +126,10 @@ export class QueueLinks {
     }
   }
 
-  /** Returns an error message if a name cannot be a topic's, because a queue's settings have it as a target. */
+  /**
+   * Returns an error message if a name cannot be a topic's, because a queue's settings have it as a
+   * target.
+   */
   topicProblem(name: string): string | undefined {
     const [sender] = [...this.#fanOutSources.to(name), ...this.#deadLetterSources.to(name)].sort();
     if (sender === undefined) return undefined;
@@ -197,8 +203,8 @@ export class QueueLinks {
 }
 
 /**
- * Checks the links of restored queues as they will be once these have replaced the current queues of the same names.
- * Checked one at a time, they would conflict with the queues that they replace.
+ * Checks the links of restored queues as they will be once these have replaced the current queues
+ * of the same names. Checked one at a time, they would conflict with the queues that they replace.
  */
 export function replacementProblem(
   current: readonly QueueInfo[],
@@ -238,7 +244,9 @@ function hasDestination(settings: QueueSettings): boolean {
   return settings.deadLetterQueue !== "" || routeTargetOf(settings) !== undefined;
 }
 
-/** Routed dead letters are not links: their cycles are detected per message (`death_history.ts`). */
+/**
+ * Routed dead letters are not links: their cycles are detected per message (`death_history.ts`).
+ */
 function usesDeadLetterQueue(queue: string, settings: QueueSettings): boolean {
   return !isDeadLetterQueue(queue, settings) && !settings.discardDeadLetters &&
     routeTargetOf(settings) === undefined;

@@ -1,9 +1,10 @@
 /**
  * The catalog's index of restores in progress (`docs/internals/design/backups.md`).
  *
- * A restore stages its queues, fills their partitions, and commits all of them with one command. A staged queue whose
- * name is free reserves that name in the catalog. One that replaces another queue is a **shadow**: it has partitions, but
- * no lookup finds it. The commit swaps the two, and the replaced queue is the shadow until its partitions are deleted.
+ * A restore stages its queues, fills their partitions, and commits all of them with one command. A
+ * staged queue whose name is free reserves that name in the catalog. One that replaces another
+ * queue is a **shadow**: it has partitions, but no lookup finds it. The commit swaps the two, and
+ * the replaced queue is the shadow until its partitions are deleted.
  *
  * ```text
  *                 state      restoration  tasks

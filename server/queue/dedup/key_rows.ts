@@ -1,7 +1,7 @@
 /**
- * Deduplication keys or custom job ids, and their messages, packed into one buffer outside V8's heap.
- * Rows fill it from the front, and their UTF-8 keys from the back. Captures share the buffer, because
- * only a row's link, neighbors and superseded flag change.
+ * Deduplication keys or custom job ids, and their messages, packed into one buffer outside V8's
+ * heap. Rows fill it from the front, and their UTF-8 keys from the back. Captures share the buffer,
+ * because only a row's link, neighbors and superseded flag change.
  *
  * @module
  */
@@ -12,7 +12,9 @@ import { ROWS_MAX } from "./window_rows.ts";
 
 const AT = { link: 0, hash: 4, keyStart: 8, flags: 12, offset: 16, term: 24, burst: 32 } as const;
 const FLAG = { endsAtDelivery: 1, escaped: 2, superseded: 4 } as const;
-/** A row of a custom job id has no term or burst, but the offsets of the adjacent jobs with its id. */
+/**
+ * A row of a custom job id has no term or burst, but the offsets of the adjacent jobs with its id.
+ */
 const NEIGHBOR_AT = { older: AT.term, newer: AT.burst } as const;
 export const ROW_BYTES = 40;
 

@@ -53,7 +53,10 @@ export interface HashedWindow extends FirstMessage {
   readonly unscoped: string;
 }
 
-/** Up to `ROWS_MAX` unpacked rows. Snapshots repack millions through this, without an object for each. */
+/**
+ * Up to `ROWS_MAX` unpacked rows. Snapshots repack millions through this, without an object for
+ * each.
+ */
 export class WindowColumns {
   count = 0;
   /** For each row: the words of its fingerprint, and its place hash. */

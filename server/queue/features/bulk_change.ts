@@ -22,7 +22,9 @@ export class BulkChange {
     return count;
   }
 
-  /** The steps that follow that work. The change has finished once fewer than `countMax` are left. */
+  /**
+   * The steps that follow that work. The change has finished once fewer than `countMax` are left.
+   */
   end(host: FeatureHost, countMax: number): number {
     host.freeEnded();
     let count = host.dropWhile("isOverfull", countMax);

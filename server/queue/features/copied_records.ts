@@ -1,5 +1,6 @@
 /**
- * The job records that a moving partition has sent ahead of its state (`docs/internals/design/moving.md`).
+ * The job records that a moving partition has sent ahead of its state
+ * (`docs/internals/design/moving.md`).
  *
  * They are indexed as they arrive, and keep the log times of the old shard until the partition's
  * job table adopts them.

@@ -17,7 +17,10 @@ import { inParts } from "../structures/offset_strings.ts";
 /** The charge for an id without its text. Below feature level 5, replicated limits depend on it. */
 const ENTRY_BYTES = 120;
 
-/** The limit of each table that has an entry per job. A `Map` with deletions can throw from 2²³ entries on. */
+/**
+ * The limit of each table that has an entry per job. A `Map` with deletions can throw from 2²³
+ * entries on.
+ */
 export const ENTRIES_MAX = 8_000_000;
 
 const NO_JOB = -1;
@@ -36,7 +39,9 @@ export class CustomIds {
   readonly #chunks: Chunk[] = [];
   readonly #chunksById: (Chunk | undefined)[] = [undefined];
   readonly #freeIds: number[] = [];
-  /** The newest job of each id. The others are linked to it, so that they do not fill its bucket. */
+  /**
+   * The newest job of each id. The others are linked to it, so that they do not fill its bucket.
+   */
   readonly #index = new WindowIndex<string>(this.#chunksById);
   #chunkBytes = 0;
 

@@ -5,8 +5,8 @@
  * The burst's start time is in the key's entry in `dedup_key_table.ts`.
  *
  * A message that is already due is replaced too, so that a backlog has one job per key. That ends
- * at the burst's maximum wait: a replacement joins the back of the queue, so a key that is published
- * often would otherwise never reach the front.
+ * at the burst's maximum wait: a replacement joins the back of the queue, so a key that is
+ * published often would otherwise never reach the front.
  *
  * @module
  */

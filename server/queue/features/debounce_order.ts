@@ -1,7 +1,7 @@
 /**
  * The setting `orderedDebounce`: a later message of a key ends the burst of the key's debounced
- * message (`debounce.ts`). That message becomes ready, so it precedes the later one. It is no longer
- * replaced either, because its replacement would follow the later message.
+ * message (`debounce.ts`). That message becomes ready, so it precedes the later one. It is no
+ * longer replaced either, because its replacement would follow the later message.
  *
  * A key thus has at most one burst that can continue: that of its last message.
  *

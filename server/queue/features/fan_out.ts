@@ -67,7 +67,8 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
       restore: (copies, part) => copies.restore(part),
       moved: null,
       restored: (part, { nameOf }) => {
-        // The command reports the copies that this drops (`server/broker/restore/restore_scope.ts`).
+        // The command reports the copies that this drops
+        // (`server/broker/restore/restore_scope.ts`).
         const queue = nameOf(part.queue);
         return queue === undefined ? undefined : { ...part, queue };
       },

@@ -37,8 +37,8 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly create: (host: FeatureHost) => State;
   /**
    * Whether the queue's settings call for the state. This only creates it; `isUnused` discards it.
-   * `null` if only `Features.ensure` creates it. An old setting may be on at any feature level, so a
-   * new feature that uses one must record nothing until `host.shard.level` has that feature.
+   * `null` if only `Features.ensure` creates it. An old setting may be on at any feature level, so
+   * a new feature that uses one must record nothing until `host.shard.level` has that feature.
    */
   readonly isEnabled: ((identity: PartitionIdentity) => boolean) | null;
   /** Whether a restore skips its parts unless it is enabled. */
@@ -54,7 +54,10 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly isIdle: (state: State) => boolean;
   /** The memory to charge to its queue (`memory_ledger.ts`). Must take constant time. */
   readonly memoryBytes: (state: State, host: FeatureHost) => number;
-  /** The parts of that memory that a purge keeps, which select an error's advice. Also constant time. */
+  /**
+   * The parts of that memory that a purge keeps, which select an error's advice. Also constant
+   * time.
+   */
   readonly retainedBytes: Hook<State, [], RetainedBytes>;
   /** Returns its share of the shard's budgets, when it is discarded or the partition leaves. */
   readonly release: Hook<State>;
@@ -147,7 +150,9 @@ export interface DependentMessage {
   readonly entryIndex: number;
 }
 
-/** Messages whose bodies are needed even after they end. Their parts need `PartRules.retains` too. */
+/**
+ * Messages whose bodies are needed even after they end. Their parts need `PartRules.retains` too.
+ */
 export interface RetentionRules<State> {
   /** An upper bound for their number. */
   count(state: State): number;
@@ -161,7 +166,9 @@ export interface RetentionRules<State> {
 
 export interface PartRules<State, Part> {
   readonly restore: (state: State, part: Part) => void;
-  /** Translates log times, log indexes and session ids for another shard. A restore does this too. */
+  /**
+   * Translates log times, log indexes and session ids for another shard. A restore does this too.
+   */
   readonly moved: ((part: Part, move: Move) => Part) | null;
   /** Translates references to other queues for a restore. `undefined` drops the part. */
   readonly restored: ((part: Part, restore: Restore) => Part | undefined) | null;
@@ -279,7 +286,10 @@ export interface Ending {
   readonly member: MemberOutcome;
   /** Whether the history keeps the message for replay. */
   readonly isReplayable?: true;
-  /** Set if the message is discarded without an ack: the cause, as `docs/guide/guarantees.md` lists it. */
+  /**
+   * Set if the message is discarded without an ack: the cause, as `docs/guide/guarantees.md` lists
+   * it.
+   */
   readonly discardedBy?: string;
 }
 

@@ -232,7 +232,10 @@ export class History {
     return isSliced ? Math.floor(count / EVICTIONS_PER_STEP) : 0;
   }
 
-  /** Evicts the oldest events until the history fits its share of the memory budget, and its throttle. */
+  /**
+   * Evicts the oldest events until the history fits its share of the memory budget, and its
+   * throttle.
+   */
   trim(): void {
     const { historyBudget, throttles } = this.#shard;
     const throttledBytes = throttles.get(this.#partitionId)?.historyBytes ?? Infinity;
@@ -248,7 +251,8 @@ export class History {
    * Starts a replay of the messages acked at or after `sinceMs`, by an entry up to `untilIndex`.
    * Returns their number.
    *
-   * @param beforeMs Leaves later acks to the next call. Nothing is sent meanwhile, to keep the order.
+   * @param beforeMs Leaves later acks to the next call. Nothing is sent meanwhile, to keep the
+   *   order.
    */
   replay(sinceMs: number, untilIndex: number, beforeMs = Infinity): number {
     let count = 0;
@@ -265,7 +269,9 @@ export class History {
     return count;
   }
 
-  /** The `beforeMs` with which a replay visits about a slice of acks; `undefined` if no more follow. */
+  /**
+   * The `beforeMs` with which a replay visits about a slice of acks; `undefined` if no more follow.
+   */
   replaySliceEndMs(sinceMs: number, untilIndex: number): number | undefined {
     const slice = sliceOf(this.#shard);
     return this.#events.acked(sinceMs, untilIndex)

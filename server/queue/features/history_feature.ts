@@ -84,8 +84,8 @@ export const HISTORY: PartitionFeature<History, Part> = {
         clients: part.clients.map(([id, name]) => [sessionIn(id), name]),
       }),
       restored: (part, { sessionNumbers: numbers }) => {
-        // A restore maps all sessions to one range of ids (`BACKUP_HOME`), which the events of an earlier
-        // restore already use. Numbering them from 1 keeps them apart.
+        // A restore maps all sessions to one range of ids (`BACKUP_HOME`), which the events of an
+        // earlier restore already use. Numbering them from 1 keeps them apart.
         for (const [id] of part.clients) numbers.set(id, numbers.size + 1);
         return { ...part, clients: part.clients.map(([id, name]) => [numbers.get(id)!, name]) };
       },

@@ -5,10 +5,16 @@
  * @module
  */
 
-/** What shares the pool `otherBytes`. Bulk endings, as in a purge, leave space for failures, and those for links. */
+/**
+ * What shares the pool `otherBytes`. Bulk endings, as in a purge, leave space for failures, and
+ * those for links.
+ */
 export type JobUse = "bulk" | "failures" | "progress" | "links";
 
-/** The limit of each use, as a fraction of `bytesMax`. Below feature level 4, any partition may take it all. */
+/**
+ * The limit of each use, as a fraction of `bytesMax`. Below feature level 4, any partition may take
+ * it all.
+ */
 const LIMITS: { readonly [Use in JobUse]: number } = {
   bulk: 1 / 8,
   failures: 1 / 4,
@@ -16,7 +22,10 @@ const LIMITS: { readonly [Use in JobUse]: number } = {
   links: 1 / 2,
 };
 
-/** A partition may use this multiple of a pool's free bytes: 89% of it alone, and equal parts with others. */
+/**
+ * A partition may use this multiple of a pool's free bytes: 89% of it alone, and equal parts with
+ * others.
+ */
 const SHARE_FACTOR = 8;
 
 /** The memory of one job table, or of all in a shard. */
@@ -69,7 +78,10 @@ export class JobBudget extends JobBytes {
     return own.detailBytes + bytes <= SHARE_FACTOR * (freeBytes - bytes);
   }
 
-  /** Whether a table may take more custom ids. An empty one always may, so that no queue is shut out. */
+  /**
+   * Whether a table may take more custom ids. An empty one always may, so that no queue is shut
+   * out.
+   */
   admitsCustomIds(own: JobBytes): boolean {
     const freeBytes = Math.max(0, this.customIdBytesMax - this.customIdBytes);
     return own.customIdBytes <= SHARE_FACTOR * freeBytes;

@@ -76,7 +76,9 @@ interface Chunk {
   latestMs: number;
 }
 
-/** Selects records for a listing. Positions are the offsets of records, which all replicas agree on. */
+/**
+ * Selects records for a listing. Positions are the offsets of records, which all replicas agree on.
+ */
 export interface RecordQuery {
   readonly state: FinishedState;
   readonly isNewestFirst: boolean;
@@ -145,8 +147,8 @@ export class JobRecords {
   }
 
   /**
-   * Yields the offsets of the matching records, in the order in which the jobs ended or its reverse.
-   * The records must not change meanwhile.
+   * Yields the offsets of the matching records, in the order in which the jobs ended or its
+   * reverse. The records must not change meanwhile.
    *
    * @param among Only these offsets are examined.
    */

@@ -1,5 +1,6 @@
 /**
- * Measures the memory of stored results: `deno run --v8-flags=--expose-gc server/queue/features/job_records_bench.ts`.
+ * Measures the memory of stored results:
+ * `deno run --v8-flags=--expose-gc server/queue/features/job_records_bench.ts`.
  *
  * @module
  */

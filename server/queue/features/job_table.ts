@@ -3,7 +3,8 @@
  * `docs/internals/design/jobs.md`.
  *
  * A live job has a **note** only once it has an error or progress, or was redriven. A finished job
- * has a **record** (`job_records.ts`) until the TTL has passed, or `maxResults` newer jobs have finished.
+ * has a **record** (`job_records.ts`) until the TTL has passed, or `maxResults` newer jobs have
+ * finished.
  *
  * @module
  */
@@ -66,7 +67,9 @@ const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
   "replaced",
 ]);
 
-/** Only a delivery leads to these. A throttle paces deliveries, so it need not skip their records. */
+/**
+ * Only a delivery leads to these. A throttle paces deliveries, so it need not skip their records.
+ */
 const DELIVERY_FAILURES: ReadonlySet<JobEnding | undefined> = new Set<JobEnding>([
   "rejected",
   "maxDeliveries",
@@ -258,7 +261,10 @@ export class JobTable implements RecordObserver {
     return this.#customIds?.offsetsOf(customId) ?? [];
   }
 
-  /** Like {@linkcode offsetsOf}, but `undefined` if there are so many that a scan finds a page sooner. */
+  /**
+   * Like {@linkcode offsetsOf}, but `undefined` if there are so many that a scan finds a page
+   * sooner.
+   */
   fewOffsetsOf(customId: string): readonly number[] | undefined {
     const offsets = this.#customIds?.offsetsOf(customId, FEW_JOBS + 1) ?? [];
     return offsets.length > FEW_JOBS ? undefined : offsets;

@@ -35,8 +35,8 @@ const SLACK_MS = 25;
  * A token bucket for a key or a partition: each delivery takes a token. Its only state is the time
  * at which it will be full again.
  *
- * Without a burst, n deliveries are spaced over a second plus the slack, and each may use up that slack. So no second has
- * more than n, and about 97% of the rate is reached.
+ * Without a burst, n deliveries are spaced over a second plus the slack, and each may use up that
+ * slack. So no second has more than n, and about 97% of the rate is reached.
  */
 export class TokenBucket {
   /** The time to refill one token; 0 without a limit. */

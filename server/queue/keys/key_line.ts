@@ -46,7 +46,9 @@ export type KeyBlock =
 export class KeyLine {
   /** By key hash. Call `wake` after removing one. */
   cooldowns: ReadonlyMap<number, Cooldown> | undefined;
-  /** The hashes of keys with older messages in another partition. Call `wake` after removing one. */
+  /**
+   * The hashes of keys with older messages in another partition. Call `wake` after removing one.
+   */
   awaited: ReadonlySet<number> | undefined;
   readonly #keys: KeyTable;
   readonly #runs: KeyRuns;

@@ -58,7 +58,9 @@ export abstract class SlotPool {
     if (slot < this.#limit) this.#addFree(slot);
   }
 
-  /** Frees unused capacity, over several calls if many items must move. This changes their slots. */
+  /**
+   * Frees unused capacity, over several calls if many items must move. This changes their slots.
+   */
   shrink(): void {
     if (this.#limit === this.#capacity && !this.#beginShrinking()) return;
     for (let left = MOVED_AT_ONCE; this.#movedTo < this.#capacity; this.#movedTo++) {

@@ -1,6 +1,7 @@
 /**
- * Whether a partition admits messages. Every source of messages enters a partition by one of three commands: `publish`,
- * `transfer` or `fireSchedule`. `docs/internals/design/admission.md` has the rules for each source.
+ * Whether a partition admits messages. Every source of messages enters a partition by one of three
+ * commands: `publish`, `transfer` or `fireSchedule`. `docs/internals/design/admission.md` has the
+ * rules for each source.
  *
  * All three follow one rule for keys: once a partition has applied the change that moves a key to a
  * newer partition, it stores no more messages of that key. The sender routes them again.
@@ -65,8 +66,8 @@ export function fittingCount(partition: Partition, count: number, each: number):
 }
 
 /**
- * Whether the messages that `failsWhenFull` rejects are stored, in order to be dead-lettered. A queue
- * that fans out never stores them, because it would also copy them.
+ * Whether the messages that `failsWhenFull` rejects are stored, in order to be dead-lettered. A
+ * queue that fans out never stores them, because it would also copy them.
  */
 export function deadLettersRejected({ identity: { settings } }: Partition): boolean {
   return settings.deadLetterOverflow && settings.feeds.length === 0;

@@ -1,7 +1,7 @@
 /**
  * The commands of the catalog in shard 0: queues, policies, backups and restores
- * (`docs/internals/design/backups.md`). Restored partitions arrive like partitions that move between
- * shards: see `move_commands.ts`.
+ * (`docs/internals/design/backups.md`). Restored partitions arrive like partitions that move
+ * between shards: see `move_commands.ts`.
  *
  * @module
  */

@@ -74,7 +74,10 @@ export function batchNotFound(
   );
 }
 
-/** What counts against `batchSources`. A shard's sum would let one tenant fail the batches of another. */
+/**
+ * What counts against `batchSources`. A shard's sum would let one tenant fail the batches of
+ * another.
+ */
 function countedSources(
   tables: ShardTables,
   { jobBatches: own }: Partition,

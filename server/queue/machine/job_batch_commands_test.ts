@@ -8,7 +8,9 @@ import { ShardMachine } from "./machine.ts";
 
 const partitionId = 1;
 
-/** When a canceled or keyed batch may be dropped, if its completion job ended at the default time. */
+/**
+ * When a canceled or keyed batch may be dropped, if its completion job ended at the default time.
+ */
 const UNPROTECTED_AT_MS = 601_000;
 
 function tokenOf(number: number): string {

@@ -1,6 +1,7 @@
 /**
  * The active partitions of a shard that have job batch state: their totals, for the limits, and
- * their pending work, for the batch reconciler. It is derived from the partitions after each command.
+ * their pending work, for the batch reconciler. It is derived from the partitions after each
+ * command.
  *
  * @module
  */

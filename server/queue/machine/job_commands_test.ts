@@ -2,7 +2,10 @@ import { assert, assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 
-/** A shard with `count` jobs in partition 1, which keeps records, and in partition 2, which does not. */
+/**
+ * A shard with `count` jobs in partition 1, which keeps records, and in partition 2, which does
+ * not.
+ */
 function shardWith(
   count: number,
   jobRecordBytes: number,

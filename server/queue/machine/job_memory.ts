@@ -13,7 +13,9 @@ const QUEUES_MAX = 3;
 
 type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes" | "packedIdBytes";
 
-/** `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full. */
+/**
+ * `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full.
+ */
 export function measureJobMemory(
   { jobBudget: budget, partitions, level }: ShardTables,
   stateBytesMax: number,

@@ -381,7 +381,9 @@ export class ShardMachine {
     return Array.from(sessions.values(), (session) => session.info(publishers.count(session.id)));
   }
 
-  /** A view of a local partition, valid until the next command. A quarantined one can be read too. */
+  /**
+   * A view of a local partition, valid until the next command. A quarantined one can be read too.
+   */
   partition(id: number): PartitionView | undefined {
     return (this.#tables.partitions.peek(id) ?? this.#quarantined(id))?.view();
   }
@@ -455,7 +457,9 @@ export class ShardMachine {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;
   }
 
-  /** The checkpoints of a partition. Its last deliveries may be sent after it was frozen for a move. */
+  /**
+   * The checkpoints of a partition. Its last deliveries may be sent after it was frozen for a move.
+   */
   checkpointsOf(id: number): Pick<Checkpoints, "get"> | undefined {
     const { partitions, departures } = this.#tables;
     return (partitions.findBusy(id) ?? departures.find(id)?.partition)?.features.get(CHECKPOINTS);
@@ -512,12 +516,17 @@ export class ShardMachine {
     return this.#tables.throttles;
   }
 
-  /** The ids of the partitions that have changed. Not replicated: the leader removes those it has checked. */
+  /**
+   * The ids of the partitions that have changed. Not replicated: the leader removes those it has
+   * checked.
+   */
   get changedPartitions(): Set<number> {
     return this.#tables.changedPartitions;
   }
 
-  /** What decides a partition's throttle, beside its memory; `undefined` if it is idle or absent. */
+  /**
+   * What decides a partition's throttle, beside its memory; `undefined` if it is idle or absent.
+   */
   activityOf(
     partitionId: number,
   ):
@@ -547,7 +556,9 @@ export class ShardMachine {
     return isNewBatch(this.#tables, command);
   }
 
-  /** Why an ack with messages would be rejected for its target's share of the outbox, if it would. */
+  /**
+   * Why an ack with messages would be rejected for its target's share of the outbox, if it would.
+   */
   earlyAckRejection(command: Extract<Command, { kind: "settleAndPublish" }>): Reply | undefined {
     return earlyAckRejection(this.#tables, command);
   }
@@ -643,7 +654,9 @@ export class ShardMachine {
     return this.#tables.limits;
   }
 
-  /** Counts the fan-out copies that are pending in this shard's partitions, by source and target. */
+  /**
+   * Counts the fan-out copies that are pending in this shard's partitions, by source and target.
+   */
   pendingCopies(): { source: PartitionIdentity; target: TransferTarget; count: number }[] {
     return this.#copySources.flatMap(({ identity: source, copies }) =>
       Array.from(copies?.waiting ?? [], ({ target, offsets }) => {
@@ -850,8 +863,8 @@ export class ShardMachine {
   }
 
   /**
-   * Uses up the offsets of a publish without storing it. Like {@linkcode dropPartition}, this is for
-   * offline repairs.
+   * Uses up the offsets of a publish without storing it. Like {@linkcode dropPartition}, this is
+   * for offline repairs.
    */
   skipPublish(command: Extract<Command, { kind: "publish" }>): void {
     skipPublish(this.#tables, command);
@@ -864,7 +877,9 @@ export class ShardMachine {
     outbox.restoreNextId(outbox.nextId + count);
   }
 
-  /** Checks all invariants that hold between commands, in partitions of up to `bytesMax` in total. */
+  /**
+   * Checks all invariants that hold between commands, in partitions of up to `bytesMax` in total.
+   */
   checkInvariants(bytesMax?: number): void {
     this.#tables.checkInvariants(bytesMax);
   }

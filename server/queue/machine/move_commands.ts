@@ -1,5 +1,6 @@
 /**
- * Commands that move a partition between shards. See `docs/internals/design/moving.md` for the protocol.
+ * Commands that move a partition between shards. See `docs/internals/design/moving.md` for the
+ * protocol.
  *
  * Each may be duplicated, or arrive late from a deposed leader, so the response reports the
  * progress of the move.

@@ -118,8 +118,8 @@ export function settleAndPublish(
 }
 
 /**
- * The rejection that an ack would get for its targets' shares, without going through the log. An ack
- * whose messages are no longer leased may be a retry, and needs the state machine's response.
+ * The rejection that an ack would get for its targets' shares, without going through the log. An
+ * ack whose messages are no longer leased may be a retry, and needs the state machine's response.
  */
 export function earlyAckRejection(
   tables: ShardTables,
@@ -253,7 +253,9 @@ export function earlyTransferRejection(
   return queueFull(partition.identity);
 }
 
-/** A returning message skips `feeds`, but a topic has no other place for it than its subscribers. */
+/**
+ * A returning message skips `feeds`, but a topic has no other place for it than its subscribers.
+ */
 function returningLabels({ returning, keys }: TransferCommand): NewBatch["labels"] {
   return {
     headersOf: (position) => returning?.headersOf(position) ?? {},
@@ -357,7 +359,9 @@ function problemOf(command: SettleAndPublishCommand): string | undefined {
   return undefined;
 }
 
-/** Messages for one partition. Their `offset` is their place in the line: new ones get higher ones. */
+/**
+ * Messages for one partition. Their `offset` is their place in the line: new ones get higher ones.
+ */
 export interface TransitLine {
   /** The same object for as long as the line has messages. */
   readonly id: object;

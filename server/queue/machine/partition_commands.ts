@@ -368,7 +368,9 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   return OK;
 }
 
-/** Passes deduplication window entries, or the keys to await, from an old partition to a new one. */
+/**
+ * Passes deduplication window entries, or the keys to await, from an old partition to a new one.
+ */
 export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTexts">): Reply {
   const { partitionId, from, atMs, isLast, isHashed = false } = command;
   const partition = tables.partition(partitionId);
@@ -437,7 +439,10 @@ export function deletePartition(tables: ShardTables, partitionId: number): Reply
   return forgetDeparture(tables, partitionId);
 }
 
-/** Deletes the only partition of a queue if it meets the conditions, and counts its waiting messages. */
+/**
+ * Deletes the only partition of a queue if it meets the conditions, and counts its waiting
+ * messages.
+ */
 export function retirePartition(tables: ShardTables, command: CommandOf<"retirePartition">): Reply {
   const { partitionId, ifEmpty, ifUnused } = command;
   const partition = tables.partition(partitionId);

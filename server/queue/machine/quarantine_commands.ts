@@ -24,7 +24,9 @@ export function isDamaged(partition: Partition): boolean {
   }
 }
 
-/** Freezes a partition as a move does, but without its consumers, whose sessions will be long gone. */
+/**
+ * Freezes a partition as a move does, but without its consumers, whose sessions will be long gone.
+ */
 export function quarantinePartition(tables: ShardTables, partitionId: number): void {
   const damage = isDamaged(tables.partitions.peek(partitionId)!) && { isDamaged: true } as const;
   const partition = tables.partition(partitionId)!;

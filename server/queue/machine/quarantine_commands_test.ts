@@ -17,7 +17,9 @@ const MESSAGES = 20;
 const YEAR_MS = 365 * 24 * 3_600_000;
 const SUBSCRIPTION = { topic: "events", target: "mails" };
 
-/** The queue `jobs` and the topic `events`, whose copies wait for `mails`. Both delete themselves. */
+/**
+ * The queue `jobs` and the topic `events`, whose copies wait for `mails`. Both delete themselves.
+ */
 class Scene extends TestShard {
   constructor(level = FEATURE_LEVEL) {
     super({ outboxTransfers: 4 });

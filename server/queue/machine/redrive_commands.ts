@@ -1,10 +1,10 @@
 /**
  * The commands that start, advance, cancel and fail redrives.
  *
- * A reconciler on the leader (`server/broker/reconcilers/redrive_reconciler.ts`) reads the target of the next dead
- * letters from their headers. One command moves them from the dead-letter queue to the outbox, so
- * each is in exactly one of the two after any failure. The command states its start offset, so a
- * retry, or a late command from a former leader, has no effect.
+ * A reconciler on the leader (`server/broker/reconcilers/redrive_reconciler.ts`) reads the target
+ * of the next dead letters from their headers. One command moves them from the dead-letter queue to
+ * the outbox, so each is in exactly one of the two after any failure. The command states its start
+ * offset, so a retry, or a late command from a former leader, has no effect.
  *
  * @module
  */

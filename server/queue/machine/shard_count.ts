@@ -8,10 +8,10 @@
  *    host partitions and serve clients.
  *
  * An initial member is a voter from the start, while other replicas are promoted later
- * (`server/broker/replication/replacement.ts`). A node must therefore never bootstrap a shard twice: if
- * its disk was replaced in between, it has lost its votes and log. This table records each initial
- * member with the incarnation of its data directory. Once the new shards are running, no node may
- * bootstrap them.
+ * (`server/broker/replication/replacement.ts`). A node must therefore never bootstrap a shard
+ * twice: if its disk was replaced in between, it has lost its votes and log. This table records
+ * each initial member with the incarnation of its data directory. Once the new shards are running,
+ * no node may bootstrap them.
  *
  * @module
  */

@@ -307,7 +307,10 @@ export class ShardTables {
     this.effects.available.push(partitionId);
   }
 
-  /** Deletes a partition ahead of its queue: see `server/broker/reconcilers/retirement_reconciler.ts`. */
+  /**
+   * Deletes a partition ahead of its queue: see
+   * `server/broker/reconcilers/retirement_reconciler.ts`.
+   */
   retire({ identity: { id: partitionId, queueId, queueName } }: Partition): void {
     this.deletePartition(partitionId);
     this.retired.set(partitionId, { partitionId, queueId, queueName });

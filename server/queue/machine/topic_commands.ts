@@ -1,8 +1,8 @@
 /**
  * The commands for topics and subscriptions, in shard 0.
  *
- * A topic's partition is in this shard too, so one command changes both the catalog and the partition.
- * No message can arrive between the check for pending copies and the deletion.
+ * A topic's partition is in this shard too, so one command changes both the catalog and the
+ * partition. No message can arrive between the check for pending copies and the deletion.
  *
  * @module
  */
@@ -101,7 +101,10 @@ export function sourceRejection(
     .map((name) => quarantine.rejectionFor(catalog.find(name)!.partitions[0]!.id)).find(Boolean);
 }
 
-/** Deletes the topics that `autoDelete` has marked, unless they are quarantined or copies still wait in them. */
+/**
+ * Deletes the topics that `autoDelete` has marked, unless they are quarantined or copies still wait
+ * in them.
+ */
 export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void {
   // Deleting a topic may remove the last subscription of another one.
   for (;;) {

@@ -2,8 +2,8 @@
  * Charges the memory of a shard's state to its queues, so that the leader can make the queue that
  * exceeds its share wait (`docs/internals/design/quotas.md`).
  *
- * The figures are estimates, and depend on the layout of each replica's tables. They are not part of
- * the state, and no command may depend on them.
+ * The figures are estimates, and depend on the layout of each replica's tables. They are not part
+ * of the state, and no command may depend on them.
  *
  * @module
  */
@@ -85,7 +85,8 @@ export class MemoryLedger {
 
   /**
    * Postpones the charge of a changed partition if it has stayed small, and returns whether it did.
-   * With thousands of busy queues, measuring each after each message costs a quarter of the CPU time.
+   * With thousands of busy queues, measuring each after each message costs a quarter of the CPU
+   * time.
    */
   postpone(partition: Partition): boolean {
     if (!partition.wasSmall || !partition.isSmall) return false;
@@ -107,8 +108,8 @@ export class MemoryLedger {
   }
 
   /**
-   * Frees some keys that a rate limit has left behind. New keys would do that, but a queue that waits
-   * for memory gets none. Every replica calls it periodically, between commands.
+   * Frees some keys that a rate limit has left behind. New keys would do that, but a queue that
+   * waits for memory gets none. Every replica calls it periodically, between commands.
    */
   reclaim(): void {
     // This keeps its list of changes short.
@@ -174,8 +175,8 @@ export class MemoryLedger {
   }
 
   /**
-   * The same with the empty partitions, which no purge frees either. The other shards are assumed to
-   * have as many as this one.
+   * The same with the empty partitions, which no purge frees either. The other shards are assumed
+   * to have as many as this one.
    */
   overheadBytesOf(tenant: number | undefined, tenants: Tenants, shardCount: number): number {
     const bytes = this.byTenant(tenants)?.useOf(tenant).emptyBytes ?? 0;

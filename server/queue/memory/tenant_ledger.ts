@@ -1,6 +1,6 @@
 /**
- * Adds up what the queues of each tenant use in one shard. Like the `MemoryLedger`, it is no part of
- * the state, and measures only what has changed, on demand.
+ * Adds up what the queues of each tenant use in one shard. Like the `MemoryLedger`, it is no part
+ * of the state, and measures only what has changed, on demand.
  *
  * @module
  */

@@ -52,7 +52,9 @@ export class Consumer {
   prefetch: number;
   /** The number of leases that it holds. */
   held = 0;
-  /** The offset of its poison candidate (see `lifecycle.ts`). It gets no other message meanwhile. */
+  /**
+   * The offset of its poison candidate (see `lifecycle.ts`). It gets no other message meanwhile.
+   */
   poisonCandidate = NO_POISON_CANDIDATE;
   /**
    * The poison candidate is reserved but not delivered yet: the consumer must first settle its

@@ -25,7 +25,9 @@ const ENTRY_BYTES = 180;
  */
 const TABLES = 16;
 
-/** The `placeHash` of a window that stands for several message keys, whose partitions are unknown. */
+/**
+ * The `placeHash` of a window that stands for several message keys, whose partitions are unknown.
+ */
 export const EVERY_PLACE = 0xffff_ffff;
 
 /** A deduplication key, and the first message that had it. */

@@ -2,11 +2,12 @@
  * Deduplication within a partition: a message is not stored while its deduplication key (`text`) is
  * in effect for another message.
  *
- * A key applies while its message is live, or until its first delivery (both in `dedup_key_table.ts`),
- * or for a window that the message specifies (`hashed_windows.ts`). The two are independent.
+ * A key applies while its message is live, or until its first delivery (both in
+ * `dedup_key_table.ts`), or for a window that the message specifies (`hashed_windows.ts`). The two
+ * are independent.
  *
- * Windows from below feature level 4 stay in `dedup_windows.ts` until they end, so raising the level
- * converts nothing.
+ * Windows from below feature level 4 stay in `dedup_windows.ts` until they end, so raising the
+ * level converts nothing.
  *
  * @module
  */

@@ -9,8 +9,8 @@ import type { Consumer } from "./consumer.ts";
 
 /**
  * The messages handed to consumers by one `apply`, as parallel arrays: delivery `i` is message
- * `position[i]` of the publish command at log index `entryIndex[i]`. The arrays are reused and may be
- * longer than `count`.
+ * `position[i]` of the publish command at log index `entryIndex[i]`. The arrays are reused and may
+ * be longer than `count`.
  */
 export interface Deliveries {
   readonly count: number;
@@ -70,8 +70,8 @@ export interface Effects {
    */
   readonly sessionsEnded: readonly { readonly sessionId: number }[];
   /**
-   * Sessions with a consumer of a partition that has moved to another shard. If their clients attach the consumers
-   * again, they are relayed there.
+   * Sessions with a consumer of a partition that has moved to another shard. If their clients
+   * attach the consumers again, they are relayed there.
    */
   readonly sessionsMoved: readonly { readonly sessionId: number }[];
   /** Consumers whose partition was deleted. Their clients are notified. */

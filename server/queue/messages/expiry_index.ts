@@ -86,7 +86,8 @@ export class ExpiryIndex {
   /**
    * Applies a change of the queue's TTL to all unpinned ranges; a TTL of 0 is none. Without a
    * previous TTL, the age of a message is unknown, so the new one counts from now. Unless all
-   * messages keep the queue's TTL, this scans the ranges: at most one per millisecond of publishing.
+   * messages keep the queue's TTL, this scans the ranges: at most one per millisecond of
+   * publishing.
    *
    * @param nextLive Finds the first live message from an offset on; `Infinity` if there is none.
    */
@@ -271,7 +272,10 @@ export class ExpiryIndex {
     return heap;
   }
 
-  /** Whether a range is pending and not chained to the one before it, which is at -1 if there is none. */
+  /**
+   * Whether a range is pending and not chained to the one before it, which is at -1 if there is
+   * none.
+   */
   #needsEntry(beforeOffset: number, beforeValue: number, offset: number, value: number): boolean {
     return beforeOffset >= 0 && this.#isPending(offset, value) &&
       !(Math.abs(beforeValue) <= Math.abs(value) && this.#isPending(beforeOffset, beforeValue));

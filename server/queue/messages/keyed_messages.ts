@@ -328,7 +328,9 @@ export class KeyedMessages {
     return this.#keys.size > UNUSED_KEYS_KEPT + 2 * this.#size;
   }
 
-  /** Frees those in the next `slots` slots whose limit has refilled. This does not change the state. */
+  /**
+   * Frees those in the next `slots` slots whose limit has refilled. This does not change the state.
+   */
   freeUnusedKeys(nowMs: number, slots: number): void {
     this.nowMs = nowMs;
     this.#keys.sweep(slots);

@@ -152,7 +152,9 @@ export class LeaseTable {
     return this.holderAt(slot).lane?.leaseMs ?? this.#slots.durationAt(slot);
   }
 
-  /** When a lease began, or when it was last extended before the snapshot that it was restored from. */
+  /**
+   * When a lease began, or when it was last extended before the snapshot that it was restored from.
+   */
   startAt(slot: number): number {
     const deadlineMs = this.#loneHolder ? this.#loneDeadlineMs : this.#slots.deadlineAt(slot);
     return this.#slots.startAt(slot) || deadlineMs - this.durationAt(slot);

@@ -101,7 +101,9 @@ interface Rows extends Page {
   categories: number;
 }
 
-/** Rows are in the same category if they agree in their state, and in whether they were delivered. */
+/**
+ * Rows are in the same category if they agree in their state, and in whether they were delivered.
+ */
 function categoryBit(word: number): number {
   return 1 << (word & STATE | (word & DELIVERED) >> 4);
 }
@@ -225,7 +227,9 @@ export class MessageTable {
     else if (kind === DelayKind.dated) this.#datedBaseMs = baseMs;
   }
 
-  /** When a ready message became ready after a delay or a lease; `undefined` if it has had neither. */
+  /**
+   * When a ready message became ready after a delay or a lease; `undefined` if it has had neither.
+   */
   requeuedAtMsOf(offset: number): number | undefined {
     return this.#is(offset, REQUEUED, REQUEUED) ? this.#read(Column.requeuedAtMs) : undefined;
   }
@@ -265,7 +269,9 @@ export class MessageTable {
     if (deliveryCount > 0) this.#write(row, Column.deliveryCount, deliveryCount);
   }
 
-  /** Sets the state-dependent value: the due time after its base, the lease slot, or the key link. */
+  /**
+   * Sets the state-dependent value: the due time after its base, the lease slot, or the key link.
+   */
   setPlace(offset: number, place: number): void {
     this.#write(this.#own(offset), Column.place, place);
   }
@@ -335,8 +341,8 @@ export class MessageTable {
   }
 
   /**
-   * Yields the offsets in `[from, end)`, ascending, optionally only in one state, and then optionally
-   * only those with or without an earlier delivery. The table must not change meanwhile.
+   * Yields the offsets in `[from, end)`, ascending, optionally only in one state, and then
+   * optionally only those with or without an earlier delivery. The table must not change meanwhile.
    */
   *offsets(
     from = 0,

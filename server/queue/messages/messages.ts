@@ -74,7 +74,10 @@ export interface MessagesState {
   readonly keys: KeysCapture | undefined;
 }
 
-/** A capture of the ready and delayed messages. `table` also has the leased ones, which `rowCount` omits. */
+/**
+ * A capture of the ready and delayed messages. `table` also has the leased ones, which `rowCount`
+ * omits.
+ */
 export interface WaitingMessages {
   readonly fresh: FreshMessages;
   readonly table: MessageTable;
@@ -362,8 +365,9 @@ export class Messages {
   }
 
   /**
-   * Finds the oldest message of the same key that precedes a delayed message and is due no later, where both wait for their
-   * first delivery. Retries need no such check: they block their key. Scans the delayed messages below `offset`.
+   * Finds the oldest message of the same key that precedes a delayed message and is due no later,
+   * where both wait for their first delivery. Retries need no such check: they block their key.
+   * Scans the delayed messages below `offset`.
    */
   delayedAhead(offset: number): number | undefined {
     const table = this.#table;
@@ -418,8 +422,8 @@ export class Messages {
   /**
    * Applies the delay, priority, TTL and key of each new message. `isDuplicate` returns whether
    * deduplication discards a message, `debounce` when a debounced message is due, and
-   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay. `keyed` is called for
-   * each stored message whose key counts, before that message enters a state.
+   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay. `keyed` is called
+   * for each stored message whose key counts, before that message enters a state.
    */
   applyDetails(
     firstOffset: number,

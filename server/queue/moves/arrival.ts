@@ -3,8 +3,8 @@
  *
  * Its messages, job results and job records are copied first, in order, while the partition is
  * still active in its old shard. After it is closed (frozen) there, the remaining messages follow,
- * then its checkpoints, and then its state as snapshot parts. The partition is not visible here until the last part has
- * arrived.
+ * then its checkpoints, and then its state as snapshot parts. The partition is not visible here
+ * until the last part has arrived.
  *
  * @module
  */

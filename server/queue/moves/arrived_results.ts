@@ -49,7 +49,8 @@ export class ArrivedResults {
     const ends = this.#endBytes;
     const start = (ends.at(-1) ?? 0) - bytesLeft;
     const row = lowerBound(ends.length - 1, (at) => ends[at]! <= start);
-    // Further results must not make this fail, because the dry run of a restore may not have seen them.
+    // Further results must not make this fail, because the dry run of a restore may not have seen
+    // them.
     invariant(
       Number.isInteger(start) && start >= 0 && length > 0 && length <= bytesLeft,
       "The result of a moving job has arrived",

@@ -8,7 +8,9 @@ const TTL_MS = 5_000;
 const settings = queueSettings({ resultTtlMs: TTL_MS, leaseMs: 600_000 });
 const moving = { partitionId: 1, revision: 1 };
 
-/** A partition with 100 leased jobs that is about to move to a shard whose log time is far ahead. */
+/**
+ * A partition with 100 leased jobs that is about to move to a shard whose log time is far ahead.
+ */
 function setUp(level = 4) {
   const [source, target] = [new JobsShard(), new JobsShard({}, 1)];
   target.nowMs += 1_000_000;

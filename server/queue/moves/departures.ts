@@ -193,7 +193,10 @@ function headOf({ closedMs, calendarAheadMs, copiesRecords }: DeparturePart): De
   return { closedMs, calendarAheadMs, ...copiesRecords && { copiesRecords } };
 }
 
-/** `state` is captured by the call, because a quarantined partition may lose copies before it is read. */
+/**
+ * `state` is captured by the call, because a quarantined partition may lose copies before it is
+ * read.
+ */
 function* savedParts(
   departure: Departure,
   state = departure.partition.capture(departure.closedMs),

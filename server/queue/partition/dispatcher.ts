@@ -338,7 +338,10 @@ export class Dispatcher {
     return this.#limitsAllow(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
   }
 
-  /** Whether the queue's limits and the throttle allow a delivery, and no bulk change is in progress. */
+  /**
+   * Whether the queue's limits and the throttle allow a delivery, and no bulk change is in
+   * progress.
+   */
   #limitsAllow(nowMs: number): boolean {
     if (this.isAtConcurrencyLimit || this.#partition.hasBulkChange) return false;
     if (this.#allowance === 0) return false;

@@ -66,7 +66,10 @@ import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
 import { LargeSet, sortedNumbers } from "../structures/large_collections.ts";
 import { OffsetMap } from "../structures/offset_map.ts";
 
-/** The state of a live message. Clients see `gated` and `parked` as delayed, and `reserved` as leased. */
+/**
+ * The state of a live message. Clients see `gated` and `parked` as delayed, and `reserved` as
+ * leased.
+ */
 export type LifecycleState =
   /** Waits for a consumer. */
   | "ready"
@@ -85,7 +88,9 @@ const ACKED = { counter: "acked", event: "acked", member: succeeded } as const;
 const DROPPED = { counter: "dropped", event: "dropped", job: "dropped", member: failed } as const;
 const REMOVED = { counter: "purged", job: "removed", member: canceled } as const;
 
-/** Every way in which a message ends, with its counter, history event, job ending and batch outcome. */
+/**
+ * Every way in which a message ends, with its counter, history event, job ending and batch outcome.
+ */
 export const ENDINGS = {
   acked: { ...ACKED, job: "acked", isReplayable: true },
   redriven: { ...ACKED, job: "forwarded", isReplayable: true },
@@ -120,7 +125,9 @@ export const ENDINGS = {
   unrouted: { ...DROPPED, discardedBy: "A topic without a matching subscription" },
 } as const satisfies Record<string, Ending>;
 
-/** Expiry is never postponed while a partition has at most this many delayed and parked messages. */
+/**
+ * Expiry is never postponed while a partition has at most this many delayed and parked messages.
+ */
 const PROMPT_EXPIRIES_MAX = 16_384;
 
 /** The most messages of a partition whose lost lease can still be refunded. */
@@ -366,7 +373,9 @@ export class Lifecycle implements FeatureHost {
     this.#end(offset, ENDINGS.replaced, { detail: `${queueName}/${number}/${byOffset}` });
   }
 
-  /** Ends a new message after its fan-out, if this partition does not keep it. A topic keeps none. */
+  /**
+   * Ends a new message after its fan-out, if this partition does not keep it. A topic keeps none.
+   */
   route(offset: number, isMatched: boolean): void {
     const { isTopic, settings: { feedsOnly } } = this.identity;
     if (isMatched && (feedsOnly || isTopic)) this.#end(offset, ENDINGS.fannedOut);
@@ -375,7 +384,9 @@ export class Lifecycle implements FeatureHost {
 
   // Delivery
 
-  /** Leases a ready message, and returns its delivery count. A sessionless lease has a `leaseMs`. */
+  /**
+   * Leases a ready message, and returns its delivery count. A sessionless lease has a `leaseMs`.
+   */
   deliver(offset: number, to: Consumer, nowMs: number, leaseMs = 0): number {
     const deliveryCount = this.messages.lease(offset, to, nowMs, leaseMs);
     this.#delivered(offset, to, deliveryCount);
@@ -474,14 +485,17 @@ export class Lifecycle implements FeatureHost {
 
   /**
    * Whether a consumer's operation on an ended message succeeds, because it may be the retry of a
-   * settle that was applied. A successful extension would tell a handler that the job is still its own.
+   * settle that was applied. A successful extension would tell a handler that the job is still its
+   * own.
    */
   #isRepeatable(operation: SettleOperation): boolean {
     return operation !== SettleOperation.extend ||
       !hasFeature(this.shard.level, "strictExtensions");
   }
 
-  /** Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number. */
+  /**
+   * Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number.
+   */
   #ackRun(consumer: Consumer, { offsets, deliveryCounts }: SettleRequest): number {
     if (!this.isPlain || this.#releaseCounts.size + this.poisonCandidates.size > 0) return 0;
     if (this.#lostLeases.size > 0) return 0;
@@ -545,7 +559,10 @@ export class Lifecycle implements FeatureHost {
     return true;
   }
 
-  /** Requeues the messages of a consumer that leaves, oldest first. `failure` is `undefined` if it closed. */
+  /**
+   * Requeues the messages of a consumer that leaves, oldest first. `failure` is `undefined` if it
+   * closed.
+   */
   releaseHeldBy(
     consumer: Consumer,
     failure: Failure | undefined,
@@ -715,7 +732,9 @@ export class Lifecycle implements FeatureHost {
     return isPostponed ? Infinity : this.ranges.expiries.firstDueMs() ?? Infinity;
   }
 
-  /** Whether deliveries must wait, because messages whose expiry may be postponed are still ready. */
+  /**
+   * Whether deliveries must wait, because messages whose expiry may be postponed are still ready.
+   */
   get hasOverdueExpiry(): boolean {
     const { level, nowMs } = this.shard;
     return this.identity.settings.deadLetterExpired && this.messages.count > PROMPT_EXPIRIES_MAX &&
@@ -779,7 +798,10 @@ export class Lifecycle implements FeatureHost {
     if (!isSent) this.#end(offset, ENDINGS.overflowed);
   }
 
-  /** Drops up to `countMax` of the oldest ready messages while a limit is exceeded, and returns their number. */
+  /**
+   * Drops up to `countMax` of the oldest ready messages while a limit is exceeded, and returns
+   * their number.
+   */
   dropWhile(excess: "isOverfull" | "hasExcessReady", countMax: number): number {
     const { messages } = this;
     let count = 0;
@@ -907,7 +929,8 @@ export class Lifecycle implements FeatureHost {
     const state = this.stateOf(offset);
     if (state === undefined || state === "parked") return "gone";
     if (state !== "delayed") return "ready";
-    // An expired message can remain for a while, as when the outbox is full, but is never delivered.
+    // An expired message can remain for a while, as when the outbox is full, but is never
+    // delivered.
     if (this.ranges.isExpired(offset, nowMs)) return "gone";
     const { messages } = this;
     const behind = this.identity.settings.order === "key"
@@ -927,8 +950,8 @@ export class Lifecycle implements FeatureHost {
   }
 
   /**
-   * Removes a waiting message for a redrive. Returns its log location and size, or `undefined` if it is not
-   * waiting. The caller must call {@linkcode freeEnded}.
+   * Removes a waiting message for a redrive. Returns its log location and size, or `undefined` if
+   * it is not waiting. The caller must call {@linkcode freeEnded}.
    */
   extract(offset: number): { entryIndex: number; position: number; bytes: number } | undefined {
     if (!this.messages.isWaiting(offset)) return undefined;
@@ -953,7 +976,10 @@ export class Lifecycle implements FeatureHost {
     return waiting + held.length;
   }
 
-  /** Drops the release counts, lost leases and poison candidates of the messages that a purge has ended. */
+  /**
+   * Drops the release counts, lost leases and poison candidates of the messages that a purge has
+   * ended.
+   */
   #keepOnlyLeased(): void {
     const { messages } = this;
     for (const offset of this.#lostLeases.keys()) {
@@ -1125,7 +1151,9 @@ interface Retry {
   readonly isLost?: boolean;
 }
 
-/** Shared status arrays for the common all-ok case, because allocating one costs more than an ack. */
+/**
+ * Shared status arrays for the common all-ok case, because allocating one costs more than an ack.
+ */
 const ALL_OK: Uint8Array[] = [];
 
 function allOk(count: number): Uint8Array {

@@ -3,8 +3,8 @@
  * transit to another queue, or retained by a feature, and those that a feature declares in
  * `logEntries`, such as the result or checkpoint of a job.
  *
- * Message bodies and results exist only in the log, so these entries must be kept; no other entry is ever read
- * again. They are computed from the stream of snapshot parts.
+ * Message bodies and results exist only in the log, so these entries must be kept; no other entry
+ * is ever read again. They are computed from the stream of snapshot parts.
  *
  * @module
  */

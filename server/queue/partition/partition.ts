@@ -3,7 +3,8 @@
  * share them.
  *
  * `lifecycle.ts` changes the states of the messages, `dispatcher.ts` delivers them, and
- * `features.ts` holds all optional state. An ended message uses no memory unless a feature keeps it.
+ * `features.ts` holds all optional state. An ended message uses no memory unless a feature keeps
+ * it.
  *
  * @module
  */
@@ -71,7 +72,9 @@ const PARTITION_BYTES = 1_800;
 /** This many plain messages take at most about twice that. */
 const SMALL_COUNT_MAX = 16;
 
-/** Above this, a partition without messages has other data, such as results or deduplication keys. */
+/**
+ * Above this, a partition without messages has other data, such as results or deduplication keys.
+ */
 const EMPTY_BYTES_MAX = 8_192;
 
 export class Partition {
@@ -84,7 +87,9 @@ export class Partition {
   isBusy = false;
   /** Owned by `MemoryLedger`: whether its charge is up to date. */
   isCharged = true;
-  /** Owned by `MemoryLedger`: whether it was small when last charged, and has the same consumers. */
+  /**
+   * Owned by `MemoryLedger`: whether it was small when last charged, and has the same consumers.
+   */
   wasSmall = false;
   /** Owned by `MemoryLedger`: whether its next charge is postponed. */
   isPostponed = false;
@@ -134,7 +139,9 @@ export class Partition {
     this.#consumers.stop(consumer);
   }
 
-  /** The counters for its message events. Events in a dead-letter queue or a topic are not counted. */
+  /**
+   * The counters for its message events. Events in a dead-letter queue or a topic are not counted.
+   */
   get tally(): Tally {
     return this.isDeadLetterPartition || this.#identity.isTopic ? NULL_TALLY : this.#shard.tally;
   }
@@ -224,7 +231,9 @@ export class Partition {
     return bytes <= EMPTY_BYTES_MAX ? bytes : 0;
   }
 
-  /** Whether it only passes a few plain messages on to a consumer, so that its memory hardly varies. */
+  /**
+   * Whether it only passes a few plain messages on to a consumer, so that its memory hardly varies.
+   */
   get isSmall(): boolean {
     const { count, keyed } = this.#messages;
     return count <= SMALL_COUNT_MAX && keyed === undefined && this.features.active.length === 0 &&
@@ -252,7 +261,9 @@ export class Partition {
     return retained;
   }
 
-  /** The part of it that a throttle keeps from growing; `undefined` if it records nothing optional. */
+  /**
+   * The part of it that a throttle keeps from growing; `undefined` if it records nothing optional.
+   */
   get optionalBytes(): number | undefined {
     const historyBytes = this.features.get(HISTORY)?.bytes;
     const bytes = this.jobs?.bytes;
@@ -654,7 +665,10 @@ export class Partition {
     this.lifecycle.dropUnneeded();
   }
 
-  /** Drops the oldest ready messages, after `added` new ones, until the partition is within its limits. */
+  /**
+   * Drops the oldest ready messages, after `added` new ones, until the partition is within its
+   * limits.
+   */
   #enforceLimits(added: number): void {
     this.lifecycle.dropWhile("isOverfull", added + (this.hasBulkChange ? 0 : sliceOf(this.#shard)));
     this.lifecycle.freeEnded();

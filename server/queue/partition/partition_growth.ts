@@ -67,7 +67,9 @@ export class PartitionGrowth {
   readonly #unique = new LargeMap<number, readonly number[]>();
   /** All hashes in `#unique`, once every old partition has reported. */
   #heldUnique: ReadonlySet<number> | undefined;
-  /** In a new partition: the hashes of the keys whose cooldowns were lifted, or `NO_KEY` for all. */
+  /**
+   * In a new partition: the hashes of the keys whose cooldowns were lifted, or `NO_KEY` for all.
+   */
   #lifted: readonly number[] = [];
   /** The progress of `undrainedKeys`, and the paused keys that it found. Not replicated. */
   #scannedBelow = 0;
@@ -145,7 +147,8 @@ export class PartitionGrowth {
 
   /**
    * In an old partition for which `undrainedKeys` returns a list: the keys of its earlier messages
-   * with `unique`, if all of them have a cooldown. Unlike that list, this one covers delayed messages.
+   * with `unique`, if all of them have a cooldown. Unlike that list, this one covers delayed
+   * messages.
    */
   uniqueKeys(): string[] | undefined {
     const { features } = this.#partition;
@@ -193,7 +196,9 @@ export class PartitionGrowth {
     return new LargeSet([...reports.values()].flat());
   }
 
-  /** In a new partition: whether an old one may have a message with `unique` for a partitioning key. */
+  /**
+   * In a new partition: whether an old one may have a message with `unique` for a partitioning key.
+   */
   holdsUnique(key: string): boolean {
     return this.#heldUnique?.has(hashKey(key)) ?? true;
   }

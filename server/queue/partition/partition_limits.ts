@@ -97,7 +97,9 @@ export class PartitionLimits {
       ready > 0 && this.#sizes.bytes > max.bytes && this.#readyBytes > max.bytes;
   }
 
-  /** With a limit of 0, publishers wait only while a message is ready, or none could ever be stored. */
+  /**
+   * With a limit of 0, publishers wait only while a message is ready, or none could ever be stored.
+   */
   #isAtReadyLimit({ count, bytes, drops }: ReadyLimits): boolean {
     const { ready } = this.#messages;
     if (drops || ready === 0) return false;

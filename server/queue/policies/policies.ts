@@ -2,8 +2,8 @@
  * The policies of the catalog (`docs/internals/design/policies.md`).
  *
  * A policy acts when a queue is created or edited, and never changes an existing queue.
- * Its counts are derived from the catalog, and kept current as entries come and go, so the cost of a
- * creation does not depend on the number of queues.
+ * Its counts are derived from the catalog, and kept current as entries come and go, so the cost of
+ * a creation does not depend on the number of queues.
  *
  * @module
  */
@@ -161,8 +161,8 @@ export class Policies {
   }
 
   /**
-   * The settings of a new queue. Those that the client did not choose get the most specific default,
-   * lowered to the lowest limit.
+   * The settings of a new queue. Those that the client did not choose get the most specific
+   * default, lowered to the lowest limit.
    */
   completed(name: string, given: QueueSettings, chosen: readonly string[] = NONE): QueueSettings {
     const policies = this.of(name);

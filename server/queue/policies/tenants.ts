@@ -1,5 +1,6 @@
 /**
- * Groups queues into tenants, which share resources as one owner (`docs/internals/design/quotas.md`).
+ * Groups queues into tenants, which share resources as one owner
+ * (`docs/internals/design/quotas.md`).
  *
  * @module
  */
@@ -14,7 +15,9 @@ import { Policies, prefixOf } from "./policies.ts";
 
 const CACHED_NAMES_MAX = 16_384;
 
-/** Immutable. It needs no catalog, so every shard can use it. A tenant is an index in `policies`. */
+/**
+ * Immutable. It needs no catalog, so every shard can use it. A tenant is an index in `policies`.
+ */
 export class Tenants {
   /** A pattern without a prefix, such as `*` or `*.dead`, spans tenants and is left out. */
   readonly policies: readonly Policy[];
@@ -43,8 +46,9 @@ export class Tenants {
   }
 
   /**
-   * The tenant of a queue or topic: its most specific policy with a quota or a maximum, or else with
-   * `maxQueues`, or else its most specific one. A policy that only refines settings thus adds no share.
+   * The tenant of a queue or topic: its most specific policy with a quota or a maximum, or else
+   * with `maxQueues`, or else its most specific one. A policy that only refines settings thus adds
+   * no share.
    */
   of(name: string): number | undefined {
     if (this.policies.length === 0 || this.#cache.has(name)) return this.#cache.get(name);

@@ -1,9 +1,10 @@
 /**
- * Estimates the most work that a topic's patterns can cause for one message, so that it can be limited.
+ * Estimates the most work that a topic's patterns can cause for one message, so that it can be
+ * limited.
  *
  * A pattern's layout is its sequence of wildcards and literal words. A routing key follows one path
- * through the trie per layout and length of `#`, so patterns with the same layout count once. That no
- * longer holds after a second `#`, unless it is the last word.
+ * through the trie per layout and length of `#`, so patterns with the same layout count once. That
+ * no longer holds after a second `#`, unless it is the last word.
  *
  * @module
  */

@@ -89,7 +89,9 @@ export class ProducerWindow {
   isTrimCandidate = false;
   readonly #capacityMax: number;
   #nextSequence: number;
-  /** Has 32-bit fields until a number does not fit, because windows are most of a shard's memory. */
+  /**
+   * Has 32-bit fields until a number does not fit, because windows are most of a shard's memory.
+   */
   #ring: Int32Array | Float64Array = NO_BATCHES;
   /** Publish times are stored relative to this time. 0 once the ring has 64-bit fields. */
   #originMs = 0;

@@ -191,7 +191,9 @@ export class SessionTable {
     return this.byUser.size;
   }
 
-  /** An estimate, without consumers and producer windows, which their partitions are charged for. */
+  /**
+   * An estimate, without consumers and producer windows, which their partitions are charged for.
+   */
   get memoryBytes(): number {
     return this.#namedBytes.total + this.#unnamedBytes.total;
   }

@@ -13,7 +13,9 @@ export type OffsetGaps = NonNullable<PartitionPart["gaps"]>;
 
 export const NO_GAPS: OffsetGaps = [];
 
-/** How many gaps are kept below the oldest live message, where they only improve an error message. */
+/**
+ * How many gaps are kept below the oldest live message, where they only improve an error message.
+ */
 const PAST_GAPS_MAX = 8;
 
 /** The lowest offset from `offset` on that is in no gap. */
@@ -27,7 +29,10 @@ export function skippedFrom(gaps: OffsetGaps, offset: number): number {
   return gaps.reduce((sum, [start, end]) => start >= offset ? sum + end - start : sum, 0);
 }
 
-/** The lowest offset in `[from, end)` that is neither in a gap nor in `set`; `Infinity` if there is none. */
+/**
+ * The lowest offset in `[from, end)` that is neither in a gap nor in `set`; `Infinity` if there is
+ * none.
+ */
 export function nextOutside(gaps: OffsetGaps, set: OffsetSet, from: number, end: number): number {
   for (let offset = from;;) {
     const found = set.nextGap(offset, end);

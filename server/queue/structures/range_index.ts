@@ -4,8 +4,9 @@
  *
  * A row has the first offset of a range and its value. A range ends where the next one starts. Rows
  * are stored in chunks, and a full chunk is packed (`increasing_numbers.ts`). The first chunks are
- * small; later ones have up to `CHUNK_ROWS_MAX` rows. A **lone** row, added to an empty index, needs
- * no chunk until a second one follows, so a partition with one message at a time allocates nothing.
+ * small; later ones have up to `CHUNK_ROWS_MAX` rows. A **lone** row, added to an empty index,
+ * needs no chunk until a second one follows, so a partition with one message at a time allocates
+ * nothing.
  *
  * Rows are immutable: new ones are appended, and old ones are skipped. A capture therefore shares
  * the chunks, at the cost of one reference each.
@@ -22,7 +23,8 @@ const CHUNK_ROWS_MIN = 16;
 const CHUNK_ROWS_MAX = 1_024;
 
 /**
- * The values of a chunk: `IncreasingNumbers` if they increase from range to range, else `AnyNumbers`.
+ * The values of a chunk: `IncreasingNumbers` if they increase from range to range, else
+ * `AnyNumbers`.
  */
 type Numbers = Pick<IncreasingNumbers, "reaches" | "set" | "at"> & {
   packed(count: number): Numbers;

@@ -3,8 +3,9 @@
  * published with an ack, fan-out copies, and redriven or replayed messages.
  *
  * A transfer has a message's location in this shard's log, and its target. It has no body, so the
- * entry stays in the log. A reconciler on the leader (`server/broker/reconcilers/outbox_reconciler.ts`) sends
- * transfers to their target shard in id order, and removes them here once they are stored:
+ * entry stays in the log. A reconciler on the leader
+ * (`server/broker/reconcilers/outbox_reconciler.ts`) sends transfers to their target shard in id
+ * order, and removes them here once they are stored:
  *
  * ```text
  * this shard                            target shard
@@ -170,8 +171,8 @@ export class Outbox {
   }
 
   /**
-   * Whether a queue's first partition has used the whole share in bytes. Dead letters that cannot be
-   * parked still enter, so whatever causes them must wait.
+   * Whether a queue's first partition has used the whole share in bytes. Dead letters that cannot
+   * be parked still enter, so whatever causes them must wait.
    */
   isSaturated(queue: string): boolean {
     return (this.#byQueue.get(queue)?.get(0)?.bytes ?? 0) >= this.#queueBytesMax;
@@ -249,8 +250,8 @@ export class Outbox {
    * Whether a dead letter may enter. Without shares, each dead-letter queue has a quota, and never
    * more than half of what the others leave.
    *
-   * @param canWait `false` for one that is otherwise lost. It may exceed the share, while the outbox
-   *   is less than half full.
+   * @param canWait `false` for one that is otherwise lost. It may exceed the share, while the
+   *   outbox is less than half full.
    */
   admitsDeadLetter(deadLetterQueue: string, canWait = true): boolean {
     const target = { queue: deadLetterQueue, partition: 0 };
@@ -303,9 +304,9 @@ export class Outbox {
   }
 
   /**
-   * The same as `#freeCountFor`, for the copies of topics. Without shares, thousands of subscribers may stall at
-   * once, so only the first quarter of the outbox is handed out in large shares. The second gives a
-   * few transfers to each of more than 10,000 targets.
+   * The same as `#freeCountFor`, for the copies of topics. Without shares, thousands of subscribers
+   * may stall at once, so only the first quarter of the outbox is handed out in large shares. The
+   * second gives a few transfers to each of more than 10,000 targets.
    */
   #freeCapacityForTopics(target: TransferTarget): number {
     if (this.hasShares) return this.#freeCountFor(target);
@@ -316,7 +317,9 @@ export class Outbox {
     return Math.max(0, Math.ceil(Math.max(large, small) - waiting));
   }
 
-  /** Adds a copy from a queue's `feeds`, or from a topic. Returns `false` if there is no capacity. */
+  /**
+   * Adds a copy from a queue's `feeds`, or from a topic. Returns `false` if there is no capacity.
+   */
   copy(target: TransferTarget, entryIndex: number, position: number, topic?: string): boolean {
     if (topic === undefined) {
       if (this.#freeCountFor(target) === 0) return false;
@@ -369,8 +372,8 @@ export class Outbox {
 
   /**
    * Forwards a dead-lettered request to the requester, once the dead letter is stored. Idempotent:
-   * does nothing if the transfer no longer exists. A requester whose reply queue is saturated is not
-   * notified, and times out.
+   * does nothing if the transfer no longer exists. A requester whose reply queue is saturated is
+   * not notified, and times out.
    */
   forwardToRequester(id: number, target: TransferTarget): void {
     const transfer = this.#transfers.get(id);
@@ -577,7 +580,9 @@ const LANE_SHARES = 50;
 /** The same for the small shares of topics. */
 const SMALL_LANE_SHARES = 5_000;
 
-/** The retry delay when the outbox is full: for a replay, and for a dead letter that is not parked. */
+/**
+ * The retry delay when the outbox is full: for a replay, and for a dead letter that is not parked.
+ */
 export const FULL_RETRY_MS = 1_000;
 
 /** The same for a replay with shares, which are smaller than half of the outbox. */

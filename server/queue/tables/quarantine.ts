@@ -1,7 +1,7 @@
 /**
- * What an operator has taken out of service to get past a bug (`docs/internals/design/halted-shards.md`):
- * frozen partitions, and paused commands. The commands that match either are rejected before any
- * handler runs, regardless of their sender.
+ * What an operator has taken out of service to get past a bug
+ * (`docs/internals/design/halted-shards.md`): frozen partitions, and paused commands. The commands
+ * that match either are rejected before any handler runs, regardless of their sender.
  *
  * @module
  */
@@ -17,7 +17,9 @@ import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { describeName } from "../../../format/topic.ts";
 import { refused, type Reply } from "../../../format/replies.ts";
 
-/** The first of these that a command has narrows its pause. Without one, its whole kind is paused. */
+/**
+ * The first of these that a command has narrows its pause. Without one, its whole kind is paused.
+ */
 const SUBJECT_FIELDS = ["partitionId", "sessionId", "name", "queue", "topic", "clientName"];
 
 const ADVICE = "because of a bug in FlowMQ. For instructions, run: flowmq cluster status";
@@ -41,8 +43,8 @@ export class Quarantine {
   }
 
   /**
-   * Rejects a skipped command from now on, because its sender would repeat it. Clients may still use
-   * a partition: the bug may need one particular message, and they do not retry after a halt.
+   * Rejects a skipped command from now on, because its sender would repeat it. Clients may still
+   * use a partition: the bug may need one particular message, and they do not retry after a halt.
    */
   pause(command: Command): PausedCommand | undefined {
     const isFromClient = declarationOf(command.kind).from.every((sender) => sender === "client");

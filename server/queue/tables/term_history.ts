@@ -25,7 +25,10 @@ export class TermHistory {
     if (this.#ends.push(end) > TERMS_MAX) this.#ends.shift();
   }
 
-  /** Whether `later` is certain to lack the last command of this history, although it has gone past its index. */
+  /**
+   * Whether `later` is certain to lack the last command of this history, although it has gone past
+   * its index.
+   */
   isMissingFrom(later: TermHistory): boolean {
     const own = this.#ends.at(-1);
     if (own === undefined || (later.#ends.at(-1)?.lastIndex ?? 0) < own.lastIndex) return false;

@@ -1,5 +1,6 @@
 /**
- * A set of subscriptions, indexed by topic and by target. Adding or removing one takes constant time.
+ * A set of subscriptions, indexed by topic and by target. Adding or removing one takes constant
+ * time.
  *
  * @module
  */
@@ -13,7 +14,10 @@ export type KeyedSubscriptions = ReadonlyMap<string, Subscription>;
 
 const NONE: KeyedSubscriptions = new Map();
 
-/** Holds subscriptions in their normal form. Every map is in insertion order, which the log determines. */
+/**
+ * Holds subscriptions in their normal form. Every map is in insertion order, which the log
+ * determines.
+ */
 export class SubscriptionTable {
   readonly charactersByTarget = new Counts<string>();
   readonly #all = new Map<string, Subscription>();

@@ -2,11 +2,12 @@
  * The topics of the catalog, and their subscriptions.
  *
  * A topic is a catalog entry with one partition, in shard 0. That partition routes with this table,
- * so a subscription counts from its commit. Subscriptions refer to names: they end when either end is
- * deleted, but not when a restore replaces it.
+ * so a subscription counts from its commit. Subscriptions refer to names: they end when either end
+ * is deleted, but not when a restore replaces it.
  *
  * A topic with `autoDelete` is marked as unused when it loses its last subscription. The machine
- * deletes it once no copies wait in it (`topic_commands.ts`), and a new subscription clears the mark.
+ * deletes it once no copies wait in it (`topic_commands.ts`), and a new subscription clears the
+ * mark.
  *
  * @module
  */
@@ -128,7 +129,10 @@ export class Topics implements TopicGraph {
     return this.#table;
   }
 
-  /** The catalog names of the topics that `autoDelete` is about to delete. The order is not significant. */
+  /**
+   * The catalog names of the topics that `autoDelete` is about to delete. The order is not
+   * significant.
+   */
   get unused(): ReadonlySet<string> {
     return this.#unused;
   }
@@ -148,7 +152,10 @@ export class Topics implements TopicGraph {
     return this.#nodes.get(name);
   }
 
-  /** The catalog names of the topics that have a queue or topic as a subscriber or as their fallback. */
+  /**
+   * The catalog names of the topics that have a queue or topic as a subscriber or as their
+   * fallback.
+   */
   *sourcesOf(target: string): Generator<string> {
     for (const { topic } of this.#table.ofTarget(target).values()) yield topicTarget(topic);
     for (const [name, { fallback }] of this.#nodes) if (fallback === target) yield name;
@@ -157,7 +164,8 @@ export class Topics implements TopicGraph {
   /**
    * The topics and queues that the messages for a target can reach, whatever the filters.
    *
-   * @param stopsAt Selects the topics whose subscriptions are not followed. Their fallbacks still are.
+   * @param stopsAt Selects the topics whose subscriptions are not followed. Their fallbacks still
+   *   are.
    */
   targetsOf(start: string, stopsAt?: (name: string) => boolean): ReadonlySet<string> {
     const targets = new Set([start]);
@@ -227,7 +235,10 @@ export class Topics implements TopicGraph {
     return { kind: "queue", queue: this.#host.find(name)!, created: false };
   }
 
-  /** A topic that is no AMQP exchange keeps the first type that it is declared with, for its bindings. */
+  /**
+   * A topic that is no AMQP exchange keeps the first type that it is declared with, for its
+   * bindings.
+   */
   #recordBindingType({ name, settings, revision }: QueueInfo, command: CreateTopic): void {
     const { level } = this.#host;
     const { type } = withOptions(undefined, command, level).settings.amqpDeclaration;
@@ -344,8 +355,8 @@ export class Topics implements TopicGraph {
 
   /**
    * Prepares the commit of a restore, and returns a function to call once its entries are in place.
-   * Between two restored entries, the subscriptions become those of the backup. With other entries, the
-   * current ones stay, and the saved ones are added if that other entry exists.
+   * Between two restored entries, the subscriptions become those of the backup. With other entries,
+   * the current ones stay, and the saved ones are added if that other entry exists.
    */
   prepareCommit(restored: readonly QueueInfo[]): (() => void) | Reply {
     for (const info of restored) {
@@ -476,7 +487,9 @@ export class Topics implements TopicGraph {
     return limitReached(`subscriptions of topic "${topic}"`, subscriptionsPerTopic);
   }
 
-  /** Limits the time that deleting the target and routing a message can take. Restores are exempt. */
+  /**
+   * Limits the time that deleting the target and routing a message can take. Restores are exempt.
+   */
   #costRejection({ topic, target, pattern }: Subscription): Reply | undefined {
     const { subscriptionsPerTarget, patternCost } = this.#limits;
     if (this.#table.ofTarget(target).size >= subscriptionsPerTarget) {

@@ -1,4 +1,6 @@
-/** The services that the examples of `docs/guide/retries.md` call. Each succeeds at the third try. */
+/**
+ * The services that the examples of `docs/guide/retries.md` call. Each succeeds at the third try.
+ */
 
 let sends = 0;
 let polls = 0;

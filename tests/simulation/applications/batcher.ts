@@ -1,6 +1,6 @@
 /**
- * An application that creates, fills, seals and cancels job batches. The consumers run their members
- * and completion jobs, and add further members with their acks.
+ * An application that creates, fills, seals and cancels job batches. The consumers run their
+ * members and completion jobs, and add further members with their acks.
  *
  * @module
  */
@@ -19,8 +19,8 @@ import { UNCONSUMED_QUEUE } from "./workload_settings.ts";
 const FILLING_MAX = 6;
 
 /**
- * Runs batches until the workload winds down. It then cancels those that were left open, whereas the
- * sealed ones must complete by themselves.
+ * Runs batches until the workload winds down. It then cancels those that were left open, whereas
+ * the sealed ones must complete by themselves.
  */
 export async function runBatches(application: Application, client: Client): Promise<void> {
   const { random, workload } = application;
@@ -116,7 +116,8 @@ class Batcher {
       await application.sleep(random.wait(settings.jobs.pauseMs));
     }
     if (isAbandoned) return;
-    // A doomed batch is never sealed, so that it is canceled in the end even if this process crashes.
+    // A doomed batch is never sealed, so that it is canceled in the end even if this process
+    // crashes.
     if (isDoomed) return await this.cancel(batch.id);
     await this.#seal(batch);
     if (random.chance(0.1)) return await this.cancel(batch.id);

@@ -1,6 +1,7 @@
 /**
  * What consumers and workers do in runs with job records, cancellations or batches: they report
- * progress, save checkpoints, start cooldowns, return results, and wait for their cancellation signals.
+ * progress, save checkpoints, start cooldowns, return results, and wait for their cancellation
+ * signals.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
  * The consumers of runs with freezes. Their leases are short and some of their jobs are long, so
- * that a freeze loses leases in the socket, in the prefetch buffer and in running handlers. A handler
- * that has lost its lease runs on until the client notifies it.
+ * that a freeze loses leases in the socket, in the prefetch buffer and in running handlers. A
+ * handler that has lost its lease runs on until the client notifies it.
  *
  * @module
  */

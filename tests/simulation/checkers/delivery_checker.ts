@@ -121,7 +121,9 @@ export class DeliveryChecker {
     return exclusive;
   }
 
-  /** Checks that a consumer that was rejected for exclusivity is new, and conflicts with another. */
+  /**
+   * Checks that a consumer that was rejected for exclusivity is new, and conflicts with another.
+   */
   refusedConsumer(entry: Entry, command: Command): void {
     const attach = command as CommandOf<"controlConsumer">;
     const partition = this.#host.partition(entry, attach.partitionId);

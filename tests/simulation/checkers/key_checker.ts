@@ -5,8 +5,8 @@
  * As in the queue machine, a message counts as keyed only if it was published while a key setting
  * was active.
  *
- * Not checked: which key is served next (see `server/queue/machine/model_test.ts`), and that no key is
- * stuck. A stuck key would still show, because no message may remain at the end of a run.
+ * Not checked: which key is served next (see `server/queue/machine/model_test.ts`), and that no key
+ * is stuck. A stuck key would still show, because no message may remain at the end of a run.
  *
  * @module
  */

@@ -12,9 +12,10 @@
  *    gets no message. A request that it sent before the freeze may arrive late, and counts as a
  *    sign of life.
  *
- * Not checked: sessionless leases, deliveries below feature level 6, and a freeze between a client's
- * check and the handler's first line, which no client can exclude. Virtual time stands still while a
- * handler runs synchronously, so `tests/process/stalled_worker_test.ts` covers a blocked event loop.
+ * Not checked: sessionless leases, deliveries below feature level 6, and a freeze between a
+ * client's check and the handler's first line, which no client can exclude. Virtual time stands
+ * still while a handler runs synchronously, so `tests/process/stalled_worker_test.ts` covers a
+ * blocked event loop.
  *
  * @module
  */

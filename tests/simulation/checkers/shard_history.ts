@@ -248,8 +248,8 @@ export class ShardHistory {
   }
 
   /**
-   * Checks that every entry with a live message is readable, wherever its record has moved, and that
-   * a trimmed one has all needed messages, unchanged.
+   * Checks that every entry with a live message is readable, wherever its record has moved, and
+   * that a trimmed one has all needed messages, unchanged.
    */
   checkLiveEntries(node: number, { machine, store }: Shard): void {
     const trimmed = new Map<number, readonly number[]>();

@@ -56,7 +56,10 @@ export class OutboxModel {
    * its entry.
    */
   #redriven: (Traveller & { readonly entryIndex: number })[] = [];
-  /** Purged transfers, and copies for deleted queues. A transfer that was under way may still reach the old partition. */
+  /**
+   * Purged transfers, and copies for deleted queues. A transfer that was under way may still reach
+   * the old partition.
+   */
   readonly #dropped = new Map<number, Traveller>();
   /** By transfer id: how many others had arrived before it. */
   readonly #arrived = new Map<number, number>();

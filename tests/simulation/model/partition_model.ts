@@ -738,7 +738,9 @@ export class ModelPartition {
     return this.remembersCanceled(offset) ? outcomes : [...outcomes, "finished"];
   }
 
-  /** Whether a cancellation must still be on record. The margin allows for the time shift of a move. */
+  /**
+   * Whether a cancellation must still be on record. The margin allows for the time shift of a move.
+   */
   remembersCanceled(offset: number): boolean {
     const atMs = this.messageAt(offset)?.canceled?.atMs ?? -Infinity;
     return this.#host.nowMs - atMs < CANCELLATION_BOUNDS.retentionMs / 2;

@@ -153,9 +153,15 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #moves: MovingModel;
   /** The transfers that the current entry has added to the machine's outbox. */
   #transfers: readonly Transfer[] = [];
-  /** The queue whose transfers the current entry is about to purge. They are missing from `#transfers`. */
+  /**
+   * The queue whose transfers the current entry is about to purge. They are missing from
+   * `#transfers`.
+   */
   #purgedQueue: string | undefined;
-  /** What that purge counts beyond the earlier messages in transit. New dead letters must explain it. */
+  /**
+   * What that purge counts beyond the earlier messages in transit. New dead letters must explain
+   * it.
+   */
   #purgedSurplus = 0;
 
   constructor(shard: number, world: World, cluster: ClusterModel) {

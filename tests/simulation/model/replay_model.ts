@@ -47,7 +47,10 @@ export class ReplayModel {
     this.#acks = [];
   }
 
-  /** Selects the messages acked since a given time for replay. Returns their count, which is `reported` if evictions explain that. */
+  /**
+   * Selects the messages acked since a given time for replay. Returns their count, which is
+   * `reported` if evictions explain that.
+   */
   replay(sinceMs: number, untilIndex: number, reported = Infinity, beforeMs = Infinity): number {
     const isMeant = ({ atMs, index }: Ack) =>
       atMs >= sinceMs && atMs < beforeMs && index <= untilIndex;

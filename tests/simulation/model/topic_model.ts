@@ -1,8 +1,8 @@
 /**
  * Models the subscriptions of topics, and routes messages without an index.
  *
- * The model has no catalog. It takes from the machine which queues and topics exist, their partition
- * counts and the fallbacks. `server/queue/_model/` checks those.
+ * The model has no catalog. It takes from the machine which queues and topics exist, their
+ * partition counts and the fallbacks. `server/queue/_model/` checks those.
  *
  * @module
  */
@@ -55,7 +55,9 @@ export class TopicModel {
     return new Map(queues.map(({ name, partitions }) => [name, partitions.length]));
   }
 
-  /** Returns the queues and topics that the current entry has deleted, and ends their subscriptions. */
+  /**
+   * Returns the queues and topics that the current entry has deleted, and ends their subscriptions.
+   */
   takeDeleted(): string[] {
     const deleted = [...this.#ids].filter(([name, id]) => this.#find(name)?.id !== id)
       .map(([name]) => name);

@@ -86,7 +86,9 @@ Deno.test("an exclusive queue that expires in a partition ends with 320, not wit
   await harness.end();
 });
 
-/** Starts a cluster in which the user `app` has an unacked message of `jobs` and an exclusive queue. */
+/**
+ * Starts a cluster in which the user `app` has an unacked message of `jobs` and an exclusive queue.
+ */
 async function startWithUser() {
   const stage = new AmqpStage(1);
   const { harness } = stage;

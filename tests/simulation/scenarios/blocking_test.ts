@@ -22,8 +22,8 @@ const schema: StandardSchema = {
 };
 
 /**
- * Connects a client that can block. Virtual time cannot pass inside a handler, so the client's clock
- * runs ahead, and its events and later writes wait until the cluster has caught up.
+ * Connects a client that can block. Virtual time cannot pass inside a handler, so the client's
+ * clock runs ahead, and its events and later writes wait until the cluster has caught up.
  */
 async function connectBlocking(stage: ScenarioHarness) {
   const { world, world: { timeline }, cluster: { network, nodes } } = stage;

@@ -155,7 +155,8 @@ for (const isNotifiedBefore of [true, false]) {
       await stage.pass(2_000);
       await stage.until(() => cluster.converged);
       stray.losePower();
-      // Both clusters have the same id, so a client that reaches the recovered node may publish there.
+      // Both clusters have the same id, so a client that reaches the recovered node may publish
+      // there.
       stage.cut([machine], [stray.machine]);
       await recover(stray, EPOCH_MS + stage.world.nowMs);
       await stage.pass(1_000);

@@ -8,7 +8,10 @@ import { assert } from "@std/assert";
 import type { CreateQueueOptions } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-/** How many jobs per second a worker with an instant handler gets from a queue that never runs empty. */
+/**
+ * How many jobs per second a worker with an instant handler gets from a queue that never runs
+ * empty.
+ */
 async function jobsPerSecond(settings: CreateQueueOptions): Promise<number> {
   const stage = new ScenarioHarness(1, { shards: 2 });
   await stage.start();

@@ -11,8 +11,8 @@
  * - one of those two files: corruption of both copies of the newest slot looks like a torn write.
  *
  * A truncation of the log removes at least one entry that another file records. A later cut leaves
- * what a rolled-back disk has, which only peers can detect (`rollback_test.ts`). So does a cut after
- * which a journal restores the recorded entries, but not the rest.
+ * what a rolled-back disk has, which only peers can detect (`rollback_test.ts`). So does a cut
+ * after which a journal restores the recorded entries, but not the rest.
  *
  * @module
  */

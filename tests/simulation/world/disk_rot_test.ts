@@ -5,7 +5,9 @@ import { DataDirectory } from "../../../storage/shard/data_dir.ts";
 import { ShardStore } from "../../../storage/shard/shard_store.ts";
 import { damage } from "./disk_rot.ts";
 
-/** Asks for a truncation of a log whose recorded entry is in the journal, and returns the damage. */
+/**
+ * Asks for a truncation of a log whose recorded entry is in the journal, and returns the damage.
+ */
 async function truncate({ endsWithLoneWrite }: { endsWithLoneWrite: boolean }): Promise<string> {
   const random = randomFrom(1);
   const { disk, clock } = newDisk({ random });

@@ -1,5 +1,6 @@
 /**
- * One end of a connection, as a process sees it. Reads and writes may be short, and errors are those of Deno.
+ * One end of a connection, as a process sees it. Reads and writes may be short, and errors are
+ * those of Deno.
  *
  * @module
  */

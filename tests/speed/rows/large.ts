@@ -1,5 +1,6 @@
 /**
- * Large messages through three nodes, on the native and the AMQP port. At most 32 MiB are in flight.
+ * Large messages through three nodes, on the native and the AMQP port. At most 32 MiB are in
+ * flight.
  *
  * @module
  */

@@ -82,7 +82,10 @@ export class SmallNode implements AsyncDisposable {
     this.bank = new Application({ name: "bank", ...access, sqsKey }, 0);
   }
 
-  /** @param realDisk A file system of `DISK_BYTES`. Without it, the disk and the clock are simulated. */
+  /**
+   * @param realDisk A file system of `DISK_BYTES`. Without it, the disk and the clock are
+   *   simulated.
+   */
   static async start(realDisk?: SmallDisk): Promise<SmallNode> {
     const shards: Shard[] = [];
     const cluster = await TestCluster.start(1, {
@@ -254,8 +257,8 @@ export class SmallNode implements AsyncDisposable {
   }
 
   /**
-   * Repeats a step's last request of a kind, after another program has filled the disk almost to the
-   * floor. Returns `false` if the repetitions append nothing.
+   * Repeats a step's last request of a kind, after another program has filled the disk almost to
+   * the floor. Returns `false` if the repetitions append nothing.
    */
   async exhaustFloor(kind: ClientRequest["kind"], step: Step): Promise<boolean> {
     const { bank, shop, cluster } = this;

@@ -18,7 +18,9 @@ const WITHOUT_ENTRIES: Partial<Record<Kind, string>> = {
   restorePartition: "The sample has no valid part of a backup",
 };
 
-/** Replaces the samples whose last request would not append again, or is too large for the floor. */
+/**
+ * Replaces the samples whose last request would not append again, or is too large for the floor.
+ */
 const FLOOR_STEPS: Partial<Record<Kind, Step>> = {
   publish: async (c) => c.publish(await c.app.queue()),
   async receive(caller) {

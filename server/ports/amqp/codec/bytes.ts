@@ -147,7 +147,10 @@ export class ByteWriter {
     return this.bytes.subarray(0, this.length);
   }
 
-  /** Appends `count` bytes for the caller to fill, and returns where they start. May replace `bytes`. */
+  /**
+   * Appends `count` bytes for the caller to fill, and returns where they start. May replace
+   * `bytes`.
+   */
   reserve(count: number): number {
     const at = this.length;
     if (at + count > this.bytes.length) {

@@ -27,7 +27,9 @@ const CONTENT_HEAD_BYTES = 12;
 const READ_BYTES_MIN = 4 * 1024;
 const READ_BYTES_MAX = 64 * 1024;
 
-/** Splits a byte stream into frames. Read into `space()`, call `filled()`, then `next()` repeatedly. */
+/**
+ * Splits a byte stream into frames. Read into `space()`, call `filled()`, then `next()` repeatedly.
+ */
 export class FrameParser {
   /** The largest frame to accept, including its overhead. */
   frameMax: number = FRAME_MIN_SIZE;
@@ -68,7 +70,9 @@ export class FrameParser {
     return this.#bytes.length;
   }
 
-  /** Frees a grown buffer, if it is empty. Call before `space()`, because a pending read holds it. */
+  /**
+   * Frees a grown buffer, if it is empty. Call before `space()`, because a pending read holds it.
+   */
   trim(): void {
     if (this.#end > this.#start || this.#bytes.length <= READ_BYTES_MIN) return;
     this.#bytes = this.payload.bytes = NO_BYTES;

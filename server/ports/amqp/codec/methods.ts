@@ -72,7 +72,10 @@ export const ReplyCode = {
   NO_ROUTE: 312,
 } as const;
 
-/** An id has the class in its high 16 bits, and the method in the low ones. Fields are in wire order. */
+/**
+ * An id has the class in its high 16 bits, and the method in the low ones. Fields are in wire
+ * order.
+ */
 export const METHODS = {
   "connection.start": {
     id: 0x000a_000a,

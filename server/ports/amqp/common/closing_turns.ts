@@ -1,6 +1,6 @@
 /**
- * Limits how many consumers of a user close at the same time. Closing a consumer takes about as much
- * memory again as the consumer itself, and a deployment stops all workers at once.
+ * Limits how many consumers of a user close at the same time. Closing a consumer takes about as
+ * much memory again as the consumer itself, and a deployment stops all workers at once.
  *
  * @module
  */

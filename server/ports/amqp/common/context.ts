@@ -35,7 +35,9 @@ export interface PortContext {
   uniqueName(prefix: string): string;
 }
 
-/** The deliveries that a connection has received from the cluster, and not yet passed to its socket. */
+/**
+ * The deliveries that a connection has received from the cluster, and not yet passed to its socket.
+ */
 export interface DeliveryMemory {
   /** How many bytes it may buffer now. */
   readonly shareBytes: number;
@@ -109,8 +111,8 @@ export interface ConnectionContext {
    */
   part<T extends object>(type: PartClass<ConnectionContext, T>): T;
   /**
-   * Sets or clears one source's reason for blocking publishers. The client gets `connection.blocked`
-   * for the first source, and `connection.unblocked` after the last.
+   * Sets or clears one source's reason for blocking publishers. The client gets
+   * `connection.blocked` for the first source, and `connection.unblocked` after the last.
    */
   setBlocked(source: object, reason: string | undefined): void;
 }

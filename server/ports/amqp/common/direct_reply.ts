@@ -10,7 +10,9 @@
 import { isReplyQueue, REPLY_QUEUE_HEADER } from "../../../../lib/wire/commands/request_headers.ts";
 import { AmqpError } from "./errors.ts";
 
-/** The pseudo-queue for replies, and the `reply-to` property that stands for a channel's address. */
+/**
+ * The pseudo-queue for replies, and the `reply-to` property that stands for a channel's address.
+ */
 export const REPLY_TO = "amq.rabbitmq.reply-to";
 
 const ADDRESS_PREFIX = `${REPLY_TO}.`;

@@ -1,10 +1,10 @@
 /**
  * The logins that move queues from another broker (`docs/reference/rabbitmq.md`).
  *
- * Their messages are already routed, so they all go to one queue, and keep their exchange, routing key
- * and `user-id`. RabbitMQ's shovel can send the original exchange only as the exchange, so its login
- * names the queue. The login of `flowmq migrate` names none: its messages go to the queue that the
- * channel declared last.
+ * Their messages are already routed, so they all go to one queue, and keep their exchange, routing
+ * key and `user-id`. RabbitMQ's shovel can send the original exchange only as the exchange, so its
+ * login names the queue. The login of `flowmq migrate` names none: its messages go to the queue
+ * that the channel declared last.
  *
  * No user name contains a slash, so these logins need a token. With a token, the native protocol
  * can publish the same messages, and read the same status.
@@ -14,7 +14,10 @@
 
 export const MIGRATION_LOGIN = "flowmq-shovel/";
 
-/** For `flowmq migrate`, a `basic.get` on this returns the last queue's {@linkcode QueueStatus} as JSON. */
+/**
+ * For `flowmq migrate`, a `basic.get` on this returns the last queue's {@linkcode QueueStatus} as
+ * JSON.
+ */
 export const STATUS_QUEUE = "amq.flowmq.status";
 
 /** Like `STATUS_QUEUE`, but returns the full names of all queues that outlast their consumers. */

@@ -1,6 +1,6 @@
 /**
- * Virtual hosts are name prefixes: queue `jobs` of the virtual host `shop` is the queue `shop/jobs`.
- * The default virtual host, `/`, has no prefix. Permissions apply to the full names.
+ * Virtual hosts are name prefixes: queue `jobs` of the virtual host `shop` is the queue
+ * `shop/jobs`. The default virtual host, `/`, has no prefix. Permissions apply to the full names.
  *
  * @module
  */

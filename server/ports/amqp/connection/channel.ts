@@ -141,7 +141,9 @@ export class Channel implements ChannelContext {
     void this.#close();
   }
 
-  /** @throws {AmqpError} If the frame is malformed or out of sequence, which ends the connection. */
+  /**
+   * @throws {AmqpError} If the frame is malformed or out of sequence, which ends the connection.
+   */
   receive({ type, payload }: FrameParser): void {
     if (this.#isDiscarding) {
       if (type === FrameType.method) this.#receiveWhileClosing(readMethod(payload));

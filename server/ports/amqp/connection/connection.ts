@@ -214,7 +214,10 @@ export class Connection implements ChannelOwner {
     return reported;
   }
 
-  /** Serves the connection until it has ended, and returns the socket's error, if any. Never rejects. */
+  /**
+   * Serves the connection until it has ended, and returns the socket's error, if any. Never
+   * rejects.
+   */
   async run(): Promise<unknown> {
     const { clock, log } = this.port;
     const failure = await this.transport.run();

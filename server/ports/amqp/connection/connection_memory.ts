@@ -12,7 +12,9 @@ import type { CopyMemory, DeliveryMemory } from "../common/context.ts";
 import { amqpLimits } from "./limits.ts";
 import type { Output } from "./output.ts";
 
-/** The multiple of the share for buffered deliveries, and for publishes that wait for the cluster. */
+/**
+ * The multiple of the share for buffered deliveries, and for publishes that wait for the cluster.
+ */
 const TRANSIENT_FACTOR = 8;
 
 /** The multiple for unsent bytes: one buffer is written while the next one fills. */
@@ -21,7 +23,9 @@ const UNSENT_FACTOR = 2;
 /** The multiple for copies, which are in memory several times on their way to the leader. */
 const COPIES_FACTOR = 2;
 
-/** The most that copies may add to their messages, and the same once nothing is charged for them. */
+/**
+ * The most that copies may add to their messages, and the same once nothing is charged for them.
+ */
 const COPY_BYTES_MAX = 16 << 20;
 const CLOSED_COPY_BYTES_MAX = 256 << 10;
 
@@ -40,7 +44,10 @@ export class ConnectionMemory implements DeliveryMemory, CopyMemory {
   #reportedBytes = 0;
   /** Up to this size, they need no further check before the next report. */
   #admittedBytes = 0;
-  /** Set aside for the message that a wait has ended for, so that other waits do not end for the same memory. */
+  /**
+   * Set aside for the message that a wait has ended for, so that other waits do not end for the
+   * same memory.
+   */
   #reservedBytes = 0;
   #hasNewReservation = false;
 

@@ -20,8 +20,8 @@ const CHANNEL_PART_BYTES = 2_048;
 const UNACKED_BYTES = 160;
 
 /**
- * Deliveries and further publishers wait at half of the share: requests in flight and requeuing take
- * memory, and so does a new worker.
+ * Deliveries and further publishers wait at half of the share: requests in flight and requeuing
+ * take memory, and so does a new worker.
  */
 const WAIT_FACTOR = 2;
 
@@ -77,7 +77,9 @@ export class ConnectionQuota implements ConsumerQuota {
     this.#charge.set(bytes, channelCount, this.consumers);
   }
 
-  /** Returns an error if the connection keeps growing beyond its user's share. Call periodically. */
+  /**
+   * Returns an error if the connection keeps growing beyond its user's share. Call periodically.
+   */
   check(): AmqpError | undefined {
     this.update();
     const hasGrown = this.#subject.clientBytes > this.#checkedBytes;

@@ -87,7 +87,9 @@ export class Content {
     this.#receivedBytes = total;
   }
 
-  /** Returns the body, and prepares for the next message. Read `properties` and `rejection` first. */
+  /**
+   * Returns the body, and prepares for the next message. Read `properties` and `rejection` first.
+   */
   take(): Uint8Array {
     const body = this.#body;
     this.#body = NO_BYTES;

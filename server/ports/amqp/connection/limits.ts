@@ -38,9 +38,14 @@ export interface AmqpTimeouts {
   readonly handshakeMs: number;
   /** How long reading may stay paused for a client that reads nothing. */
   readonly unreadMs: number;
-  /** How long each step of closing waits for the cluster, unless the client waits for `close-ok`. */
+  /**
+   * How long each step of closing waits for the cluster, unless the client waits for `close-ok`.
+   */
   readonly drainMs: number;
-  /** How long a client has to close its socket after the node's last method. Also replaces `drainMs` after a step has timed out. */
+  /**
+   * How long a client has to close its socket after the node's last method. Also replaces `drainMs`
+   * after a step has timed out.
+   */
   readonly lingerMs: number;
   /** How long a node may be without any leader before it closes its connections. */
   readonly isolatedMs: number;

@@ -1,6 +1,7 @@
 /**
  * RabbitMQ's access rules that permissions on names cannot express. They apply only to logins with
- * a password, which imported users have. `docs/reference/rabbitmq-import.md` lists the remaining differences.
+ * a password, which imported users have. `docs/reference/rabbitmq-import.md` lists the remaining
+ * differences.
  *
  * @module
  */

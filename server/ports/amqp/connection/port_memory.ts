@@ -1,8 +1,8 @@
 /**
  * Evicts AMQP connections whose memory backpressure cannot limit (`connection_memory.ts`), starting
  * with the user who holds the most: those that stopped within a message, and those that request
- * much more than they read. Consumers get no deliveries beyond the limit, so being slow never causes
- * an eviction.
+ * much more than they read. Consumers get no deliveries beyond the limit, so being slow never
+ * causes an eviction.
  *
  * @module
  */
@@ -12,7 +12,9 @@ import { FairShare, type Holder, isStalled } from "../../../../lib/runtime/fair_
 import type { Clock } from "../../../../lib/runtime/runtime.ts";
 import { AmqpError } from "../codec/mod.ts";
 
-/** Beyond the limit times this factor, unsent bytes count too, and clients need not have stalled. */
+/**
+ * Beyond the limit times this factor, unsent bytes count too, and clients need not have stalled.
+ */
 const OVERDRAFT = 1.5;
 
 export interface MemoryHolder extends Holder {
@@ -47,7 +49,10 @@ export class PortMemory {
     this.#evictable.delete(holder);
   }
 
-  /** Evicts clients that stalled within a message while they are the main cause of a shortage. Call periodically. */
+  /**
+   * Evicts clients that stalled within a message while they are the main cause of a shortage. Call
+   * periodically.
+   */
   check(): void {
     const nowMs = this.#clock.monotonic();
     while (this.pool.freeBytes < 0 && this.#open.total > this.pool.bytesMax / 2) {

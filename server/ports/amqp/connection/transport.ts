@@ -26,7 +26,10 @@ const BUSY_BYTES = 1024 * 1024;
 export interface TransportEvents {
   /** The client has sent a valid protocol header. */
   started(): void;
-  /** Handles the parser's current frame. Later frames wait for a returned promise, which must not reject. */
+  /**
+   * Handles the parser's current frame. Later frames wait for a returned promise, which must not
+   * reject.
+   */
   frame(frame: FrameParser): Promise<void> | undefined;
   /** The connection must be closed with an error. */
   fail(error: unknown): void;
@@ -50,12 +53,17 @@ export class Transport implements MemoryHolder {
   /** Set while reading is paused. */
   #resume: (() => void) | undefined;
   #isReading = false;
-  /** Counts only time spent waiting for the client, so that a pause or a busy node is not blamed on it. */
+  /**
+   * Counts only time spent waiting for the client, so that a pause or a busy node is not blamed on
+   * it.
+   */
   #silentMs = 0;
   /** Received bytes, halved at each check. */
   #recentBytes = 0;
   #hasStarted = false;
-  /** Set once the input cannot be parsed. It is still read, so that the client receives the error. */
+  /**
+   * Set once the input cannot be parsed. It is still read, so that the client receives the error.
+   */
   #isGarbled = false;
   /** Set once the connection discards its input, which then needs no backpressure. */
   #isEnding = false;
@@ -176,11 +184,14 @@ export class Transport implements MemoryHolder {
     }
     this.memory.check();
     this.#update();
-    // The share may have shrunk, and a congested channel returns its buffered messages only when called.
+    // The share may have shrunk, and a congested channel returns its buffered messages only when
+    // called.
     if (this.memory.isOverShare) this.#callWritable(true);
   }
 
-  /** Lifts the backpressure on reading, to find the client's `close-ok` or the end of the stream. */
+  /**
+   * Lifts the backpressure on reading, to find the client's `close-ok` or the end of the stream.
+   */
   beginEnding(): void {
     this.#isEnding = true;
     this.#resumeReading();

@@ -13,7 +13,9 @@ const EMPTY_BODY_FRAME = Uint8Array.of(3, 0, 1, 0, 0, 0, 0, 206);
 
 const settle = (): Promise<void> => new Promise(setImmediate);
 
-/** A transport whose handler holds `bytesPerFrame` for each frame, and whose client reads nothing. */
+/**
+ * A transport whose handler holds `bytesPerFrame` for each frame, and whose client reads nothing.
+ */
 async function start(bytesPerFrame: number, bufferBytes = 2 ** 30) {
   let nowMs = 0;
   const clock = { monotonic: () => nowMs } as Clock;

@@ -183,7 +183,9 @@ export class ChannelConsumers {
     throw new AmqpError("ACCESS_REFUSED", `${what} in exclusive use`);
   }
 
-  /** Returns `undefined` if the consumer, or an existing one, is exclusive and would not be alone. */
+  /**
+   * Returns `undefined` if the consumer, or an existing one, is exclusive and would not be alone.
+   */
   async #attach(
     consumerTag: string,
     queue: QueueInfo,

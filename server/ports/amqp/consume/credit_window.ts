@@ -1,9 +1,9 @@
 /**
  * How many messages of a partition may be in transit to a consumer, or buffered for it.
  *
- * A window normally starts small, so that a new consumer does not lease a backlog of large messages.
- * A queue with a short length limit or TTL has no long backlog, and drops the part of a burst that
- * exceeds the window, so its window starts fully open.
+ * A window normally starts small, so that a new consumer does not lease a backlog of large
+ * messages. A queue with a short length limit or TTL has no long backlog, and drops the part of a
+ * burst that exceeds the window, so its window starts fully open.
  *
  * @module
  */
@@ -30,7 +30,10 @@ const OPEN: WindowPolicy = { first: WINDOW_MAX, bytes: 16 << 20 };
 /** With a longer TTL, a burst can wait for the window to grow. */
 const SHORT_TTL_MS = 1_000;
 
-/** Until it has sent any, a window that grows must fit messages of this size into the connection's share. */
+/**
+ * Until it has sent any, a window that grows must fit messages of this size into the connection's
+ * share.
+ */
 const ASSUMED_BYTES = 512 << 10;
 
 export function windowPolicyOf(

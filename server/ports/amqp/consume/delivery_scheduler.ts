@@ -37,7 +37,9 @@ const STALL_MS = 1_000;
 /** How long a slot is reserved for a parked partition, whose shard may have no leader. */
 const RESERVATION_MS = 1_000;
 
-/** Beyond this many unacked messages, more credit needs memory. A refusal is rechecked this often. */
+/**
+ * Beyond this many unacked messages, more credit needs memory. A refusal is rechecked this often.
+ */
 const UNACKED_MIN = 32;
 const RECHECK_MS = 1_000;
 

@@ -2,8 +2,9 @@
  * The native consumer of one partition, behind an AMQP consumer or `basic.get`.
  *
  * A message is *buffered* until it is sent to the AMQP client. After that, only its offset and
- * delivery count are kept. Buffered messages that cannot be sent are returned as unseen, so they are
- * not marked as redelivered. So is a message for which there is no memory, and all that follow it.
+ * delivery count are kept. Buffered messages that cannot be sent are returned as unseen, so they
+ * are not marked as redelivered. So is a message for which there is no memory, and all that follow
+ * it.
  *
  * Leases belong to the client's session, so they survive a failover.
  *

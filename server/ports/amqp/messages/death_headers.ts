@@ -69,7 +69,9 @@ export function deathHeadersOf(
   return result;
 }
 
-/** A message in a dead-letter queue has no history, but its other headers describe its one death. */
+/**
+ * A message in a dead-letter queue has no history, but its other headers describe its one death.
+ */
 function historyOf(headers: MessageHeaders): readonly DeathEntry[] | undefined {
   if (headers[DEATH_HISTORY_HEADER] !== undefined) return deathHistoryOf(headers);
   const death = parseDeadLetterHeaders(headers);
@@ -88,11 +90,13 @@ function historyOf(headers: MessageHeaders): readonly DeathEntry[] | undefined {
 }
 
 /**
- * The dead-letter headers for a moved message's `x-death`; `undefined` if that is malformed or too long. Any
- * publisher may have written it, which is safe because a redrive checks its own user's permission.
+ * The dead-letter headers for a moved message's `x-death`; `undefined` if that is malformed or too
+ * long. Any publisher may have written it, which is safe because a redrive checks its own user's
+ * permission.
  *
- * The history starts with a marker: a rejection with the count 0. Cycle detection stops there. It would
- * otherwise drop a message that a consumer has republished to the delay queue in which it had expired.
+ * The history starts with a marker: a rejection with the count 0. Cycle detection stops there. It
+ * would otherwise drop a message that a consumer has republished to the delay queue in which it had
+ * expired.
  */
 export function importDeaths(encoded: Uint8Array, vhost: VirtualHost): MessageHeaders | undefined {
   try {

@@ -8,7 +8,10 @@ import { BinaryString, EncodedValue, type FieldValue } from "../codec/mod.ts";
 
 export const X_DELAY = "x-delay";
 
-/** The value in whole milliseconds. It is `NaN` for a string that is no integer, and 0 for other types. */
+/**
+ * The value in whole milliseconds. It is `NaN` for a string that is no integer, and 0 for other
+ * types.
+ */
 export function delayOf(value: FieldValue | undefined): number {
   if (typeof value === "number") return Math.trunc(value) || 0;
   if (value instanceof BinaryString) return NaN;

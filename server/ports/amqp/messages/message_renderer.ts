@@ -186,7 +186,9 @@ class Edits {
     return this.#table;
   }
 
-  /** Sets or removes the value that a view shows. A string too long for a property becomes a header. */
+  /**
+   * Sets or removes the value that a view shows. A string too long for a property becomes a header.
+   */
   setView(name: string, value: string | undefined): void {
     const property = VIEWED_PROPERTIES.get(name);
     if (property !== undefined) {

@@ -21,7 +21,9 @@ import {
 
 export { PROPERTIES_HEADER };
 
-/** Larger headers are not cached: an idle channel would keep them, outside the port's memory limit. */
+/**
+ * Larger headers are not cached: an idle channel would keep them, outside the port's memory limit.
+ */
 export const CACHED_BYTES_MAX = 4_096;
 
 /** The properties that have a view, by header name. HTTP uses the same names for the first two. */

@@ -8,8 +8,8 @@
  *
  * A shovel's messages (`../common/shovel.ts`) are not routed, and one that cannot be stored stays
  * unconfirmed. After a nack or a closed channel, the source broker would redeliver it and its
- * neighbors in a loop, and drop them at their delivery limit. `flowmq migrate` stops at an error, so
- * it gets one.
+ * neighbors in a loop, and drop them at their delivery limit. `flowmq migrate` stops at an error,
+ * so it gets one.
  *
  * @module
  */
@@ -210,7 +210,9 @@ export class ChannelPublisher {
     return !hostOf(client).hasPublisher(name) && !quota.admitsPublisher();
   }
 
-  /** A channel without copies of its own never waits, so a stalled queue blocks no other channel. */
+  /**
+   * A channel without copies of its own never waits, so a stalled queue blocks no other channel.
+   */
   async #whileCopiesPending(mustWait: () => boolean): Promise<void> {
     while (this.#copyBytes > 0 && mustWait()) {
       await (this.#nextCopyEnded ??= Promise.withResolvers()).promise;

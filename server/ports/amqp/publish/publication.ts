@@ -7,7 +7,10 @@
 import type { MethodOf } from "../codec/mod.ts";
 import type { EncodedMessage } from "../messages/mod.ts";
 
-/** The timeout of publishes and their lookups. AMQP has none: they outlast a failover or a full disk. */
+/**
+ * The timeout of publishes and their lookups. AMQP has none: they outlast a failover or a full
+ * disk.
+ */
 export const PUBLISH_TIMEOUT_MS = 2 ** 31 - 1;
 
 export interface Publication {
@@ -33,7 +36,9 @@ export interface Target {
   readonly name: string;
   /** Native headers to add. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** The queue's settings: the headers that become the key and the deduplication key of the copy. */
+  /**
+   * The queue's settings: the headers that become the key and the deduplication key of the copy.
+   */
   readonly keyHeader?: string;
   readonly uniqueHeader?: string;
   /** Set if `name` is `topic:NAME`. */

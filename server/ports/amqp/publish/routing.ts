@@ -47,7 +47,10 @@ function keysOf({ method, message }: Publication): readonly string[] {
   return [method.routingKey, ...message.extraRoutingKeys];
 }
 
-/** A queue gets one copy, however many of the message's routing keys reach it. An undelayed route wins. */
+/**
+ * A queue gets one copy, however many of the message's routing keys reach it. An undelayed route
+ * wins.
+ */
 function union(routes: readonly (readonly Target[])[]): readonly Target[] {
   if (routes.length === 1) return routes[0]!;
   const byName = new Map<string, Target>();
@@ -57,7 +60,10 @@ function union(routes: readonly (readonly Target[])[]): readonly Target[] {
   return [...byName.values()];
 }
 
-/** The queues of a route; `undefined` without the permission for all, when only the topic reaches them. */
+/**
+ * The queues of a route; `undefined` without the permission for all, when only the topic reaches
+ * them.
+ */
 function targetsOf({ queues, delayed, canPublish }: Route): readonly Target[] | undefined {
   if (!canPublish) return undefined;
   return delayed ? queues.map((one) => ({ ...one, isDelayed: delayed.has(one.name) })) : queues;

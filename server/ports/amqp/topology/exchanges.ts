@@ -42,8 +42,9 @@ const DELETE_RETRY_MS = 100;
 const NATIVE_TYPES_MAX = 1_024;
 
 /**
- * A native topic accepts any declaration, so a connection's bindings follow the type that it declared.
- * Its meaning must not change with time, so a row never expires, and is kept only if the topic stores another type.
+ * A native topic accepts any declaration, so a connection's bindings follow the type that it
+ * declared. Its meaning must not change with time, so a row never expires, and is kept only if the
+ * topic stores another type.
  */
 class NativeTypes {
   readonly #types = new Map<string, ExchangeType>();
@@ -62,8 +63,9 @@ class NativeTypes {
 }
 
 /**
- * The auto-delete exchanges that a connection has declared while they had bindings, and has not bound
- * yet. After a reconnect, those bindings are of its old session, and the exchange is deleted with it.
+ * The auto-delete exchanges that a connection has declared while they had bindings, and has not
+ * bound yet. After a reconnect, those bindings are of its old session, and the exchange is deleted
+ * with it.
  */
 class UnboundExchanges {
   readonly #declarations: QueueTable<ExchangeDeclaration>;
@@ -327,7 +329,9 @@ function bindingTypeOf(topic: TopicInfo): ExchangeType | undefined {
   return TYPES.find((type) => type === amqpField(topic, "binding_type"));
 }
 
-/** Before any declaration: clients bind with an empty key to get everything from a fanout exchange. */
+/**
+ * Before any declaration: clients bind with an empty key to get everything from a fanout exchange.
+ */
 function guessedType({ routingKey, arguments: table }: Binding): ExchangeType {
   return table.has("x-match") ? "headers" : routingKey === "" ? "fanout" : "topic";
 }
@@ -353,7 +357,9 @@ async function findTopic(
   }
 }
 
-/** Finds the topic of an exchange. Creates that of a built-in one, or of one in `UnboundExchanges`. */
+/**
+ * Finds the topic of an exchange. Creates that of a built-in one, or of one in `UnboundExchanges`.
+ */
 async function topicToBind(channel: ChannelContext, exchange: string): Promise<TopicInfo> {
   const topic = await findTopic(channel, exchange, "consume");
   const { connection, virtualHost } = channel;

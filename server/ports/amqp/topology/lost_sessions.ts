@@ -2,8 +2,9 @@
  * Keeps a client that reconnects after its node has died from being locked out by its old sessions.
  *
  * Those sessions hold exclusive queues and consumers until they expire. They cannot be taken over
- * sooner: a session without a connection may belong to a live client whose node is looking for a new
- * leader. A conflicting method therefore waits until the session has expired, or is attached again.
+ * sooner: a session without a connection may belong to a live client whose node is looking for a
+ * new leader. A conflicting method therefore waits until the session has expired, or is attached
+ * again.
  *
  * @module
  */
@@ -46,7 +47,9 @@ export async function pollWhile<T>(
   }
 }
 
-/** Returns `undefined` if the queue's partition is deleted, and its catalog entry is about to be. */
+/**
+ * Returns `undefined` if the queue's partition is deleted, and its catalog entry is about to be.
+ */
 export async function usageOf(
   { connection: { core } }: ChannelContext,
   queue: QueueInfo,

@@ -1,8 +1,9 @@
 /**
  * The flags and arguments with which a queue was declared.
  *
- * They are stored in the queue's `amqpDeclaration`, and a later declaration is compared with that. An
- * operator can therefore edit the other settings without making the application's declarations fail.
+ * They are stored in the queue's `amqpDeclaration`, and a later declaration is compared with that.
+ * An operator can therefore edit the other settings without making the application's declarations
+ * fail.
  *
  * @module
  */

@@ -93,7 +93,9 @@ export function queueLocked({ virtualHost }: ChannelContext, name: string): Amqp
   );
 }
 
-/** Gives a denial RabbitMQ's text, followed by the missing permission. Returns other errors as is. */
+/**
+ * Gives a denial RabbitMQ's text, followed by the missing permission. Returns other errors as is.
+ */
 export function withAccessText(
   channel: ChannelContext,
   name: string,

@@ -22,7 +22,8 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
     value > max ? none : value;
   const { maxDeliveries, maxReady, maxReadyBytes, removeUnusedMs } = QUEUE_SETTINGS;
   const hasLength = (text("x-max-length") ?? text("x-max-length-bytes")) !== undefined;
-  // Without a length, any limit is a policy's, at which the client does not expect to lose messages.
+  // Without a length, any limit is a policy's, at which the client does not expect to lose
+  // messages.
   const overflow = text("x-overflow") ?? (hasLength ? "drop-head" : undefined);
   return {
     tags,
@@ -62,7 +63,9 @@ const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredNam
   backoffFirstMs: [],
 };
 
-/** The settings that {@linkcode settingsOf} fills in although the declaration does not mention them. */
+/**
+ * The settings that {@linkcode settingsOf} fills in although the declaration does not mention them.
+ */
 export function impliedSettings(tags: Tags): string[] {
   const isAbsent = (name: DeclaredName) => declaredArgument({ tags }, name) === undefined;
   const implied = Object.entries(ARGUMENTS)

@@ -1,8 +1,8 @@
 /**
  * `queue.declare`, `queue.delete` and `queue.purge`.
  *
- * An exclusive queue is a temporary queue of the connection's client, so closing that client deletes
- * it.
+ * An exclusive queue is a temporary queue of the connection's client, so closing that client
+ * deletes it.
  *
  * @module
  */
@@ -141,7 +141,8 @@ async function redeclare(
   queue: QueueInfo,
 ): Promise<Counts | undefined> {
   const { autoDelete } = queue.settings;
-  // An exclusive consumer admits no successor, so the queue will be deleted when its session expires.
+  // An exclusive consumer admits no successor, so the queue will be deleted when its session
+  // expires.
   const isPending = (usage: QueueUsage | undefined): boolean =>
     autoDelete && usage?.isAbandonedExclusive === true;
   const usage = await pollWhile(channel, isPending, () => usageOf(channel, queue));
@@ -201,7 +202,10 @@ function countsOf({ ready, consumers }: QueueUsage): Counts {
   return { messageCount: Math.min(ready, COUNT_MAX), consumerCount: consumers };
 }
 
-/** RPC clients declare the pseudo-queue, and servers declare an address to see if its caller is left. */
+/**
+ * RPC clients declare the pseudo-queue, and servers declare an address to see if its caller is
+ * left.
+ */
 async function probeReplyAddress(channel: ChannelContext, name: string): Promise<Counts> {
   if (name !== REPLY_TO) {
     const target = replyTargetOf(name);

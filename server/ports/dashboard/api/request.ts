@@ -77,8 +77,9 @@ type Arguments<Template extends string> = [NamesIn<Template>] extends [never] ? 
   : [parameters: { readonly [Name in NamesIn<Template>]: string | number }];
 
 /**
- * Fills in the path of an operation. Each parameter becomes one segment, whatever characters it has. The compiler checks
- * the template against the table of operations, and takes the type of the response from there.
+ * Fills in the path of an operation. Each parameter becomes one segment, whatever characters it
+ * has. The compiler checks the template against the table of operations, and takes the type of the
+ * response from there.
  */
 export function endpoint<Template extends Api["route"]>(
   template: Template,

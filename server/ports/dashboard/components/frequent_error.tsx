@@ -18,7 +18,10 @@ export function failingStateOf({ retrying, dead }: LiveQueueStats): "retrying" |
   return retrying || dead === 0 ? "retrying" : "failed";
 }
 
-/** Groups the errors of the newest page of failing jobs. It is empty without the permission to list them. */
+/**
+ * Groups the errors of the newest page of failing jobs. It is empty without the permission to list
+ * them.
+ */
 export function FrequentError(
   { queue, state = failingStateOf(queue) }: { queue: LiveQueueStats; state?: string },
 ) {

@@ -14,7 +14,10 @@ export function bytesOf({ body, bodyBase64 = "" }: Body): Uint8Array<ArrayBuffer
   return Uint8Array.from(atob(bodyBase64), (character) => character.charCodeAt(0));
 }
 
-/** Escapes control characters, which show as boxes, and bidirectional controls, which reorder the text. */
+/**
+ * Escapes control characters, which show as boxes, and bidirectional controls, which reorder the
+ * text.
+ */
 export function escapeControls(text: string): string {
   return text.replaceAll(
     /(?!\s)[\p{Cc}\p{Bidi_Control}]/gu,
@@ -44,7 +47,10 @@ export function indented(text: string): string | undefined {
   return indentJson(text);
 }
 
-/** Deeper levels are not indented further: the size of the layout would grow with the square of the depth. */
+/**
+ * Deeper levels are not indented further: the size of the layout would grow with the square of the
+ * depth.
+ */
 const INDENT_DEPTH_MAX = 32;
 
 /** A string, white space between values, or a single character. */

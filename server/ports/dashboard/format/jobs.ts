@@ -17,7 +17,9 @@ export function resultOf(
   return { body: typeof result === "string" ? result : JSON.stringify(result) };
 }
 
-/** The percentage in a progress value: a number from 0 to 100, or an object with such a `percent`. */
+/**
+ * The percentage in a progress value: a number from 0 to 100, or an object with such a `percent`.
+ */
 export function percentOf(progress: unknown): number | undefined {
   const given = (progress as { percent?: unknown } | null)?.percent ?? progress;
   // A number such as 50.0 is parsed as raw JSON, which keeps its spelling.

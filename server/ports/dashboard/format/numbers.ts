@@ -106,7 +106,8 @@ export function formatTime(at: string): string {
 }
 
 /**
- * A key that sorts the numbers in a name by value. Comparing keys is much faster than `Intl.Collator`.
+ * A key that sorts the numbers in a name by value. Comparing keys is much faster than
+ * `Intl.Collator`.
  *
  * @example
  * ```ts

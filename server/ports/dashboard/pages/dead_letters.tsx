@@ -1,5 +1,6 @@
 /**
- * The dead letters of a queue, the newest first: search, groups by error, and Retry or Delete for a selection.
+ * The dead letters of a queue, the newest first: search, groups by error, and Retry or Delete for a
+ * selection.
  *
  * @module
  */

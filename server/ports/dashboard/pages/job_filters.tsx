@@ -20,7 +20,9 @@ export function activeFilters(): [name: string, label: string][] {
   return Object.entries(FILTERS).filter(([name]) => parameters.value[name]);
 }
 
-/** The value of a filter in the form. The URL may have any time that the API accepts, such as `1h`. */
+/**
+ * The value of a filter in the form. The URL may have any time that the API accepts, such as `1h`.
+ */
 function fieldValue(name: string): string {
   const value = parameters.value[name] ?? "";
   if (value === "" || !isTime(name)) return value;

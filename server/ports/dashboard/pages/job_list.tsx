@@ -59,8 +59,8 @@ export function Jobs({ queue, state }: JobsProps) {
   const mayList = hasPermission("consume", source);
   // The search of dead letters groups them by error, but has neither filters nor an order.
   const isSearch = state === "failed" && activeFilters().length === 0 && !parameters.value.order;
-  // A recreated queue reuses message ids. The id of the queue is loaded before the rows, so an action
-  // on rows of an earlier queue is rejected.
+  // A recreated queue reuses message ids. The id of the queue is loaded before the rows, so an
+  // action on rows of an earlier queue is rejected.
   const { value: info, error } = useQueueInfo(source, mayList && !isSearch);
   // Dead letters stay in the default dead-letter queue after the queue is given another one.
   const former = deadLetterQueueOf(queue.name);

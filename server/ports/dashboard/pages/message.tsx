@@ -230,7 +230,10 @@ interface DeadLetterLinkProps {
   readonly children: ComponentChildren;
 }
 
-/** Links to the dead letter of a message that has left its queue. Without one, it shows its children. */
+/**
+ * Links to the dead letter of a message that has left its queue. Without one, it shows its
+ * children.
+ */
 function DeadLetterLink(
   { queue, id, shownError, children }: DeadLetterLinkProps,
 ) {
@@ -282,7 +285,10 @@ function DeadLetterLink(
 
 const DEAD_PREFIX = "flowmq-dead-";
 
-/** The dead-letter headers of a message. Any publisher can set them, so each may be missing or malformed. */
+/**
+ * The dead-letter headers of a message. Any publisher can set them, so each may be missing or
+ * malformed.
+ */
 interface DeadLetterHeaders {
   readonly queue: string;
   readonly reason: string;

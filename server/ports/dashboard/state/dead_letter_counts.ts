@@ -18,7 +18,9 @@ function isForDeadLetters(
   return deadLetterRoute === "discarded" && isDeadLetterQueue(name, { forDeadLetters });
 }
 
-/** Whether an ordinary queue holds dead letters that a topic or `deadLetterForward` routed to it. */
+/**
+ * Whether an ordinary queue holds dead letters that a topic or `deadLetterForward` routed to it.
+ */
 export function isCollector(queue: LiveQueueStats): boolean {
   return queue.condition === "deadLetters" && !isForDeadLetters(queue);
 }
@@ -30,7 +32,9 @@ export function deadLetterQueueNameOf(queue: LiveQueueStats): string {
   return queue.forDeadLetters === true ? queue.name : deadLetterQueueOf(queue.name, queue);
 }
 
-/** How many dead letters of a queue wait now. In a shared dead-letter queue, this is an estimate. */
+/**
+ * How many dead letters of a queue wait now. In a shared dead-letter queue, this is an estimate.
+ */
 export function deadLetterCountOf(
   queue: LiveQueueStats,
   queues: ReadonlyMap<string, LiveQueueStats>,

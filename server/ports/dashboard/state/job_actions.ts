@@ -94,7 +94,10 @@ async function outcomeOf(action: JobAction, job: Target): Promise<Outcome> {
   return { ...job, isDone: SUCCESSES.includes(response), isGone, text: RESPONSE_TEXTS[response] };
 }
 
-/** Adds the job's current state to each outcome whose message is gone, because the job may still run. */
+/**
+ * Adds the job's current state to each outcome whose message is gone, because the job may still
+ * run.
+ */
 async function addJobStates(outcomes: readonly Outcome[]): Promise<void> {
   const template = "GET /v1/queues/{queue}/messages/{partition}/{offset}/job";
   let isReachable = true;
@@ -175,7 +178,10 @@ export async function applyInRequests(
   return done.map(({ id }) => id);
 }
 
-/** Shows a success only if the action was applied to all. Otherwise the notice stays until it is dismissed. */
+/**
+ * Shows a success only if the action was applied to all. Otherwise the notice stays until it is
+ * dismissed.
+ */
 export function report(
   verb: string,
   done: number,

@@ -44,7 +44,8 @@ export function useFreshCluster(): void {
   const { value } = useResource(endpoint("GET /v1/cluster"), {}, freshness);
   useEffect(() => {
     if (value === undefined) return;
-    // A node that is down has no port. Keep its last one, so that the link to its dashboard works once it is back.
+    // A node that is down has no port. Keep its last one, so that the link to its dashboard works
+    // once it is back.
     const nodes = value.nodes.map((node) => ({
       ...cluster.value?.nodes.find(({ id }) => id === node.id),
       ...node,

@@ -1,5 +1,6 @@
 /**
- * Retries or deletes dead letters, and reports the progress and the outcome. The cluster runs the redrives.
+ * Retries or deletes dead letters, and reports the progress and the outcome. The cluster runs the
+ * redrives.
  *
  * @module
  */

@@ -7,7 +7,10 @@
 import { useRef, useState } from "preact/hooks";
 import { notify, notifyError } from "./notices.ts";
 
-/** Runs one request at a time, so that a double click does not send it twice, and reports the outcome. */
+/**
+ * Runs one request at a time, so that a double click does not send it twice, and reports the
+ * outcome.
+ */
 export function useRequest<E extends Event>(
   run: (event: E) => Promise<string | void>,
 ): [start: (event: E) => Promise<void>, isBusy: boolean] {

@@ -1,6 +1,6 @@
 /**
- * Maps between HTTP headers and message headers: the body's type and encoding, the trace context, and CloudEvents
- * attributes in binary mode.
+ * Maps between HTTP headers and message headers: the body's type and encoding, the trace context,
+ * and CloudEvents attributes in binary mode.
  *
  * @module
  */
@@ -43,8 +43,8 @@ export function headersFrom(
 }
 
 /**
- * The headers of a response whose body is a message. Headers that HTTP cannot carry unchanged go into `FlowMQ-Headers`, as
- * JSON. Those that do not fit are omitted, with a warning.
+ * The headers of a response whose body is a message. Headers that HTTP cannot carry unchanged go
+ * into `FlowMQ-Headers`, as JSON. Those that do not fit are omitted, with a warning.
  */
 export function headersTo(message: MessageHeaders, warn: Warn): Record<string, string> {
   const { headerBytesMax } = httpLimits;

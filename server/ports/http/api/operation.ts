@@ -1,6 +1,7 @@
 /**
- * The API is a table of operations. Each declares its route, its input and its responses. Routing, validation,
- * `/openapi.json`, the types of its handler and the types of the dashboard's requests are derived from that.
+ * The API is a table of operations. Each declares its route, its input and its responses. Routing,
+ * validation, `/openapi.json`, the types of its handler and the types of the dashboard's requests
+ * are derived from that.
  *
  * @module
  */
@@ -116,8 +117,8 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   /** The size limit of that body. @default {httpLimits.jsonBytesMax} */
   readonly jsonBytesMax?: number;
   /**
-   * Set for an operation that deletes data. An unexpected request body is then an error instead of a
-   * warning, if it may be meant to limit the operation. @default {"one" for DELETE}
+   * Set for an operation that deletes data. An unexpected request body is then an error instead of
+   * a warning, if it may be meant to limit the operation. @default {"one" for DELETE}
    */
   readonly deletes?: Extent;
   readonly answers: A;
@@ -276,8 +277,8 @@ function validatorOf(shape: Shape): Validator<JsonSchema> {
 const IGNORED_BYTES_MAX = 4_096;
 
 /**
- * Reads the body of a request that takes none. Returns `""` also for the empty JSON that some clients
- * always send, and `undefined` for a body that is not inspected.
+ * Reads the body of a request that takes none. Returns `""` also for the empty JSON that some
+ * clients always send, and `undefined` for a body that is not inspected.
  */
 async function readIgnoredBody(request: HttpRequest): Promise<string | undefined> {
   const length = Number(request.headers.get("content-length"));
@@ -353,12 +354,17 @@ function parseBody(text: string, shape: Shape): unknown {
   throw new RequestError(`Invalid request body: ${reasons.slice(0, 3).join("; ")}`);
 }
 
-/** Responds with JSON. The compiler checks the value against the response that the operation declares. */
+/**
+ * Responds with JSON. The compiler checks the value against the response that the operation
+ * declares.
+ */
 export function json<T>(value: NoInfer<T>, status = 200): JsonResponse<T> {
   return new TextResponse(`${JSON.stringify(value)}\n`, "application/json", status);
 }
 
-/** Responds with a stream whose next chunk is produced only when the previous one has been taken. */
+/**
+ * Responds with a stream whose next chunk is produced only when the previous one has been taken.
+ */
 export function streamedResponse(
   type: string,
   source: UnderlyingDefaultSource<Uint8Array>,

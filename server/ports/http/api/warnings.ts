@@ -1,8 +1,9 @@
 /**
  * Warnings about requests that are accepted for compatibility, but not executed exactly as sent.
  *
- * Each warning goes into the `FlowMQ-Warning` response header, a list in the format of RFC 8941. Many callers never read
- * response headers, so it is also logged, at most once per minute for each code.
+ * Each warning goes into the `FlowMQ-Warning` response header, a list in the format of RFC 8941.
+ * Many callers never read response headers, so it is also logged, at most once per minute for each
+ * code.
  *
  * @module
  */

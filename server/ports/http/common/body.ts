@@ -44,7 +44,8 @@ async function readChunks(
 }
 
 /**
- * Splits the body into lines. The last one needs no line feed. The client may pause between lines for any time.
+ * Splits the body into lines. The last one needs no line feed. The client may pause between lines
+ * for any time.
  *
  * @throws {LimitError} If a line is too long, too slow, or does not fit into the port's memory.
  */

@@ -35,8 +35,8 @@ export interface HttpHost {
   /** Exchanges a user's name and password for a token. See `Clients.tokenOfLogin()`. */
   tokenOfLogin(name: string, password: string, request: HttpRequest): Promise<string>;
   /**
-   * A private client, which the caller closes. Administrative operations need one: its connection has the request's
-   * remote address, which the audit log records.
+   * A private client, which the caller closes. Administrative operations need one: its connection
+   * has the request's remote address, which the audit log records.
    *
    * @param token Defaults to the request's bearer token.
    */
@@ -120,7 +120,10 @@ export interface HttpRequest {
   /** Takes the whole body, if all of it has arrived and none has been read. */
   takeBody?(): Uint8Array | undefined;
   limitRead?(limits: ReadLimits): void;
-  /** For loops that wait for no I/O: returns a promise to await when they have to yield to the event loop. */
+  /**
+   * For loops that wait for no I/O: returns a promise to await when they have to yield to the event
+   * loop.
+   */
   step?(): Promise<void> | undefined;
 }
 

@@ -1,5 +1,6 @@
 /**
- * Converts the client's messages, schedules and users to their JSON shapes, for the HTTP API and for `--json`.
+ * Converts the client's messages, schedules and users to their JSON shapes, for the HTTP API and
+ * for `--json`.
  *
  * @module
  */

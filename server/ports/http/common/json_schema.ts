@@ -1,6 +1,6 @@
 /**
- * Builds the shapes of the HTTP API from those of the protocol, and converts shapes to JSON Schema. The notation is that
- * of `lib/wire/format/readers.ts`.
+ * Builds the shapes of the HTTP API from those of the protocol, and converts shapes to JSON Schema.
+ * The notation is that of `lib/wire/format/readers.ts`.
  *
  * @module
  */
@@ -23,8 +23,8 @@ import {
 export * from "../../../../lib/wire/format/readers.ts";
 
 /**
- * Adds JSON Schema keywords to a shape, or just a description. Request bodies are validated against the JSON Schema, so
- * keywords such as `minimum` apply to them.
+ * Adds JSON Schema keywords to a shape, or just a description. Request bodies are validated against
+ * the JSON Schema, so keywords such as `minimum` apply to them.
  */
 export function annotate<const S extends Shape>(
   shape: S,
@@ -119,7 +119,9 @@ export function partial<const S extends Shape>(object: S): ReadersOf<Partial<Typ
   return mapFields(object, (name, shape) => [[`${name}?`, shape]]) as ReadersOf<Partial<TypeOf<S>>>;
 }
 
-/** Replaces each field of an object with any number of fields. `mark` is the `?` of an optional one. */
+/**
+ * Replaces each field of an object with any number of fields. `mark` is the `?` of an optional one.
+ */
 function mapFields(
   object: Shape,
   replace: (name: string, shape: Shape, mark: string) => (readonly [string, Shape])[],
@@ -149,7 +151,10 @@ export type WithTimestamps<T> = T extends readonly (infer Item)[] ? readonly Wit
     }
   : T;
 
-/** Converts the times in a report to ISO 8601: `oldestAtMs` becomes `oldestAt`, and 0 becomes `null`. */
+/**
+ * Converts the times in a report to ISO 8601: `oldestAtMs` becomes `oldestAt`, and 0 becomes
+ * `null`.
+ */
 export function withTimestamps<T>(report: T): WithTimestamps<T>;
 export function withTimestamps(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withTimestamps);
@@ -194,7 +199,8 @@ export type Serializable<T> = T extends readonly (infer Item)[] ? readonly Seria
 /**
  * Converts a shape to JSON Schema.
  *
- * @param components Collects the named shapes, which the result then refers to. Without it, they are inlined.
+ * @param components Collects the named shapes, which the result then refers to. Without it, they
+ *   are inlined.
  * @throws {TypeError} If the shape has a hand-written reader without keywords.
  */
 export function jsonSchemaOf(shape: Shape, components?: Record<string, JsonSchema>): JsonSchema {

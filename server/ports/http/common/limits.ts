@@ -7,7 +7,9 @@
 export const httpLimits = {
   /** The maximum size of a request body that is not a message. */
   jsonBytesMax: 256 * 1024,
-  /** The same for a settle request: a result of 1 MiB fits in Base64, or as escaped non-ASCII text. */
+  /**
+   * The same for a settle request: a result of 1 MiB fits in Base64, or as escaped non-ASCII text.
+   */
   settleBytesMax: 4 * 1024 * 1024,
   /** The most values in a JSON body, because parsing them blocks the thread. */
   jsonValuesMax: 128 * 1024,

@@ -1,8 +1,9 @@
 /**
  * The results of a bulk publish that the sender has not read yet.
  *
- * Many HTTP clients read the response only after they have sent the whole request, so backpressure would deadlock them.
- * Results are similar to each other and are kept compressed. Past a limit they are only counted.
+ * Many HTTP clients read the response only after they have sent the whole request, so backpressure
+ * would deadlock them. Results are similar to each other and are kept compressed. Past a limit they
+ * are only counted.
  *
  * @module
  */

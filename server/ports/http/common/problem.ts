@@ -195,7 +195,9 @@ function knownProblem(error: unknown): Problem | undefined {
   };
 }
 
-/** The cluster's authentication errors name a command-line flag, which does not help an HTTP caller. */
+/**
+ * The cluster's authentication errors name a command-line flag, which does not help an HTTP caller.
+ */
 function detailOf(name: ErrorName, message: string): string {
   // A timeout that ends with its duration has no known cause.
   if (name === "requestTimeout" && message.endsWith(" ms")) {

@@ -31,8 +31,8 @@ export function pathPrefixOf(headers: RequestHeaders): string {
 }
 
 /**
- * Reads `X-Forwarded-NAME`, or else that parameter of `Forwarded` (RFC 7239). Each proxy may append its own value. The
- * first is the client's.
+ * Reads `X-Forwarded-NAME`, or else that parameter of `Forwarded` (RFC 7239). Each proxy may append
+ * its own value. The first is the client's.
  */
 export function forwarded(
   headers: RequestHeaders,

@@ -1,8 +1,9 @@
 /**
- * The JSON resources of the HTTP API, which commands with `--json` also print. `/openapi.json`, the types of the
- * handlers and the types of the dashboard are derived from these shapes.
+ * The JSON resources of the HTTP API, which commands with `--json` also print. `/openapi.json`, the
+ * types of the handlers and the types of the dashboard are derived from these shapes.
  *
- * A resource that the protocol also carries is built from its shape in `lib/wire/`, so a field added there appears here.
+ * A resource that the protocol also carries is built from its shape in `lib/wire/`, so a field
+ * added there appears here.
  *
  * @module
  */
@@ -433,7 +434,10 @@ export const cluster = named("Cluster", fieldsOf(metadata, { nodeId: "The node t
 
 const membership = word<client.ClusterNode["state"]>("member", "joining", "leaving");
 
-/** An unreachable node has `obstacle` instead of its status. Membership is absent while shard 0 has no leader. */
+/**
+ * An unreachable node has `obstacle` instead of its status. Membership is absent while shard 0 has
+ * no leader.
+ */
 export type Node = TypeOf<typeof node>;
 export const node = named("Node", {
   nodeId: uint,

@@ -1,6 +1,6 @@
 /**
- * Decodes the text of requests. Invalid UTF-8 is read as Latin-1: it is what older clients send, and unlike U+FFFD it keeps
- * different byte strings different, which deduplication keys depend on.
+ * Decodes the text of requests. Invalid UTF-8 is read as Latin-1: it is what older clients send,
+ * and unlike U+FFFD it keeps different byte strings different, which deduplication keys depend on.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Metrics about the cluster as a whole. Every node reports them from its own view, so alerts work even if Prometheus
- * scrapes only some of the nodes, and a scrape never waits for another node.
+ * Metrics about the cluster as a whole. Every node reports them from its own view, so alerts work
+ * even if Prometheus scrapes only some of the nodes, and a scrape never waits for another node.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The metrics of a node. Each node counts the messages in the shards that it leads, so that the sum over all nodes is
- * right.
+ * The metrics of a node. Each node counts the messages in the shards that it leads, so that the sum
+ * over all nodes is right.
  *
  * @module
  */
@@ -67,7 +67,9 @@ const GAUGES = [
   ["outbox_blocked_queues", "Queues that reject a shard's transfers", "blockedQueues"],
 ] as const;
 
-/** @param isRestricted Whether the reader may see only some queues. Their names are then omitted. */
+/**
+ * @param isRestricted Whether the reader may see only some queues. Their names are then omitted.
+ */
 function transitMetrics({ shards }: NodeStatus, isRestricted: boolean): Metric[] {
   const blocked = (isRestricted ? [] : shards).flatMap(({ id, transit }) =>
     transit?.blocked.map(({ queue, count }) => ({ value: count, labels: { shard: id, queue } })) ??
@@ -385,8 +387,8 @@ function histogramSamples(
 }
 
 /**
- * Builds the metrics of individual partitions. Only the leader reports gauges. Every node reports counters, even at 0,
- * because `rate()` ignores whatever a series counted before its first sample.
+ * Builds the metrics of individual partitions. Only the leader reports gauges. Every node reports
+ * counters, even at 0, because `rate()` ignores whatever a series counted before its first sample.
  */
 export function partitionMetrics(threads: readonly ThreadMeasures[]): Metric[] {
   const all = threads.flatMap(({ shards }) => shards).flatMap(({ partitions }) => partitions);

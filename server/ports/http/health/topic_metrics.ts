@@ -1,5 +1,6 @@
 /**
- * The metrics of individual topics. The counts are replicated, so every node reports the same values.
+ * The metrics of individual topics. The counts are replicated, so every node reports the same
+ * values.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * The query of a paginated list: `page`, `page_size`, `name` and `use_regex`. As in RabbitMQ, `name`
- * matches any part of a queue's name, and ignores case.
+ * The query of a paginated list: `page`, `page_size`, `name` and `use_regex`. As in RabbitMQ,
+ * `name` matches any part of a queue's name, and ignores case.
  *
  * A regular expression comes from a user and runs on the node's event loop. RE2 matches in linear
  * time, but can take half a second to compile 250 characters, so the expression is checked first.

@@ -1,5 +1,6 @@
 /**
- * One request and its response, with the limits on memory and time that hold for every version of HTTP.
+ * One request and its response, with the limits on memory and time that hold for every version of
+ * HTTP.
  *
  * @module
  */
@@ -63,7 +64,10 @@ export interface Channel {
   destroy(): void;
 }
 
-/** The parsed head of a request. Header names are in lower case, and values have one character for each byte. */
+/**
+ * The parsed head of a request. Header names are in lower case, and values have one character for
+ * each byte.
+ */
 export interface RequestHead {
   readonly method: string;
   readonly url: string;
@@ -391,7 +395,10 @@ export class Exchange implements HttpRequest, Sender {
     });
   }
 
-  /** Progress in either direction counts: some clients read a response only after sending all of a long request. */
+  /**
+   * Progress in either direction counts: some clients read a response only after sending all of a
+   * long request.
+   */
   #noteProgress(): void {
     const isWaiting = this.#isWriting || this.#failRead !== undefined;
     const sinceMs = isWaiting ? this.#transport.clock.monotonic() : undefined;

@@ -1,9 +1,10 @@
 /**
- * An HTTP/1.1 connection: reads requests one at a time, only as fast as their handlers take them, and writes responses.
+ * An HTTP/1.1 connection: reads requests one at a time, only as fast as their handlers take them,
+ * and writes responses.
  *
- * `Deno.serve()` accepts any number of connections and buffers without limits, and `node:http` is built on it in older
- * versions of Deno. So the port reads its own sockets, and a library parses chunked bodies and every head that
- * `common_head.ts` does not accept.
+ * `Deno.serve()` accepts any number of connections and buffers without limits, and `node:http` is
+ * built on it in older versions of Deno. So the port reads its own sockets, and a library parses
+ * chunked bodies and every head that `common_head.ts` does not accept.
  *
  * @module
  */
@@ -239,7 +240,10 @@ export class Http1Connection implements HttpConnection, Channel {
     return all;
   }
 
-  /** Rejects when the connection is destroyed: on Deno 2.6, a blocked write outlives its socket's `close()`. */
+  /**
+   * Rejects when the connection is destroyed: on Deno 2.6, a blocked write outlives its socket's
+   * `close()`.
+   */
   #writeAll(bytes: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#failWrite = reject;
@@ -359,7 +363,8 @@ export class Http1Connection implements HttpConnection, Channel {
       // sending all of it.
       this.#deadlineMs = clock.monotonic() + timeouts.headMs;
       this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
-      // A read that the handler has abandoned must end first, or it could take bytes of the next request.
+      // A read that the handler has abandoned must end first, or it could take bytes of the next
+      // request.
       await this.#lastBodyRead?.catch(() => this.#keepsAlive = false);
       while (this.#keepsAlive && this.#hasUnreadBody) {
         await this.read().catch(() => this.#keepsAlive = false);
@@ -493,7 +498,10 @@ export class Http1Connection implements HttpConnection, Channel {
     return this.#framed(body, true);
   }
 
-  /** Discards what the client still sends: closing a socket with unread bytes would drop the last response. */
+  /**
+   * Discards what the client still sends: closing a socket with unread bytes would drop the last
+   * response.
+   */
   async #linger(): Promise<void> {
     if (!this.#hasUnreadBody && this.#input.length === 0) return;
     const { clock, timeouts } = this.#transport;
@@ -543,7 +551,8 @@ function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
 }
 
 function newParser(): HttpParser {
-  // The size of a head is checked as it arrives. This limit is for trailers, and for heads that grow by repair.
+  // The size of a head is checked as it arrives. This limit is for trailers, and for heads that
+  // grow by repair.
   return new HttpParser({
     maxHeaderSize: httpLimits.headBytesMax,
     maxHeadersCount: httpLimits.headersMax,

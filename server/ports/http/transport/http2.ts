@@ -21,7 +21,9 @@ import {
 } from "./exchange.ts";
 import { requestUrl } from "./head.ts";
 
-/** In earlier versions of Deno, `node:http2` cannot serve a stream that it has not accepted itself. */
+/**
+ * In earlier versions of Deno, `node:http2` cannot serve a stream that it has not accepted itself.
+ */
 export const hasHttp2: boolean = !isDenoBefore("2.9.6");
 
 /** The limit of concurrent streams per connection, which is the same as in 0.3.0. */

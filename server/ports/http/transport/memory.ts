@@ -1,6 +1,7 @@
 /**
- * Limits the memory that the requests of the HTTP port hold together. Bytes count from when they arrive or are produced
- * until they are released. The limit is lower while other ports hold the node's buffers.
+ * Limits the memory that the requests of the HTTP port hold together. Bytes count from when they
+ * arrive or are produced until they are released. The limit is lower while other ports hold the
+ * node's buffers.
  *
  * @module
  */
@@ -65,7 +66,10 @@ export class MemoryLimit {
     return this.bytes > this.pool.freeBytes;
   }
 
-  /** Whether optional memory, such as a larger read buffer, leaves half of the limit or of a quota free. */
+  /**
+   * Whether optional memory, such as a larger read buffer, leaves half of the limit or of a quota
+   * free.
+   */
   hasSpare(bytes: number, owner: string): boolean {
     const { pool } = this;
     return pool.freeBytes - bytes >= this.bytesMax / 2 ||

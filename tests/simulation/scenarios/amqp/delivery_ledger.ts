@@ -1,6 +1,6 @@
 /**
- * Checks deliveries by what AMQP clients know. No program publishes a message twice, so every second
- * delivery needs a cause: a requeue, or a consumer that is gone.
+ * Checks deliveries by what AMQP clients know. No program publishes a message twice, so every
+ * second delivery needs a cause: a requeue, or a consumer that is gone.
  *
  * @module
  */

@@ -26,7 +26,8 @@ export interface Form extends Pick<URLSearchParams, "get"> {
 }
 
 /**
- * Reads a form from the query of a URL and from the body: some clients use one, some the other, and some both.
+ * Reads a form from the query of a URL and from the body: some clients use one, some the other, and
+ * some both.
  *
  * @throws {SqsError} If it is not in UTF-8.
  */
@@ -97,7 +98,10 @@ function readValue(shape: Shape, form: Form, name: string): unknown {
   return entries === undefined ? undefined : Object.fromEntries(entries);
 }
 
-/** Reads `Name.1`, `Name.2` and so on. The numbers may start at 0 and have gaps. A single item can be `Name`. */
+/**
+ * Reads `Name.1`, `Name.2` and so on. The numbers may start at 0 and have gaps. A single item can
+ * be `Name`.
+ */
 function items<Item>(
   form: Form,
   name: string,

@@ -47,7 +47,10 @@ const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]+)\/([\w-]+)\/aws4_request)$/;
 /** Header names (tokens of RFC 9110), separated by semicolons. */
 const HEADER_NAMES = /^[\w!#$%&'*+.^`|~-]+(;[\w!#$%&'*+.^`|~-]+)*$/;
 
-/** Reads the signature of a request, from `Authorization` or from the query; `undefined` where none can be read. */
+/**
+ * Reads the signature of a request, from `Authorization` or from the query; `undefined` where none
+ * can be read.
+ */
 export function signatureOf({ headers, url }: HttpRequest): Signature | undefined {
   const authorization = headers.get("authorization");
   if (authorization !== null) {

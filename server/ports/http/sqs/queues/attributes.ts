@@ -106,8 +106,8 @@ export function messageBytesMaxOf(settings: QueueSettings): number {
   const { messageBytesMax } = settings;
   if (messageBytesMax === 0) return MESSAGE_BYTES_MAX;
   const given = Number(sqsAttribute(settings, "MaximumMessageSize"));
-  // Use the attribute only while it matches the setting, which may since have been changed outside the
-  // SQS API.
+  // Use the attribute only while it matches the setting, which may since have been changed outside
+  // the SQS API.
   return messageBytesMax === given + UNCOUNTED_BYTES ? given : messageBytesMax;
 }
 
@@ -273,7 +273,9 @@ const STANDARD: Partial<QueueSettings> = {
 
 const FIFO: Partial<QueueSettings> = { ...STANDARD, fairKeys: false, order: "key" };
 
-/** The settings of a new queue, from its validated tags and attributes. Send them with `portTags`. */
+/**
+ * The settings of a new queue, from its validated tags and attributes. Send them with `portTags`.
+ */
 export function settingsOfNew(
   isFifo: boolean,
   attributes: Attributes,

@@ -116,8 +116,8 @@ export const lifecycleActions = {
 } satisfies Partial<Operations>;
 
 /**
- * Whether the cluster created this queue because a message was dead-lettered after the dead-letter queue of an SQS queue
- * had been deleted. `CreateQueue` then takes it over with its messages.
+ * Whether the cluster created this queue because a message was dead-lettered after the dead-letter
+ * queue of an SQS queue had been deleted. `CreateQueue` then takes it over with its messages.
  */
 async function isPlaceholder(
   call: Call,

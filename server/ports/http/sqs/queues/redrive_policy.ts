@@ -86,7 +86,10 @@ function writeRedrivePolicy({ arn, maxDeliveries }: RedrivePolicy): string {
   return JSON.stringify({ deadLetterTargetArn: arn, maxReceiveCount: maxDeliveries });
 }
 
-/** The dead-letter settings of a queue; `undefined` if failed messages never reach a dead-letter queue. */
+/**
+ * The dead-letter settings of a queue; `undefined` if failed messages never reach a dead-letter
+ * queue.
+ */
 export function redriveSettingsOf(
   { name, settings }: Pick<QueueInfo, "name" | "settings">,
 ): RedriveSettings | undefined {
