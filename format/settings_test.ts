@@ -177,9 +177,9 @@ Deno.test("the JSDoc of QueueSettings has the description and the default of eac
       const text = `${SETTING_DESCRIPTIONS[name]} @default\0{${
         JSON.stringify(QUEUE_SETTINGS[name].default)
       }}`;
-      const lines = text.match(/\S.{0,111}(?= |$)/g)!.map((line) => line.replace("\0", " "));
+      const lines = text.match(/\S.{0,94}(?= |$)/g)!.map((line) => line.replace("\0", " "));
       if (name in DEPRECATED_SETTINGS) lines.push(`@deprecated ${DEPRECATED_SETTINGS[name]}`);
-      return lines.length === 1
+      return lines.length === 1 && lines[0]!.length <= 91
         ? `  /** ${lines[0]} */\n${field}`
         : `  /**\n${lines.map((line) => `   * ${line}\n`).join("")}   */\n${field}`;
     }).join("");
