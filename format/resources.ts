@@ -5,18 +5,6 @@
  * @module
  */
 
-/** A replicated table of a fixed size, whose rows are shared among their owners. */
-export type TableResource =
-  | "queues"
-  | "partitions"
-  | "sessions"
-  | "schedules"
-  | "subscriptions"
-  | "jobBatches"
-  | "cooldowns"
-  | "checkpoints"
-  | "waits";
-
 /** A limited resource. The first four are in bytes, the others are counts. */
 export type Resource =
   | "memory"
@@ -25,7 +13,15 @@ export type Resource =
   | "copies"
   | "queue"
   | "transit"
-  | TableResource
+  | "queues"
+  | "partitions"
+  | "sessions"
+  | "schedules"
+  | "subscriptions"
+  | "jobBatches"
+  | "cooldowns"
+  | "checkpoints"
+  | "waits"
   | "connections"
   | "channels"
   | "consumers";

@@ -16,6 +16,7 @@ import {
 import { transfersIn } from "../backup/pending_copies.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { messageRuns, neededMessages } from "./later_entries.ts";
+import { addCount } from "../../queue/structures/counts.ts";
 
 /** A survivor's replica of one shard. */
 export interface SurvivingShard {
@@ -97,13 +98,13 @@ export function replayShard(
     if (replay.lostIndex === undefined) {
       if (entry.index > index) ({ index, term } = entry);
     } else if (isTrimmed(entry.data)) {
-      add(counts, commandPartitionId(entry.data), publishCount(entry.data));
+      addCount(counts, commandPartitionId(entry.data), publishCount(entry.data));
     } else if (command !== undefined && command.kind !== "settleAndPublish") {
       // Without its ack, a job runs again and publishes again, so the ack's messages are not lost.
       const runs = messageRuns(entry.index, command, entry.data, () => undefined);
-      for (const { target, count } of runs) add(counts, target, count);
+      for (const { target, count } of runs) addCount(counts, target, count);
       // A move or a restore has brought these. Their source no longer has them.
-      if (command.kind === "arriveMessages") add(counts, command.partitionId, command.count);
+      if (command.kind === "arriveMessages") addCount(counts, command.partitionId, command.count);
     }
   }
   const { machine, failure, damage, warning } = replay;
@@ -114,7 +115,7 @@ export function replayShard(
   for (const [target, count] of counts) {
     const name = typeof target === "number" &&
       (machine.identity(target)?.queueName ?? names.get(target));
-    add(unapplied, name || `${target}`, count);
+    addCount(unapplied, name || `${target}`, count);
   }
   const last = fatal === undefined ? index : findLogEnd(files, path, salt).index;
   const discarded = last > index && {
@@ -159,17 +160,13 @@ function countUnreadable(machine: ShardMachine, readable: IndexSet): Map<string,
   for (const view of machine.readablePartitions()) {
     for (const { offset, entryIndex } of neededMessages(view)) {
       const isLost = !readable.has(entryIndex) && view.stateOf(offset) !== undefined;
-      if (isLost) add(counts, view.identity.queueName, 1);
+      if (isLost) addCount(counts, view.identity.queueName, 1);
     }
   }
   for (const { target, entryIndex } of transfersIn(machine)) {
-    if (!readable.has(entryIndex)) add(counts, target.queue, 1);
+    if (!readable.has(entryIndex)) addCount(counts, target.queue, 1);
   }
   return counts;
-}
-
-function add<Key>(counts: Map<Key, number>, queue: Key, count: number): void {
-  counts.set(queue, (counts.get(queue) ?? 0) + count);
 }
 
 function listOf(shard: number, counts: ReadonlyMap<string, number>): LostMessages[] {

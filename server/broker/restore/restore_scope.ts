@@ -6,6 +6,7 @@
  */
 
 import { isReplyQueue, type QueueInfo, type ShardMachine } from "../../queue/mod.ts";
+import { addCount } from "../../queue/structures/counts.ts";
 
 export class RestoreScope {
   readonly #names: ReadonlySet<string>;
@@ -34,7 +35,7 @@ export class RestoreScope {
 
   /** Records a message in transit, in case it leaves the restored queues. */
   noteTransfer(sourceId: number, queue: string): void {
-    if (this.#isSkipped(sourceId, queue)) add(this.#skipped, queue, 1);
+    if (this.#isSkipped(sourceId, queue)) addCount(this.#skipped, queue, 1);
   }
 
   /** Counts the pending copies that are restored with their source, and continue to wait there. */
@@ -50,7 +51,7 @@ export class RestoreScope {
   skippedIn(machines: readonly ShardMachine[]): ReadonlyMap<string, number> {
     const skipped = new Map(this.#skipped);
     for (const { source, target, count } of machines.flatMap((one) => one.pendingCopies())) {
-      if (this.#isSkipped(source.id, target.queue)) add(skipped, target.queue, count);
+      if (this.#isSkipped(source.id, target.queue)) addCount(skipped, target.queue, count);
     }
     return skipped;
   }
@@ -59,8 +60,4 @@ export class RestoreScope {
   #isSkipped(sourceId: number, queue: string): boolean {
     return this.#partitionIds.has(sourceId) && !this.#names.has(queue) && !isReplyQueue(queue);
   }
-}
-
-function add(counts: Map<string, number>, name: string, count: number): void {
-  counts.set(name, (counts.get(name) ?? 0) + count);
 }

@@ -49,7 +49,7 @@ class Hasher {
   digest(): string {
     const a = finish(this.#a ^ Math.imul(this.#b, 0x9e37_79b1));
     const b = finish(this.#b ^ Math.imul(this.#a, 0x85eb_ca77));
-    return hex(a) + hex(b);
+    return [a, b].map((word) => word.toString(16).padStart(8, "0")).join("");
   }
 
   #object(value: object | null): void {
@@ -101,8 +101,4 @@ function finish(word: number): number {
   word = Math.imul(word ^ (word >>> 15), 0x2c1b_3c6d);
   word = Math.imul(word ^ (word >>> 13), 0x297a_2d39);
   return (word ^ (word >>> 16)) >>> 0;
-}
-
-function hex(word: number): string {
-  return word.toString(16).padStart(8, "0");
 }

@@ -5,14 +5,22 @@
  * @module
  */
 
-import type { TableResource } from "../../../format/resources.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
 
 /** One owner's part of a table. */
 export interface TableUse {
-  readonly resource: TableResource;
+  readonly resource:
+    | "queues"
+    | "partitions"
+    | "sessions"
+    | "schedules"
+    | "subscriptions"
+    | "jobBatches"
+    | "cooldowns"
+    | "checkpoints"
+    | "waits";
   /** For errors: the rows as a plural, and their owner. */
   readonly rows: string;
   readonly subject: string;

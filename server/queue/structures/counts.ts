@@ -39,3 +39,8 @@ export class Counts<Key> {
     return this.#counts.keys();
   }
 }
+
+/** Adds to a count in a plain map. */
+export function addCount<Key>(counts: Map<Key, number>, key: Key, count: number = 1): void {
+  counts.set(key, (counts.get(key) ?? 0) + count);
+}
