@@ -314,8 +314,7 @@ interface QueueSettings {
     readonly maxMessages: number;
     /**
      * Maximum total size of unacked messages in bytes, split evenly across the partitions. 0 means no
-     * limit.
-     * @default {0}
+     * limit. @default {0}
      */
     readonly maxBytes: number;
     /**
@@ -337,8 +336,7 @@ interface QueueSettings {
     /** Jitter of the retry delay, in percent above and below it. @default {20} */
     readonly backoffJitterPercent: number;
     /**
-     * Default TTL: a message that is not acked within this time expires. 0 means no TTL.
-     * @default {0}
+     * Default TTL: a message that is not acked within this time expires. 0 means no TTL. @default {0}
      */
     readonly ttlMs: number;
     /** Dead-letter expired messages instead of dropping them. @default {false} */
@@ -367,8 +365,7 @@ interface QueueSettings {
     readonly fairKeys: boolean;
     /**
      * How long message history is kept, and how long acked messages stay on disk for replay. 0
-     * disables history.
-     * @default {0}
+     * disables history. @default {0}
      */
     readonly historyMs: number;
     /** Delivery delay for messages that are published without one. @default {0} */
@@ -380,8 +377,7 @@ interface QueueSettings {
     readonly ratePerSecond: number;
     /**
      * The dead-letter queue, which several queues may share. If empty, it is the queue's name
-     * followed by .dead.
-     * @default {""}
+     * followed by .dead. @default {""}
      */
     readonly deadLetterQueue: string;
     /**
@@ -390,8 +386,8 @@ interface QueueSettings {
      */
     readonly forDeadLetters: boolean;
     /**
-     * Fan-out: queues that receive a copy of each new message, optionally filtered by key or
-     * headers. @default {[]}
+     * Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers.
+     * @default {[]}
      * @deprecated Publish to a topic, and subscribe the queues to it.
      */
     readonly feeds: readonly Feed[];
@@ -406,8 +402,7 @@ interface QueueSettings {
      */
     readonly removeUnusedMs: number;
     /**
-     * Name-value pairs for labeling and finding queues. They do not affect delivery.
-     * @default {{}}
+     * Name-value pairs for labeling and finding queues. They do not affect delivery. @default {{}}
      */
     readonly tags: Tags;
     /**
@@ -419,13 +414,11 @@ interface QueueSettings {
     readonly receiveWaitMs: number;
     /**
      * Number of messages that may be delivered at once after an idle period, on top of the rate
-     * limits.
-     * @default {0}
+     * limits. @default {0}
      */
     readonly rateBurst: number;
     /**
-     * Apply a change of the TTL to existing messages that have no TTL of their own.
-     * @default {false}
+     * Apply a change of the TTL to existing messages that have no TTL of their own. @default {false}
      */
     readonly retroactiveTtl: boolean;
     /** Apply a change of the delay to delayed messages that were never delivered. @default {false} */
@@ -466,14 +459,12 @@ interface QueueSettings {
     readonly maxReadyBytes: number;
     /**
      * Deliver each partition's messages only to its oldest consumer. The next one takes over when it
-     * leaves.
-     * @default {false}
+     * leaves. @default {false}
      */
     readonly singleActiveConsumer: boolean;
     /**
      * Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they
-     * are dropped.
-     * @default {""}
+     * are dropped. @default {""}
      */
     readonly deadLetterTopic: string;
     /**
@@ -501,14 +492,12 @@ interface QueueSettings {
     readonly maxPriority: number;
     /**
      * The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API
-     * maintains them.
-     * @default {{}}
+     * maintains them. @default {{}}
      */
     readonly sqsAttributes: Tags;
     /**
      * The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains
-     * them.
-     * @default {{}}
+     * them. @default {{}}
      */
     readonly amqpDeclaration: Tags;
     /**
@@ -523,14 +512,12 @@ interface QueueSettings {
     readonly keyHeader: string;
     /**
      * The header whose value becomes the deduplication key (unique) of a message that is published
-     * over AMQP.
-     * @default {""}
+     * over AMQP. @default {""}
      */
     readonly uniqueHeader: string;
     /**
      * With key order, a later message of a key makes the key's debounced message ready, instead of
-     * overtaking it.
-     * @default {false}
+     * overtaking it. @default {false}
      */
     readonly orderedDebounce: boolean;
 }
@@ -549,10 +536,8 @@ interface GivenSettings extends Partial<QueueSettings> {
  *
  * @module
  */
-/** A replicated table of a fixed size, whose rows are shared among their owners. */
-type TableResource = "queues" | "partitions" | "sessions" | "schedules" | "subscriptions" | "jobBatches" | "cooldowns" | "checkpoints" | "waits";
 /** A limited resource. The first four are in bytes, the others are counts. */
-type Resource = "memory" | "disk" | "backlog" | "copies" | "queue" | "transit" | TableResource | "connections" | "channels" | "consumers";
+type Resource = "memory" | "disk" | "backlog" | "copies" | "queue" | "transit" | "queues" | "partitions" | "sessions" | "schedules" | "subscriptions" | "jobBatches" | "cooldowns" | "checkpoints" | "waits" | "connections" | "channels" | "consumers";
 /** The owner that is charged. A tenant has the name of its policy, and a node its id. */
 interface ResourceOwner {
     /** The kind of owner. */
