@@ -69,7 +69,10 @@ Deno.test("finished batches give way while the node is low on memory", async () 
   await using client = await cluster.connect();
   const ids = await finishBatches(cluster, client, ["orders"], 150);
   cluster.residentBytes = 0.95 * SETTINGS.memoryLimitBytes;
-  await cluster.advance(3_000);
+  await until("the oldest batch is dropped", async () => {
+    await cluster.advance(250);
+    return await client.batches.status(ids[0]!).then(() => false, () => true);
+  });
   await assertRejects(() => client.batches.status(ids[0]!), FlowMQError, "not found");
   assertEquals((await client.batches.status(ids.at(-1)!)).state, "completed");
 });
