@@ -14,6 +14,7 @@ import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import { formatAddress, parseAddress } from "../../../lib/runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
+import { sumOf } from "../../queue/structures/counts.ts";
 
 /** A read-only view of the membership. */
 export type KnownMembers = Pick<
@@ -127,10 +128,6 @@ function compareLists(list: MemberList, known: MemberList | undefined): number {
 
 function missingReplicas({ nodes }: MemberList): number {
   return sumOf(nodes.map(({ missingFrom = [] }) => missingFrom.length));
-}
-
-function sumOf(revisions: readonly number[]): number {
-  return revisions.reduce((sum, revision) => sum + revision, 0);
 }
 
 /** A member in the form of the member list, which has addresses as strings. */

@@ -15,6 +15,7 @@
 
 import type { FingerprintSnapshot } from "../../../format/machine_snapshot.ts";
 import type { Fingerprint } from "./fingerprint.ts";
+import { sumOf } from "../structures/counts.ts";
 
 export const ROW_BITS = 10;
 export const ROWS_MAX = 1 << ROW_BITS;
@@ -96,7 +97,7 @@ export class WindowRows {
     const result = new WindowRows(false);
     result.#bases = [...bases];
     result.#widths = [...widths];
-    result.#rowBytes += sum(result.#widths);
+    result.#rowBytes += sumOf(result.#widths);
     result.#view = new DataView(rows.buffer, rows.byteOffset, rows.length);
     result.#digests = digests?.slice();
     result.#unscoped = unscoped?.slice();
@@ -185,7 +186,7 @@ export class WindowRows {
       }
       return width;
     });
-    const rowBytes = this.#rowBytes += sum(widths);
+    const rowBytes = this.#rowBytes += sumOf(widths);
     const view = this.#view = new DataView(new ArrayBuffer((end - start) * rowBytes));
     for (let row = start, at = this.#head; row < end; row++, at += rowBytes, this.count++) {
       for (let word = 0; word < WORDS; word++) {
@@ -254,7 +255,7 @@ export class WindowRows {
       : old.byteLength / oldBytes;
     const fixedBytes = this.#head + FIXED_BYTES;
     this.#widths = widths;
-    this.#rowBytes = fixedBytes + sum(widths);
+    this.#rowBytes = fixedBytes + sumOf(widths);
     const view = this.#view = new DataView(new ArrayBuffer(capacity * this.#rowBytes));
     if (widths === oldWidths) return new Uint8Array(view.buffer).set(new Uint8Array(old.buffer));
     for (let row = 0, from = 0, to = 0; row < count; row++) {
@@ -268,10 +269,6 @@ export class WindowRows {
       }
     }
   }
-}
-
-function sum(widths: readonly number[]): number {
-  return widths.reduce((total, width) => total + width, 0);
 }
 
 function widthOf(difference: number): number {

@@ -44,3 +44,7 @@ export class Counts<Key> {
 export function addCount<Key>(counts: Map<Key, number>, key: Key, count: number = 1): void {
   counts.set(key, (counts.get(key) ?? 0) + count);
 }
+
+export function sumOf(counts: readonly number[]): number {
+  return counts.reduce((sum, count) => sum + count, 0);
+}
