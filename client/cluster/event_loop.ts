@@ -191,8 +191,10 @@ export class EventLoop {
   lostDelivery(owner: object): void {
     if (this.elapsed.now() - this.#yieldedMs > RECOVERY_MS) return;
     this.#recovering.add(owner);
-    // The recovery begins with the next turn of a recovering consumer, so queue an empty turn.
-    this.inTurn(owner, noop);
+    // The recovery begins in a turn of a recovering consumer: in this one, or else in an empty one.
+    // Giving up this turn would let every other consumer block once more.
+    if (this.#turnOwner === owner) this.#recoveryEndMs ??= this.elapsed.lastMs + RECOVERY_MS;
+    else this.inTurn(owner, noop);
   }
 
   #isAdmitted(owner: object): boolean {

@@ -153,3 +153,9 @@ Deno.test("a consumer whose leases expire in every block of another one makes pr
     for (let seed = 1; seed <= SEEDS; seed++) await run(seed, true);
   });
 });
+
+Deno.test("a consumer that finds a lost lease in its own turn recovers before the next block", async () => {
+  await captureWarnings(async () => {
+    for (const seed of [12, 38, 108, 185]) await run(seed, true);
+  });
+});
