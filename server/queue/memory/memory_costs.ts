@@ -13,7 +13,8 @@ export const ROW_BYTES = {
   subscription: 1_300,
   jobBatch: 1_500,
   lease: 80,
-  session: 700,
+  /** Without its names, consumers and windows. */
+  session: 500,
   transfer: 250,
   wait: 1_500,
 } as const;
