@@ -158,8 +158,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     breaks: "a release does not count toward dead-lettering",
     edits: [{
       file: "server/queue/partition/lifecycle.ts",
-      find: "this.#setReleaseCount(offset, count + 1);",
-      replace: "if (delayMs === 0) this.#setReleaseCount(offset, count + 1);",
+      find: "this.#countRelease(offset);\n    this.#dropStart(offset);",
+      replace: "if (delayMs === 0) this.#countRelease(offset);\n    this.#dropStart(offset);",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",
