@@ -26,10 +26,11 @@ import { isForeign } from "../../../format/rules/foreign_ids.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
 import type { MachineLimits } from "../../../format/limits.ts";
 import type { SessionSnapshot, SessionState } from "../../../format/machine_snapshot.ts";
-import { ROW_BYTES } from "../memory/memory_costs.ts";
 import { SettleWindow } from "./settle_window.ts";
 import { Counts } from "../structures/counts.ts";
 
+/** The memory of a session without its names. */
+const SESSION_BYTES = 500;
 /** The memory of an ended session, which has neither a connection nor a table of consumers. */
 const ENDED_SESSION_BYTES = 300;
 
@@ -91,7 +92,7 @@ export class Session {
   /** Without its consumers and producer windows. A character takes up to two bytes. */
   get memoryBytes(): number {
     const { clientName, producer = "", user = "" } = this;
-    const bytes = this.state === "ended" ? ENDED_SESSION_BYTES : ROW_BYTES.session;
+    const bytes = this.state === "ended" ? ENDED_SESSION_BYTES : SESSION_BYTES;
     return bytes + this.settles.memoryBytes +
       2 * (clientName.length + producer.length + user.length);
   }
