@@ -266,7 +266,7 @@ for (const [what, requestOf] of Object.entries(LEAKS)) {
     await cluster.advance(1_000);
     const connection = await coreOf(shop).cluster.acquire(0, new AbortController().signal);
     const errors: string[] = [];
-    for (let i = 0; i < 5_000; i++) {
+    for (let i = 0; i < 7_000; i++) {
       connection.request(requestOf(i, partition!.id), 0).catch(({ message }) =>
         errors.push(message)
       );
