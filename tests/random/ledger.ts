@@ -168,6 +168,9 @@ export class Ledger {
     for (const source of reached) {
       // Deleting a source discards the copies that wait in it.
       if (!isKept(source, message.lookupMs)) continue;
+      // Copies are made on arrival, and a purge also removes the messages in transit.
+      const hasArrived = source === queue && message.receipt !== undefined;
+      if (!hasArrived && this.queue(source).had("purge", startMs)) continue;
       for (const { topic, target, filter, ...times } of this.subscriptions) {
         const isInEffect = topic === source && times.confirmedMs < startMs &&
           isKept(topic, times.startMs) && isKept(target, times.startMs) &&

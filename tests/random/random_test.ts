@@ -18,3 +18,8 @@ Deno.test("a seed of the random test always makes the same calls with the same r
   const [first, second] = [await runRandomSeed(2), await runRandomSeed(2)];
   assertEquals(second.log, first.log);
 });
+
+Deno.test("no copy is owed for a message that a purge removed on its way to a queue with feeds", async () => {
+  const { failure } = await runRandomSeed(335_223_793);
+  assertEquals(failure, undefined);
+});
