@@ -6,8 +6,9 @@
  */
 
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
+import { ballastName } from "../../storage/files/ballast.ts";
 import { LoopDisk, PlainDisk, type TestDisk } from "./disks.ts";
-import type { InjectedFault, InjectedFaultKind } from "./fault_injection.ts";
+import type { CountedCall, InjectedFault, InjectedFaultKind } from "./fault_injection.ts";
 import { type ProcessExit, runTrial, type TrialReport } from "./trial.ts";
 
 /** The definition of a sweep. */
@@ -114,7 +115,8 @@ export async function runSweep(sweep: Sweep, options: SweepOptions): Promise<Swe
     else hits++;
     laterHits += later.filter((one) => one !== undefined).length;
     confirmedBefore += report.confirmedBefore;
-    const wrong = [...report.violations, ...report.ends.flatMap((end) => wrongEnd(sweep, end))];
+    const ends = report.ends.flatMap((end) => wrongEnd(sweep, hit, end));
+    const wrong = [...report.violations, ...ends];
     const place = hit === undefined ? "no fault" : `${hit.name} ${hit.path}`;
     violations.push(...wrong.map((text) => `${sweep.name} at ${at} (${place}): ${text}`));
   }
@@ -129,14 +131,20 @@ const words = {
 };
 
 /** Checks how a process exited after a fault, and describes a wrong exit. */
-function wrongEnd({ kind, error = "EIO" }: Sweep, { how, lastWords, ms }: ProcessExit): string[] {
+function wrongEnd(
+  { kind, error = "EIO" }: Sweep,
+  hit: CountedCall | undefined,
+  { how, lastWords, ms }: ProcessExit,
+): string[] {
   if (kind !== "error" && kind !== "power-error") {
     // A thread with a call in progress may notice the power loss before it is killed.
     const hasNoticed = kind === "power" && words.EIO.test(lastWords);
     return how === "SIGKILL" || hasNoticed ? [] : [`the process ended with ${how}`];
   }
-  // A process that is out of space may survive, and stop gracefully at the end.
-  if (error !== "EIO" && how === "exit code 0") return [];
+  // A process may survive a lack of space, and any error in its ballast, which holds no data. It
+  // then stops gracefully at the end.
+  const maySurvive = error !== "EIO" || hit?.path === `data/${ballastName}`;
+  if (maySurvive && how === "exit code 0") return [];
   const wrong: string[] = [];
   if (!/^exit code [1-9]/.test(how)) wrong.push(`the process ended with ${how}`);
   if (!words[error].test(lastWords)) wrong.push(`its last output was ${JSON.stringify(lastWords)}`);
