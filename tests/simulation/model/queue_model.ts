@@ -451,9 +451,9 @@ export class ShardModel implements PartitionHost, ShardHost {
           if (leaseMs > 0) this.count("queue: consumers with leases of their own");
           consumers.set(name, { sessionId, consumerId, prefetch, leaseMs, ...state });
         } else {
-          consumer.prefetch = prefetch;
-          consumer.attached = true;
-          consumer.unresponsive = false;
+          const lastedMs = partition.leaseMsOf(consumer);
+          Object.assign(consumer, { prefetch, leaseMs, attached: true, unresponsive: false });
+          partition.renewLeases((one) => one === consumer && partition.leaseMsOf(one) !== lastedMs);
         }
         if (command.kind === "controlConsumer") partition.control(consumers.get(name)!, command);
         return;

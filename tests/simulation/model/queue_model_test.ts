@@ -366,3 +366,17 @@ Deno.test("ShardModel detects a duplicate that is stored despite its deduplicati
     "a unique message is stored once",
   );
 });
+
+Deno.test("ShardModel follows a consumer that attaches again with another lease duration", () => {
+  const { pair, publisher, consumers: [sessionId] } = setUp();
+  const consumer = { sessionId, consumerId: 1, partitionId, prefetch: 1, drain: false };
+  pair.command({ kind: "attachConsumer", ...consumer, leaseMs: 30 * leaseMs });
+  pair.apply(pair.publish(publisher, 0, "a"), 0);
+  const [message] = pair.model.partitions.get(partitionId)!.messages;
+  assertEquals(message!.lease?.deadlineMs, 30 * leaseMs);
+  pair.command({ kind: "attachConsumer", ...consumer, leaseMs: 0 }, 10);
+  pair.command({ kind: "tick" }, 9 + leaseMs);
+  assertEquals(message!.deliveryCount, 1);
+  pair.command({ kind: "tick" }, 10 + leaseMs);
+  assertEquals(message!.deliveryCount, 2);
+});
