@@ -92,6 +92,7 @@ const queueDlqLs = clusterCommand({
       return [found, pending, place.queue] as const;
     });
     const isEmpty = deadLetters.length + incoming.count === 0;
+    const isAtLimit = deadLetters.length + incoming.messages.length === limit;
     return {
       json: [
         ...deadLetters.map((deadLetter) =>
@@ -102,6 +103,7 @@ const queueDlqLs = clusterCommand({
         ),
       ],
       text: isEmpty ? [] : tableOf([...deadLetters, ...incoming.messages], deadQueue, stdout.paint),
+      notes: isAtLimit ? [`There may be more dead letters. Raise --limit, which is ${limit}`] : [],
       textNotes: [
         isEmpty ? `queue ${name} has no dead letters` : undefined,
         inTransitNote(incoming, deadQueue),
@@ -411,9 +413,7 @@ function tableOf(
     ],
     deadLetters.map((deadLetter, i) => {
       const { message = "-", reason = "-", deliveries = "-", died = "-", detail = "-" } =
-        deadLetterInfoJson(
-          deadLetter,
-        );
+        deadLetterInfoJson(deadLetter);
       return [
         "offset" in deadLetter ? nameOf(deadLetter) : "-",
         oneLine(message, 48),

@@ -56,6 +56,18 @@ Deno.test("flowmq queue dlq ls --json prints bodies losslessly", async () => {
   });
 });
 
+Deno.test("flowmq queue dlq ls reports that it has stopped at its limit", async () => {
+  await withNode(async (call) => {
+    for (const body of ["a", "b", "c"]) await call(`pub jobs ${body}`);
+    await call("sub jobs --count 3 --reject no");
+    while ((await call("queue dlq ls jobs --json")).stdout.trim().split("\n").length < 3);
+    const note = "There may be more dead letters. Raise --limit, which is 2";
+    assertEquals((await call("queue dlq ls jobs --limit 2 --json")).stderr, [note]);
+    assertEquals((await call("queue dlq ls jobs --limit 2")).stderr[0], note);
+    assertEquals((await call("queue dlq ls jobs --limit 4 --json")).stderr, []);
+  });
+});
+
 Deno.test("flowmq queue dlq distinguishes a missing queue from one without dead letters", async () => {
   await withNode(async (call) => {
     await call("pub mail x");
