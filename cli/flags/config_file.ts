@@ -67,9 +67,7 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
       if (key === undefined) throw new UsageError(unknownSettingMessage(name, keys.keys()));
       const earlier = lines.get(name);
       if (earlier !== undefined) {
-        throw new UsageError(
-          `${name} is already set on line ${earlier}: remove one of them`,
-        );
+        throw new UsageError(`${name} is already set on line ${earlier}: remove one of them`);
       }
       lines.set(name, line);
       const flag = flags[key]!;

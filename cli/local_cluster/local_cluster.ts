@@ -106,9 +106,7 @@ export class LocalCluster implements AsyncDisposable {
   node(id: number): LocalNode {
     const node = this.nodes[id - 1];
     if (node === undefined) {
-      throw new RangeError(
-        `Node ${id} not found: IDs are from 1 to ${this.nodes.length}`,
-      );
+      throw new RangeError(`Node ${id} not found: IDs are from 1 to ${this.nodes.length}`);
     }
     return node;
   }

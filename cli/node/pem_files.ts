@@ -29,9 +29,7 @@ export function readKey(path: string): string {
       // The legacy encryption format is marked by a `Proc-Type` header instead of its label.
       const isEncrypted = block.label.startsWith("ENCRYPTED") || block.body.startsWith("Proc-Type");
       if (!isEncrypted) return formatPem(block);
-      throw new SyntaxError(
-        `it is encrypted: decrypt it with openssl pkey -in ${path} -out NEW`,
-      );
+      throw new SyntaxError(`it is encrypted: decrypt it with openssl pkey -in ${path} -out NEW`);
     });
   });
   return key!;

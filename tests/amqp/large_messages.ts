@@ -97,8 +97,9 @@ processTest("a message of 16 MiB passes through every part of a cluster", {
   const published = await fetch(url, { method: "POST", body: new Uint8Array(body) });
   assert(published.ok, await published.text());
   await expectIn(client, "copy");
-  const received = await (await fetch(`${url}:receive`, { method: "POST" })).bytes();
-  assert(body.equals(received));
+  const response = await fetch(`${url}:receive`, { method: "POST" });
+  const received = Buffer.from(await response.bytes());
+  assert(body.equals(received), `${response.status}: ${received.toString("utf8", 0, 300)}`);
 
   // An empty node gets the messages with a snapshot.
   const node = cluster.node(3);

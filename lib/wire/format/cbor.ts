@@ -48,7 +48,8 @@ const foreignExtension = {
 };
 addExtension(foreignExtension as unknown as Parameters<typeof addExtension>[0]);
 
-const encoder = new Encoder(settings);
+// The types of cbor-x omit this documented method.
+const encoder = new Encoder(settings) as Encoder & { useBuffer(buffer: Uint8Array): void };
 const decoder = new Decoder(settings);
 
 const Major = {
@@ -79,7 +80,14 @@ export function encodeCbor(value: unknown): Uint8Array {
 
 /** Encodes plain data for a caller that copies the result at once. */
 export function borrowCbor(value: unknown): Uint8Array {
-  return encoder.encode(value);
+  const bytes = encoder.encode(value);
+  // cbor-x never shrinks its buffer, which grows to several times the largest value, such as a part
+  // of a snapshot. The replacement must be a Node.js `Buffer` wherever cbor-x uses that class.
+  if (bytes.length > 1 << 20) {
+    const { alloc } = bytes.constructor as { alloc?(size: number): Uint8Array };
+    encoder.useBuffer(alloc?.(8_192) ?? new Uint8Array(8_192));
+  }
+  return bytes;
 }
 
 /**

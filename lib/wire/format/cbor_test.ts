@@ -1,4 +1,4 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertLessOrEqual, assertThrows } from "@std/assert";
 import {
   array,
   assert,
@@ -17,7 +17,7 @@ import {
 import { unicodeText } from "../../../tests/unicode_text.ts";
 import { runInNewContext } from "node:vm";
 import { testWithData } from "../../../tests/external_data.ts";
-import { checkTextMap, decodeCbor, decodeCborMap, encodeCbor } from "./cbor.ts";
+import { borrowCbor, checkTextMap, decodeCbor, decodeCborMap, encodeCbor } from "./cbor.ts";
 import { MalformedFrameError } from "./errors.ts";
 import { cborDepthMax } from "./limits.ts";
 
@@ -202,4 +202,13 @@ Deno.test("checkTextMap() accepts only maps of strings to strings", () => {
   assertThrows(() => check(["a", "b"]), MalformedFrameError);
   assertThrows(() => checkTextMap(encodeCbor({ a: "b" }), 0, 3), MalformedFrameError);
   assertThrows(() => checkTextMap(new Uint8Array([0xa0, 0]), 0, 2), MalformedFrameError);
+});
+
+Deno.test("the encoder releases its buffer after a large value", () => {
+  const text = "é".repeat(2 << 20);
+  const large = borrowCbor(text);
+  const small = borrowCbor({ text: "é".repeat(100) });
+  assertLessOrEqual(small.buffer.byteLength, 8_192);
+  assertEquals(decodeCbor(small), { text: "é".repeat(100) });
+  assertEquals(decodeCbor(large), text);
 });
