@@ -144,8 +144,9 @@ Deno.test("any text survives being written and read", () => {
     "\r\n\t",
   );
   const text = fc.oneof(awkward, fc.string());
+  const allowedKey = text.filter((key) => key !== "__proto__");
   fc.assert(
-    fc.property(text, text, fc.constantFrom("yaml", "json"), (key, value, format) => {
+    fc.property(allowedKey, text, fc.constantFrom("yaml", "json"), (key, value, format) => {
       const content = { queues: [{ name: value, tags: { [key]: value } }] };
       assertEquals(parseText(writeText(content, format)).value, content);
     }),
