@@ -156,7 +156,11 @@ export class SmallNode implements AsyncDisposable {
         const usedBytes = diskBytes(this.realDisk.directory, 4 * KIB);
         await this.realDisk.resize(Math.ceil((usedBytes + freeBytes) / KIB));
       }
-      await this.pass(2_500);
+      // An idle node checks its disk less often, and cannot protect the floor before that check.
+      await until("the node reports a low disk", async () => {
+        await this.pass(2_500);
+        return (await this.admin.cluster.nodeStatus()).isDiskLow;
+      });
     }
   }
 
