@@ -19,6 +19,8 @@ import { SharedCluster, type Tenant } from "./shared_cluster.ts";
 
 /** Every retention is this short, so that the state is steady early in the run. */
 const KEEP_MS = 60_000;
+/** With the default sizes, the log and its spare segments would still be growing in a short run. */
+const SMALL_LOG = ["--segment-bytes=2MiB", "--snapshot-bytes=4MiB"];
 const BODY = "b".repeat(1_000);
 
 const errors = new Map<string, number>();
@@ -171,17 +173,26 @@ async function startPorts({ httpUrls, amqpUrls, token, sqsKey }: Tenant): Promis
   });
 }
 
-/** The highest value of any node for each resource. */
+/** Watches the disks for a minute, because their use rises and falls with each snapshot. */
+async function peakDiskBytes({ local: { nodes } }: SharedCluster): Promise<number> {
+  let peak = 0;
+  for (let ms = 0; ms < 60_000; ms += 2_000) {
+    await sleep(2_000);
+    peak = Math.max(peak, ...nodes.map(({ settings }) => diskBytes(settings.dataDirectory)));
+  }
+  return peak;
+}
+
+/** Takes a minute, and returns the highest value of any node for each resource. */
 async function sample(cluster: SharedCluster, calm: CalmTenant): Promise<Record<string, number>> {
   const { nodes } = cluster.local;
+  const diskMiB = Math.round(await peakDiskBytes(cluster) / 2 ** 20);
   const report = calm.report();
   for (const message of report.errors) note(new Error(message));
   return {
     memoryMiB: Math.max(...cluster.memoryMiB("VmRSS")),
     stateKiB: Math.round((await cluster.admin.cluster.nodeStatus()).stateBytes! / 1_024),
-    diskMiB: Math.round(
-      Math.max(...nodes.map(({ settings }) => diskBytes(settings.dataDirectory))) / 2 ** 20,
-    ),
+    diskMiB,
     descriptors: Math.max(
       ...nodes.map(({ pid }) => [...Deno.readDirSync(`/proc/${pid}/fd`)].length),
     ),
@@ -190,19 +201,17 @@ async function sample(cluster: SharedCluster, calm: CalmTenant): Promise<Record<
 }
 
 async function run(minutes: number): Promise<boolean> {
-  await using cluster = await SharedCluster.start("512MiB");
+  await using cluster = await SharedCluster.start("512MiB", { serveArguments: SMALL_LOG });
   const calm = await CalmTenant.start(await cluster.addTenant("calm"));
   const tenant = await cluster.addTenant("soak");
   await startNative(await connect(tenant.servers, { token: tenant.token }), tenant);
   await startPorts(tenant);
   const samples: Record<string, number>[] = [];
   while (samples.length < minutes) {
-    await sleep(60_000);
     samples.push(await sample(cluster, calm));
     console.log(`minute ${samples.length}: ${JSON.stringify(samples.at(-1))}`);
   }
-  // Disk use rises and falls with each snapshot, so whole quarters are compared. The first one
-  // warms up.
+  // Single minutes vary, so whole quarters are compared. The first one warms up.
   const median = (name: string, quarter: number): number => {
     const values = samples.slice(
       Math.floor(minutes * (quarter - 1) / 4),
