@@ -285,15 +285,17 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   }
 
   readonly #restore = (): void => {
-    const deferred = this.#deferred;
-    if (deferred === undefined || (this.#verifying?.size ?? 0) > 0 && !this.isClosed) return;
-    this.#deferred = undefined;
-    // Restore the order of delivery. A delivery that is claimed again after its schema validation
-    // may have been deferred after later deliveries.
-    const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
-    deferred.sort((a, b) => (ranks.get(a.offset) ?? -1) - (ranks.get(b.offset) ?? -1));
-    this.#events.restored?.(deferred);
+    if (!this.hasDeferred || (this.#verifying?.size ?? 0) > 0 && !this.isClosed) return;
+    this.#events.restored?.(this.takeDeferred());
   };
+
+  takeDeferred(): Delivery[] {
+    const deferred = this.#deferred ?? [];
+    this.#deferred = undefined;
+    // A delivery that is claimed again after its schema validation may be behind later ones.
+    const ranks = new Map(Array.from(this.held, ([offset], rank) => [offset, rank]));
+    return deferred.sort((a, b) => (ranks.get(a.offset) ?? -1) - (ranks.get(b.offset) ?? -1));
+  }
 
   /** See `Delivery.giveUp()`. */
   giveUp(delivery: Delivery): void {

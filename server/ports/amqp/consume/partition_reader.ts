@@ -241,7 +241,7 @@ export class PartitionReader {
     const mayReceive = this.#share.stopped !== true || this.#isPulling;
     this.#share = { ...this.#share, prefetch: 0 };
     // Not `take()`: a return needs no proof of the lease, and waiting for one would miss the pause.
-    for (const one of this.#emptyBuffer()) {
+    for (const one of [...this.#consumer.leases.takeDeferred(), ...this.#emptyBuffer()]) {
       if (one.isHeld) this.#unseen.push(one.offset, one.deliveryCount);
       else one.giveUp();
     }
@@ -285,8 +285,7 @@ export class PartitionReader {
   #received(delivery: Delivery): void {
     this.#host.core.parts.wake(this.#part);
     if (this.#pausing !== undefined || this.rejectedBytes > 0) {
-      this.#unseen.push(delivery.offset, delivery.deliveryCount);
-      return;
+      return void this.#unseen.push(delivery.offset, delivery.deliveryCount);
     }
     if (this.#share.stopped !== true && !this.#host.memory.admits(delivery.recordBytes)) {
       this.#unseen.push(delivery.offset, delivery.deliveryCount);
@@ -299,10 +298,9 @@ export class PartitionReader {
     this.#events.buffered();
   }
 
-  /** A pause does not wait for deferred deliveries, so it may have returned the others already. */
   #restored(deliveries: readonly Delivery[]): void {
     for (const delivery of [...deliveries, ...this.#emptyBuffer()]) {
-      if (this.#pausing === undefined && delivery.isHeld) this.#received(delivery);
+      if (delivery.isHeld) this.#received(delivery);
       else delivery.giveUp();
     }
   }

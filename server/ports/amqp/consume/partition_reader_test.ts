@@ -87,11 +87,11 @@ Deno.test("a pause returns messages as unseen, even if their leases are in doubt
   assertEquals([rig.unseen(), rig.settles(), rig.bytes()], [[1, 1, 2, 1], [], 0]);
 });
 
-Deno.test("a message whose confirmation arrives during a pause is released", async () => {
+Deno.test("a pause returns a message as unseen while it waits for its confirmation", async () => {
   await using rig = await start();
   await rig.deliver(0, 1);
   assertEquals(rig.takeAll(), []);
   outcomeOf(rig.reader.pause());
   await rig.clock.advance(100);
-  assertEquals([rig.takeAll(), rig.settles()], [[], [[extend, 1], [release, 1]]]);
+  assertEquals([rig.takeAll(), rig.unseen(), rig.settles()], [[], [1, 1], [[extend, 1]]]);
 });
