@@ -86,6 +86,9 @@ export class Cutover {
     await operator.output(`rabbitmqctl set_user_tags ${OPERATOR.name} administrator impersonator`);
     const consumers = await this.#startConsumers(oldAddress, oldAddress);
     await this.#moveCopies('"$new" "$old"');
+    // RabbitMQ does not report the use of a byte limit. After an interruption, this queue would
+    // therefore wait for consumers, and it has none.
+    await operator.output('flowmq migrate "$new" "$old" --definitions "$api" --queue bytes');
     const acked = async () => (await client.queue("shop/orders").info()).acked;
     const moving = await this.#interruptedMove(`${manual("Rollback")} --follow`, leader, acked);
     moving.signal("SIGINT");
