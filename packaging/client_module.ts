@@ -15,7 +15,12 @@ import { repositoryRoot } from "../tests/paths.ts";
 import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";
 
-const tools = { rollup: "npm:rollup@4.53.3", dts: "npm:rollup-plugin-dts@6.3.0" };
+/** The plugin does not support Rollup 5, and needs the compiler API that TypeScript 7 lacks. */
+const tools = {
+  rollup: "npm:rollup@4.71.1",
+  typescript: "npm:typescript@6.0.3",
+  dts: "npm:rollup-plugin-dts@6.5.1",
+};
 
 /** The immutable modules of released versions, with their checksums in `SHA256SUMS`. */
 export const releasedFolder: string = `${repositoryRoot}packaging/released`;
@@ -62,7 +67,9 @@ export function bundleModule(entry: string, ...flags: string[]): Promise<string>
  * @param external The import specifiers to keep.
  */
 export async function bundleTypes(entry = "mod.ts", external: string[] = []): Promise<string> {
-  const [{ rollup }, { dts }] = await Promise.all([import(tools.rollup), import(tools.dts)]);
+  // The plugin uses the versions of its peer dependencies that are loaded already.
+  const [{ rollup }] = await Promise.all([import(tools.rollup), import(tools.typescript)]);
+  const { dts } = await import(tools.dts);
   const compilerOptions = { allowImportingTsExtensions: true, skipLibCheck: true, types: [] };
   const bundle = async (input: string, banner = ""): Promise<string> => {
     const plugins = [dts({ compilerOptions })];

@@ -23,17 +23,12 @@ interface Package {
 /** A platform-specific addon that `cbor-x` loads if present. It is never bundled. */
 const native = /^cbor-extract@/;
 
-/**
- * Returns our license, followed by those of all direct and transitive dependencies.
- *
- * @param others Further bundled modules, whose dependencies are not in the lock file.
- */
-export async function licenses(...others: string[]): Promise<string> {
+/** Returns our license, followed by those of all direct and transitive dependencies. */
+export async function licenses(): Promise<string> {
   const packages = new Map<string, Package>();
-  for (const program of ["main.ts", "server/ports/dashboard/main.tsx", ...others]) {
-    const lock = others.includes(program) ? ["--no-lock"] : [];
+  for (const program of ["main.ts", "server/ports/dashboard/main.tsx"]) {
     const { modules, npmPackages }: Info = JSON.parse(
-      await runProgram(Deno.execPath(), ["info", "--json", ...lock, program]),
+      await runProgram(Deno.execPath(), ["info", "--json", program]),
     );
     const add = (id: string): void => {
       if (packages.has(id) || native.test(id)) return;

@@ -1,5 +1,5 @@
 /**
- * Generates `cli/terminal/std_imports.ts` from the import map in `deno.json`, the one place that
+ * Generates `cli/terminal/std.ts` from the import map in `deno.json`, the one place that
  * selects the source of Deno's standard library:
  *
  * ```text
@@ -17,7 +17,7 @@ import { repositoryRoot } from "../tests/paths.ts";
 import { toolFlags } from "../tests/tool_flags.ts";
 
 /** The generated file, relative to the checkout. */
-export const STD_IMPORTS_PATH = "cli/terminal/std_imports.ts";
+export const STD_IMPORTS_PATH = "cli/terminal/std.ts";
 
 /**
  * The program's imports, by their keys in the import map. Single modules load faster than packages.
@@ -45,7 +45,6 @@ export function generateStdImports(config: string): string {
   });
   return `/**
  * Generated from the import map in \`deno.json\` by \`packaging/std_imports.ts\`. Do not edit.
- * \`std.ts\` exports these names with types.
  *
  * @module
  */

@@ -241,7 +241,7 @@ Deno.test("§5.3: a follower replaces a conflicting entry and all that follow it
     const node = new TestNode({ id: 1, storage: storageOf([1, 2, 3], [1, 2]) });
     node.raft.step(append({ from: 2, to: 1, term: 4 }, previous, sent));
     node.work();
-    assertEquals(node.terms, after);
+    assertEquals(node.terms, [...after]);
   }
 });
 

@@ -5,6 +5,6 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 fc.configureGlobal({ seed: Number(Deno.env.get("FLOWMQ_TEST_SEED") ?? 1) });

@@ -4,7 +4,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const SURROGATE_FIRST = 0xd800;
 const SURROGATE_COUNT = 0x800;

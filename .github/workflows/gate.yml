@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The clients of SQS and AMQP are Debian's, and the disk faults mount loop devices.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     timeout-minutes: 240
     steps:

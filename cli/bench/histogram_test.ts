@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Histogram } from "./histogram.ts";
 
 Deno.test("Histogram.percentileMs() overestimates by at most 1/64 plus a microsecond", () => {

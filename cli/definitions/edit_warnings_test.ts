@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Client, QueueReport } from "../../mod.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../../format/settings.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { subscriptionKey, topicNameOf, topicTarget } from "../../format/topic.ts";
 import { EMPTY } from "./_testing.ts";
 import type { ClusterState } from "./cluster_state.ts";

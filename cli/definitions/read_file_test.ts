@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import fc from "fast-check";
-import { Check } from "npm:typebox@1.4.7/schema";
+import * as fc from "fast-check";
+import { Check } from "npm:typebox@1.4.13/schema";
 import { QUEUE_SETTINGS } from "../../format/settings.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { parseText, writeText } from "./document.ts";

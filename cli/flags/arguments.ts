@@ -149,7 +149,7 @@ function split(words: readonly string[], flags: Flags): SplitArguments {
       unknown ??= word;
       return false;
     },
-  });
+  }) as { _: string[] } & Record<string, string[]>;
 
   const values = new Map<string, readonly string[]>();
   for (const name of names) {

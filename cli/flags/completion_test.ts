@@ -114,5 +114,5 @@ Deno.test("flowmq completion supports three shells, and lists them", async () =>
   assert((await flowmq(["completion", "zsh"])).stdout.startsWith("#compdef flowmq\n"));
   const { code, stderr } = await flowmq(["completion", "tcsh"]);
   assertEquals(code, ExitCode.usage);
-  assertMatch(stderr, /SHELL must be one of bash, zsh, fish, not "tcsh"/);
+  assertMatch(stderr.join("\n"), /SHELL must be one of bash, zsh, fish, not "tcsh"/);
 });

@@ -5,7 +5,7 @@
  */
 
 import { wrongHostReason } from "../../lib/runtime/tls_failure.ts";
-import type { Extension } from "npm:@peculiar/x509@3.1.0";
+import type { Extension } from "npm:@peculiar/x509@3.2.0";
 import { certificateForKey } from "../../lib/runtime/platforms/deno_certificate_check.ts";
 import { isIpAddress } from "../../lib/runtime/platforms/happy_eyeballs.ts";
 import { certificatesIn } from "../../lib/runtime/pem.ts";
@@ -170,7 +170,7 @@ type Library = Awaited<ReturnType<typeof library>>;
 async function library() {
   // The library needs this polyfill to load.
   await import("npm:reflect-metadata@0.2.2");
-  return await import("npm:@peculiar/x509@3.1.0");
+  return await import("npm:@peculiar/x509@3.2.0");
 }
 
 /** Validity starts an hour in the past, to tolerate clock skew. */

@@ -56,7 +56,7 @@ async function ownAuthority(
   endsAtMs = Infinity,
 ) {
   await import("npm:reflect-metadata@0.2.2");
-  const x509 = await import("npm:@peculiar/x509@3.1.0");
+  const x509 = await import("npm:@peculiar/x509@3.2.0");
   const keys = await crypto.subtle.generateKey(algorithm, true, [
     "sign",
     "verify",

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { silentLogger } from "../../server/broker/mod.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LineTooLongError, readLines } from "./lines.ts";
 
 function stream(chunks: readonly Uint8Array[]): ReadableStream<Uint8Array> {

@@ -1,36 +1,15 @@
 /**
- * The parts of Deno's standard library that the program uses, with types. Their source, which the
- * import map in `deno.json` selects, may have none.
+ * Generated from the import map in `deno.json` by `packaging/std_imports.ts`. Do not edit.
  *
  * @module
  */
 
-import * as std from "./std_imports.ts";
-
-export const concat: (chunks: readonly Uint8Array[]) => Uint8Array<ArrayBuffer> = std.concat;
-
-interface ParseArgsOptions {
-  readonly string: readonly string[];
-  readonly collect: readonly string[];
-  /** Called for undeclared flags and for positional arguments. Returning false drops the word. */
-  readonly unknown: (word: string, key?: string) => boolean;
-}
-
-/** The result type assumes that every flag is listed in both `string` and `collect`. */
-export const parseArgs = std.parseArgs as (
-  words: readonly string[],
-  options: ParseArgsOptions,
-) => { _: string[] } & Record<string, string[]>;
-
-export const posixDirname: (path: string) => string = std.posixDirname;
-export const posixResolve: (...paths: string[]) => string = std.posixResolve;
-export const windowsDirname: (path: string) => string = std.windowsDirname;
-export const windowsResolve: (...paths: string[]) => string = std.windowsResolve;
-
-export const DelimiterStream: new (
-  delimiter: Uint8Array,
-) => TransformStream<Uint8Array, Uint8Array> = std.DelimiterStream;
-
-export const TextLineStream: new () => TransformStream<string, string> = std.TextLineStream;
-
-export const parseToml: (text: string) => Record<string, unknown> = std.parseToml;
+export { concat } from "npm:deno-std@1.6.0/bytes/concat.js";
+export { parseArgs } from "npm:deno-std@1.6.0/cli/parse-args.js";
+export { dirname as posixDirname } from "npm:deno-std@1.6.0/path/posix/dirname.js";
+export { resolve as posixResolve } from "npm:deno-std@1.6.0/path/posix/resolve.js";
+export { dirname as windowsDirname } from "npm:deno-std@1.6.0/path/windows/dirname.js";
+export { resolve as windowsResolve } from "npm:deno-std@1.6.0/path/windows/resolve.js";
+export { DelimiterStream } from "npm:deno-std@1.6.0/streams/delimiter-stream.js";
+export { TextLineStream } from "npm:deno-std@1.6.0/streams/text-line-stream.js";
+export { parse as parseToml } from "npm:deno-std@1.6.0/toml/parse.js";

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { hmac } from "npm:@noble/hashes@2.4.0/hmac.js";
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
-import { bytesToHex, utf8ToBytes } from "npm:@noble/hashes@2.4.0/utils.js";
+import { hmac } from "npm:@noble/hashes@2.5.1/hmac.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
+import { bytesToHex, utf8ToBytes } from "npm:@noble/hashes@2.5.1/utils.js";
 import { UsageError } from "../terminal/failures.ts";
 
 const secretPrefix = "whsec_";

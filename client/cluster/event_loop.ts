@@ -25,7 +25,6 @@
 import type { Clock, TimerId } from "../../lib/runtime/runtime.ts";
 import { soon } from "../../lib/runtime/soon.ts";
 import { ElapsedClock } from "../common/elapsed_clock.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
@@ -87,7 +86,7 @@ export class EventLoop {
   /** By address. */
   readonly #liveNodes = new Map<string, LiveNode>();
   /** Resolves with the time of the next sweep. */
-  #next = withResolvers<number>();
+  #next = Promise.withResolvers<number>();
   #timer: TimerId | undefined;
   /** Set from the timer's callback until the first client is swept. */
   #needsTimer = false;
@@ -390,7 +389,7 @@ export class EventLoop {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
     this.#timer = undefined;
     // The callbacks of the old promise refer to the closed clients.
-    this.#next = withResolvers();
+    this.#next = Promise.withResolvers();
     this.#lateMs = 0;
     this.#blockedMs = BLOCKED_MS_MAX;
     this.#liveNodes.clear();
@@ -412,7 +411,7 @@ export class EventLoop {
     }
     this.#needsTimer = true;
     this.#next.resolve(nowMs);
-    this.#next = withResolvers();
+    this.#next = Promise.withResolvers();
     const isBlocked = isOverdue || this.wasBlocked;
     if (this.#recoveryEndMs !== undefined && (isBlocked || this.#sweptMs >= this.#recoveryEndMs)) {
       this.#recoveryEndMs = undefined;

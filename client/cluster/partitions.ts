@@ -18,7 +18,6 @@ import {
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { groupBy } from "../common/node_20.ts";
 import type { WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 
@@ -102,7 +101,7 @@ export async function requestEachShard<T>(
 ): Promise<T[]> {
   let respondedCount = 0;
   try {
-    const shards = groupBy(partitions, ({ shard }) => shard);
+    const shards = Map.groupBy(partitions, ({ shard }) => shard);
     return await Promise.all([...shards].map(async ([shard, own]) => {
       const response = await request(shard, own);
       respondedCount += own.length;

@@ -319,7 +319,7 @@ Deno.test("after a reconnect, the consumer reports its leases and resends its ac
   server.dropConnections();
   await network.clock.advance(100);
   // The ack of message 1 is confirmed, and the ack of message 2 is pending.
-  const held = [2, 3, 4].map((offset) => [offset, 1]);
+  const held = [2, 3, 4].map((offset) => [offset, 1] as const);
   assertEquals(server.requestsOf("attachConsumer").map((request) => request.held), [[], held]);
   assertEquals(pending.value?.offset, 2);
   assertEquals(server.settles.map(({ command }) => command.offsets), [[1], [2], [2]]);

@@ -10,7 +10,6 @@ import { FlowMQError, hasCode, LeaseExpiredError, RequestTimeoutError } from "..
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import { groupBy } from "../common/node_20.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { buildReply } from "./reply.ts";
 import { ReceivedMessage } from "./received_message.ts";
@@ -746,7 +745,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
       return first.#source.settleAll(operation, deliveries, options);
     }
     const unsettled = deliveries.filter((delivery) => delivery.#requestedOperation === undefined);
-    const bySource = groupBy(unsettled, (delivery) => delivery.#source);
+    const bySource = Map.groupBy(unsettled, (delivery) => delivery.#source);
     return [...bySource].flatMap(([source, own]) => source.settleAll(operation, own, options));
   }
 }

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { assert, infiniteStream, nat, noBias, property } from "fast-check";
+import { assert, iterator, nat, noBias, property } from "fast-check";
 import { LeasedOffsets } from "./leased_offsets.ts";
 
 Deno.test("LeasedOffsets ignores duplicates, and keeps the newest delivery of a message", () => {
@@ -28,8 +28,8 @@ Deno.test("LeasedOffsets.dropOldest() drops the earliest deliveries", () => {
 });
 
 Deno.test("LeasedOffsets behaves like a Map, in and out of order", () => {
-  assert(property(noBias(infiniteStream(nat({ max: 999 }))), (numbers) => {
-    const below = (end: number) => Math.floor(numbers.next().value * end / 1_000);
+  assert(property(noBias(iterator(nat({ max: 999 }), { minLength: Infinity })), (numbers) => {
+    const below = (end: number) => Math.floor(numbers.next().value! * end / 1_000);
     const held = new LeasedOffsets();
     const model = new Map<number, number>();
     const inOrderPercent = below(101);

@@ -16,7 +16,6 @@ import {
 import { type FlowMQError, LeaseExpiredError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId } from "../common/message_id.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
 import { checkFieldNames } from "../common/option_names.ts";
@@ -122,7 +121,7 @@ export class SettleBatch extends SettleList {
   /** The last overload or disk-full error. */
   rejection: FlowMQError | undefined;
   /** One promise for the whole batch is much cheaper than one for each message. */
-  readonly #outcome = withResolvers<SettleOutcome>();
+  readonly #outcome = Promise.withResolvers<SettleOutcome>();
 
   constructor(
     operation: SettleOperation,

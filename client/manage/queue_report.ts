@@ -18,7 +18,6 @@ import {
 import type { Verb } from "../../format/rules/permissions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, RequestTimeoutError } from "../common/errors.ts";
-import { groupBy } from "../common/node_20.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ListQueuesOptions } from "../cluster/queue_cache.ts";
 import { transitBacklogs } from "./incoming.ts";
@@ -228,7 +227,7 @@ async function reportPage(
   const responses: Promise<Pick<ReplyTo<"queueStats">, "partitions">>[] = [];
   const halted = new Set<number>();
   const places = queues.flatMap(({ partitions }) => partitions);
-  for (const [shard, own] of groupBy(places, ({ shard }) => shard)) {
+  for (const [shard, own] of Map.groupBy(places, ({ shard }) => shard)) {
     for (let at = 0; at < own.length; at += STATS_COUNT_MAX) {
       const partitionIds = own.slice(at, at + STATS_COUNT_MAX).map(({ id }) => id);
       const request = { kind: "queueStats", partitionIds, brief: true } as const;

@@ -19,7 +19,6 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
-import { withResolvers } from "../common/node_20.ts";
 import type { Publisher } from "../publish/publisher.ts";
 import { OutboxRound, type RoundHost } from "./outbox_round.ts";
 import {
@@ -97,7 +96,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   #warnedAtMs = -Infinity;
   readonly #stopping = new AbortController();
   readonly #abandoned = new AbortController();
-  readonly #done = withResolvers<void>();
+  readonly #done = Promise.withResolvers<void>();
 
   constructor(
     readonly core: ClientCore,
@@ -415,7 +414,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
         return await untilAborted(statement(), deadline);
       } catch (error) {
         if (!(error instanceof DatabaseBusyError) || until.aborted) throw error;
-        const { promise, resolve } = withResolvers<void>();
+        const { promise, resolve } = Promise.withResolvers<void>();
         const timer = clock.setTimeout(this.#endBusyWait = resolve, backoff.next());
         await promise;
         clock.clearTimeout(timer);

@@ -31,7 +31,6 @@ import {
   withMaybeApplied,
 } from "../common/errors.ts";
 import { type MessageProperties, propertyNames } from "./message_properties.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
@@ -96,7 +95,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   readonly #messageBytesMax: number;
   readonly #isTopic: boolean;
   readonly #producer: PartitionProducer;
-  readonly #opened = withResolvers<void>();
+  readonly #opened = Promise.withResolvers<void>();
   readonly #member: SessionMember = {
     attaching: () => {},
     ready: () => this.#ready(),
@@ -127,7 +126,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   #nextSequence = 0;
   #waiting: Waiting[] = [];
   /** Publish calls that repeat the sequence number of an unconfirmed message, by that number. */
-  readonly #repeats = new Map<number, ReturnType<typeof withResolvers<undefined>>>();
+  readonly #repeats = new Map<number, PromiseWithResolvers<undefined>>();
   #unconfirmedBytes = 0;
   #unconfirmed = 0;
   /** The time of the last confirmation, or when the first pending message was published. */
@@ -279,7 +278,9 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
    */
   #repeat(sequence: number): Promise<undefined> | undefined {
     if (sequence < this.#storedCount) return undefined;
-    if (!this.#repeats.has(sequence)) this.#repeats.set(sequence, withResolvers<undefined>());
+    if (!this.#repeats.has(sequence)) {
+      this.#repeats.set(sequence, Promise.withResolvers<undefined>());
+    }
     return this.#repeats.get(sequence)!.promise;
   }
 

@@ -15,7 +15,6 @@ import {
 } from "../../lib/wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import { clientLimits } from "../common/options.ts";
-import { groupBy } from "../common/node_20.ts";
 
 /** A batch that was not sent. */
 export interface Unsent {
@@ -52,7 +51,7 @@ export interface Group {
 /** Divides the messages of batches into groups, in the order of the calls. */
 export function* groupsOf(unsent: readonly Unsent[], partitionCount: number): Generator<Group> {
   for (const call of callsOf(unsent, partitionCount)) {
-    const groups = groupBy(call, ({ partition }) => partition);
+    const groups = Map.groupBy(call, ({ partition }) => partition);
     for (const [partition, messages] of groups) yield { partition, messages };
   }
 }

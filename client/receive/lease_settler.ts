@@ -27,7 +27,6 @@ import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
@@ -118,7 +117,7 @@ interface PreparedSettle extends CheckedSettle {
 class LeaseBatch extends SettleList {
   readonly partition: PartitionInfo;
   readonly isShared: boolean;
-  readonly outcome = withResolvers<Settled>();
+  readonly outcome = Promise.withResolvers<Settled>();
 
   constructor(first: PreparedSettle, readonly timeoutMs: number, publishGroup?: AckPublishGroup) {
     super(first.operation, first.options, publishGroup);

@@ -7,7 +7,6 @@
 
 import { COMMAND_BOUNDS, type PartitionInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { groupBy } from "../common/node_20.ts";
 import type { WaitOptions } from "../common/options.ts";
 
 /**
@@ -26,7 +25,7 @@ export async function awaitMessages(
   { signal, timeoutMs }: WaitOptions & { readonly timeoutMs: number },
   isWorker = false,
 ): Promise<number[]> {
-  const polls = [...groupBy(partitions, ({ shard }) => shard)].map(([shard, own]) => {
+  const polls = [...Map.groupBy(partitions, ({ shard }) => shard)].map(([shard, own]) => {
     return new LongPoll(core, queue, shard, own.map(({ id }) => id));
   });
   const wait = { signal, timeoutMs: waitMs + timeoutMs };

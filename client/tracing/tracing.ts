@@ -7,7 +7,6 @@
 
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { isReplyQueue, type MessageHeaders, SettleOperation } from "../../lib/wire/mod.ts";
-import { groupBy } from "../common/node_20.ts";
 import type {
   Telemetry,
   TelemetryContext,
@@ -257,7 +256,7 @@ export class Tracing {
     const chosen = this.#chosenContext(message);
     const all = [...outgoing];
     const spans = [this.#startSettle(SettleOperation.ack, message, parent)];
-    for (const [queue, positions] of groupBy([...all.keys()], (at) => all[at]?.queue)) {
+    for (const [queue, positions] of Map.groupBy([...all.keys()], (at) => all[at]?.queue)) {
       if (typeof queue !== "string") continue;
       const operation = isReplyQueue(queue) ? "reply" : "publish";
       const own = positions.map((at) => all[at]!);

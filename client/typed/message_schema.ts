@@ -10,7 +10,6 @@
 
 import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { toJson } from "./message_body.ts";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard_schema.ts";
 
@@ -108,7 +107,7 @@ export class MessageSchema<Value> {
     const checking = check();
     const before = this.#sending;
     if (before === undefined && !(checking instanceof Promise)) return await send(checking);
-    const { promise, resolve } = withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#sending = promise;
     const [checked] = await Promise.allSettled([checking, before]);
     try {

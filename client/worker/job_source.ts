@@ -25,7 +25,6 @@ import {
   QueueNotFoundError,
 } from "../common/errors.ts";
 import { warnOnce } from "../common/warnings.ts";
-import { groupBy } from "../common/node_20.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { LeaseRenewer } from "../consume/lease_renewer.ts";
 import { PartitionConsumer, type PartitionConsumerEvents } from "../consume/partition_consumer.ts";
@@ -162,7 +161,7 @@ export class JobSource {
     if (info.paused) return true;
     const what = `get counts of queue ${JSON.stringify(this.#queue)}`;
     const replies = await Promise.all(
-      [...groupBy(info.partitions, ({ shard }) => shard)].map(([shard, own]) =>
+      [...Map.groupBy(info.partitions, ({ shard }) => shard)].map(([shard, own]) =>
         shards.request(
           what,
           { kind: "queueStats", partitionIds: own.map(({ id }) => id) },

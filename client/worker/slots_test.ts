@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Slots } from "./slots.ts";
 
 /** Simulates a worker that applies the decisions of `Slots` to partitions with a given backlog. */

@@ -28,7 +28,6 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
-import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { validationFailureOf } from "../consume/schema_validation.ts";
@@ -157,12 +156,12 @@ class Worker implements ClientPart, JobHost {
   /** Calls of `onFailure` that have not finished. */
   #reporting = 0;
   #onReported: (() => void) | undefined;
-  readonly #stopping = withResolvers<void>();
+  readonly #stopping = Promise.withResolvers<void>();
   /** Resolved when the worker is stopping and has no job left. */
-  readonly #idle = withResolvers<void>();
-  readonly #graceOver = withResolvers<void>();
-  readonly #unwindOver = withResolvers<void>();
-  readonly #done = withResolvers<void>();
+  readonly #idle = Promise.withResolvers<void>();
+  readonly #graceOver = Promise.withResolvers<void>();
+  readonly #unwindOver = Promise.withResolvers<void>();
+  readonly #done = Promise.withResolvers<void>();
   readonly #timers = new AbortController();
   /** The permanent error that has stopped the worker. */
   #error: unknown;

@@ -1,9 +1,9 @@
 /** Image processing with Jimp, which is pure JavaScript. Only JPEG and PNG are enabled. */
 
-import { createJimp } from "npm:@jimp/core@2.3.0";
-import jpeg from "npm:@jimp/js-jpeg@2.3.0";
-import png from "npm:@jimp/js-png@2.3.0";
-import { methods as cover } from "npm:@jimp/plugin-cover@2.3.0";
+import { createJimp } from "npm:@jimp/core@2.4.0";
+import jpeg from "npm:@jimp/js-jpeg@2.4.0";
+import png from "npm:@jimp/js-png@2.4.0";
+import { methods as cover } from "npm:@jimp/plugin-cover@2.4.0";
 import { UnrecoverableError } from "@flowmq/flowmq";
 
 // Animation is not needed, and its types conflict with `exactOptionalPropertyTypes`.

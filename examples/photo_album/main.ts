@@ -1,6 +1,6 @@
 /** Runs the web server, the outbox relay and the workers in one process. See `README.md`. */
 
-import * as telemetry from "npm:@opentelemetry/api@1.9.1";
+import * as telemetry from "npm:@opentelemetry/api@1.10.0";
 import { connect } from "@flowmq/flowmq";
 import { createQueues, Jobs } from "./jobs.ts";
 import { Store } from "./store.ts";

@@ -1,7 +1,7 @@
 /** The application's SQLite database, including the outbox table. */
 
 import { DatabaseSync, type SQLInputValue } from "node:sqlite";
-import { context, propagation } from "npm:@opentelemetry/api@1.9.1";
+import { context, propagation } from "npm:@opentelemetry/api@1.10.0";
 
 export interface Album {
   readonly id: number;

@@ -1,9 +1,9 @@
 /**
  * Abort callbacks that share one event listener per signal.
  *
- * A program may legitimately use one signal for everything, but Node 20 reports more than ten
- * listeners as a leak. `AbortSignal.any()` is no alternative: in Deno 2.6 and before Node 22.12
- * each call leaks memory in a long-lived signal, and Jest's jsdom lacks it.
+ * A program may use one signal for everything, and adding or removing a listener scans all others.
+ * `AbortSignal.any()` is no alternative: in Deno 2.6, each call leaks memory in a long-lived
+ * signal.
  *
  * @module
  */

@@ -1,9 +1,8 @@
 /**
  * A WebSocket implementation (RFC 6455) over a byte stream, for Deno and Node.
  *
- * The built-in WebSocket would keep a finished program alive, and Node 20 has none. On the server,
- * Deno's WebSocket and the libraries buffer whole messages in memory, while this code passes on
- * bytes as they arrive.
+ * The built-in WebSocket would keep a finished program alive. On the server, Deno's WebSocket and
+ * the libraries buffer whole messages in memory, while this code passes on bytes as they arrive.
  *
  * @module
  */

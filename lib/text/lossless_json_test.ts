@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { countValues, parseLossless } from "./lossless_json.ts";
 
 const NUMBERS = ["1790000000000000123", "1.0", "1e400", "-0", "2E+3", "-1.50", "0.1", "7"];

@@ -14,13 +14,13 @@ import { finish, packParts, WORKERS } from "../compile.ts";
 import { licenses } from "../licenses.ts";
 import { minify } from "../minify.ts";
 import { isUpToDate } from "../up_to_date.ts";
-import { bundleTesting, linkTesting, polyfillsSource } from "./testing.ts";
+import { bundleTesting, linkTesting } from "./testing.ts";
 
 /**
  * Imported through variables and without a lock file, so that users who only run the program do not
  * download them.
  */
-const tools = { rollup: "npm:rollup@4.53.3" };
+const tools = { rollup: "npm:rollup@4.71.1" };
 
 const folder = `${repositoryRoot}dist/npm`;
 
@@ -106,7 +106,7 @@ await Deno.writeTextFile(`${folder}/client.js`, `// @ts-self-types="./client.d.t
 
 await Deno.copyFile(`${repositoryRoot}packaging/npm/launcher.js`, `${folder}/launcher.js`);
 await Deno.copyFile(`${repositoryRoot}README.md`, `${folder}/README.md`);
-await Deno.writeTextFile(`${folder}/LICENSE`, await licenses(polyfillsSource));
+await Deno.writeTextFile(`${folder}/LICENSE`, await licenses());
 // The checkout's package.json is for installs from git. Drop its script, which npm would warn
 // about.
 const text = await Deno.readTextFile(`${repositoryRoot}package.json`);

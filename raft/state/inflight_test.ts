@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InflightWindow } from "./inflight.ts";
 import { InvariantError } from "./invariant.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { configurationOf } from "../_test_group.ts";
 import { InvariantError } from "./invariant.ts";
 import {

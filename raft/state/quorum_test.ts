@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { configurationOf } from "../_test_group.ts";
 import { majorityIndex, majorityVote, quorumIndex, quorumVote, type VoteResult } from "./quorum.ts";
 

@@ -12,7 +12,7 @@
  * The specifier is in a variable so that type-checking the project does not download the assembler.
  * It stays out of the lock file as long as this script runs with `--no-lock`.
  */
-const assembler = "npm:wabt@1.0.37";
+const assembler = "npm:wabt@1.0.39";
 
 async function assemble(source: URL): Promise<Uint8Array> {
   const { default: wabt } = await import(assembler);

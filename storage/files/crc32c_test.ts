@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c, crc32cRange, Crc32cScanner } from "./crc32c.ts";
 
 /** A bitwise reference implementation. */

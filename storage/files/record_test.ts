@@ -5,7 +5,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry } from "../../raft/state/types.ts";
 import { entriesFrom, entryAt, plain, received } from "../_testing.ts";
 import { MalformedRecordError } from "./errors.ts";

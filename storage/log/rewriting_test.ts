@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import {
   entriesFrom,

@@ -8,7 +8,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";

@@ -8,11 +8,11 @@ import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import { installClients } from "../process/client_programs.ts";
 import { Shell } from "../process/shell.ts";
 
-export const amqplib = "amqplib@2.4.4";
+export const amqplib = "amqplib@2.4.6";
 const nestPackages = [
-  "@nestjs/common@12.7.2",
-  "@nestjs/core@12.7.0",
-  "@nestjs/microservices@12.6.3",
+  "@nestjs/common@12.9.0",
+  "@nestjs/core@12.9.0",
+  "@nestjs/microservices@12.9.0",
   "amqp-connection-manager@5.0.1",
   "reflect-metadata@0.2.2",
   "rxjs@7.8.2",

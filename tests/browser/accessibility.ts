@@ -4,7 +4,7 @@
  * @module
  */
 
-import axe from "npm:axe-core@4.14.1";
+import axe from "npm:axe-core@4.14.2";
 import type { Page } from "npm:playwright-core@1.66.1";
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { type AmqpOptions, type AmqpServer, serveAmqp } from "../../server/ports/amqp/mod.ts";
 import { type NodeConfig, silentLogger } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { encodeTable, NO_PROPERTIES, PROTOCOL_HEADER } from "../../server/ports/amqp/codec/mod.ts";
 import { defaultTimeouts } from "../../server/ports/amqp/connection/limits.ts";
 import { MessageRenderer } from "../../server/ports/amqp/messages/mod.ts";

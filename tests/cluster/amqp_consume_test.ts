@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import type { Options } from "npm:amqplib@2.4.4";
+import type { Options } from "npm:amqplib@2.4.6";
 import { connect, type QueueSettings } from "../../mod.ts";
 import { until, within } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import type { ConfirmChannel, Options } from "npm:amqplib@2.4.4";
+import type { ConfirmChannel, Options } from "npm:amqplib@2.4.6";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
 

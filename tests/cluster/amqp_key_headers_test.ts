@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import type { ConfirmChannel, Options } from "npm:amqplib@2.4.4";
+import type { ConfirmChannel, Options } from "npm:amqplib@2.4.6";
 import { AmqpCluster } from "./amqp_cluster.ts";
 
 function publish(channel: ConfirmChannel, exchange: string, options: Options.Publish) {

@@ -340,7 +340,7 @@ Deno.test("AMQP publishing", async (t) => {
       };
       await publish(await shovelTo("work"), "", "work", "1", { headers });
       const moved = await next("work");
-      assertEquals(moved.properties.headers, headers);
+      assertEquals<unknown>(moved.properties.headers, headers);
       channel.reject(moved, false);
       const summary = async (): Promise<unknown[]> => {
         const message = await next("work");

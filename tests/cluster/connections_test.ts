@@ -106,8 +106,8 @@ Deno.test("one node lists and closes the connections of all nodes and ports", as
   for (
     const [filter, expected] of [
       [{ nodeId: 3 }, connections.slice(3)],
-      [{ protocol: "sqs" }, [connections[1]]],
-      [{ search: "SHO" }, [connections[4]]],
+      [{ protocol: "sqs" }, [connections[1]!]],
+      [{ search: "SHO" }, [connections[4]!]],
       [{ user: "ann" }, []],
     ] as const
   ) assertEquals((await admin.cluster.connections(filter)).connections, expected);

@@ -49,7 +49,7 @@ Deno.test("all operations agree on which job a custom id names", async (t) => {
       assertMatch(JSON.stringify(report), RegExp(newest));
     }
     await assertRejects(() => client.waitForJob(id), JobFailedError, "v2");
-    assertMatch((await call(`job wait ${id}`)).stderr, /v2/);
+    assertMatch((await call(`job wait ${id}`)).stderr.join("\n"), /v2/);
   });
 
   /** Each returns the dead letters that it reports as left, if it lists them. */
@@ -97,7 +97,7 @@ Deno.test("all operations agree on which job a custom id names", async (t) => {
       const advised = /To run another job with this id, redrive (\S+)$/.exec(message)![1];
       const failed = await call(`queue dlq redrive ${queue.name} ${id}`);
       assertEquals(failed.code, ExitCode.notFound);
-      assertMatch(failed.stderr, RegExp(`redrive ${advised}`));
+      assertMatch(failed.stderr.join("\n"), RegExp(`redrive ${advised}`));
       assertEquals((await call(`queue dlq redrive ${queue.name} ${advised}`)).code, ExitCode.ok);
       await until("it is back", async () => (await bodiesIn(queue)).length === 2);
     },

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Errors } from "npm:typebox@1.4.7/schema";
+import { Errors } from "npm:typebox@1.4.13/schema";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 import { grantUntilAllowed } from "./named_permissions.ts";
 

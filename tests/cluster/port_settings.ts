@@ -6,7 +6,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { type NodeConfig, silentLogger } from "../../server/broker/mod.ts";
 import { coreOf } from "../../client/internal.ts";
 import { serveHttp } from "../../server/ports/http/mod.ts";

@@ -112,7 +112,7 @@ Deno.test("a move task honors its rate limit, can be canceled, and fails without
   });
   const [running] = await tasksOf(url);
   const { ApproximateNumberOfMessagesMoved: moved, StartedTimestamp, ...task } = running!;
-  assertEquals(task, {
+  assertEquals<unknown>(task, {
     Status: "RUNNING",
     TaskHandle,
     ...start,

@@ -5,9 +5,9 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { type } from "npm:arktype@3.0.7";
+import { type } from "npm:arktype@3.0.11";
 import * as v from "npm:valibot@1.6.0";
-import * as z from "npm:zod@4.6.7";
+import * as z from "npm:zod@4.7.3";
 import { MessageInvalidError } from "../../client/typed/message_schema.ts";
 import type { Client, Queue } from "../../mod.ts";
 import { until } from "../waiting.ts";

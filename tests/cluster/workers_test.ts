@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import * as z from "npm:zod@4.6.7";
+import * as z from "npm:zod@4.7.3";
 import { type Delivery, MessageInvalidError, RequestFailedError } from "../../mod.ts";
 import { captureWarnings } from "../../client/_testing.ts";
 import { until } from "../waiting.ts";

@@ -76,7 +76,7 @@ interface Plan {
 
 function readPlan(args: readonly string[], version: string, sources: Sources): Plan {
   const flags = parseArgs(args, {
-    string: ["allow-skips", "seed", "scale", "jobs", "_"],
+    string: ["allow-skips", "seed", "scale", "jobs"],
     collect: ["allow-skips"],
     boolean: ["ci", "install", "rerun", "status", "list"],
     unknown(word: string): void {
@@ -92,7 +92,7 @@ function readPlan(args: readonly string[], version: string, sources: Sources): P
   const all = [...ci, ...releaseSuites(results.seed, positiveInteger("--scale", flags.scale) ?? 1)];
   const offered = flags.ci ? ci : all;
   const areNamed = flags._.length > 0;
-  const suites = areNamed ? named(offered, flags._) : offered;
+  const suites = areNamed ? named(offered, flags._.map(String)) : offered;
   const isComplete = suites.length === all.length;
   if (isComplete && version.includes("+") && !flags.list && !flags.status) {
     throw new Error("The checkout has uncommitted changes. Commit them, or name some suites.");

@@ -111,8 +111,6 @@ newUserTest(
       "package/flowmq.js",
       "package/launcher.js",
       "package/package.json",
-      "package/testing-polyfills.cjs",
-      "package/testing-polyfills.js",
       "package/testing.cjs",
       "package/testing.d.cts",
       "package/testing.d.ts",

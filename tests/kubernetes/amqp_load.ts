@@ -7,7 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { GapMeter } from "../../cli/bench/gap_meter.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 

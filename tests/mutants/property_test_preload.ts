@@ -4,7 +4,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import "../load_libc.ts";
 
 fc.configureGlobal({ seed: 1, endOnFailure: true });

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import pg from "npm:pg@8.23.1";
-import postgres from "npm:postgres@4.3.0";
+import postgres from "npm:postgres@4.4.0";
 import { connect, type RelayOptions } from "../../mod.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { repositoryRoot } from "../paths.ts";

@@ -15,7 +15,7 @@ import { takeValues } from "./scenarios.ts";
 
 const imports = {
   "@flowmq/flowmq": `file://${repositoryRoot}mod.ts`,
-  "better-sqlite3": "npm:better-sqlite3@13.2.0",
+  "better-sqlite3": "npm:better-sqlite3@13.3.0",
   "drizzle-orm": "npm:drizzle-orm@0.45.4",
   "drizzle-orm/": "npm:/drizzle-orm@0.45.4/",
   "knex": "npm:knex@3.3.0",

@@ -25,10 +25,10 @@ import { defaultTools, prepareTools, runLoad } from "./tools.ts";
 
 const usage = `Usage: deno task bench jobs [FLAGS]
 
-Needs Linux, redis-server, PostgreSQL, and micromamba to install Node.js.
+Needs Linux, redis-server, PostgreSQL and Node.js.
 
   --program FILE   The FlowMQ executable. Default: dist/flowmq, built if it is out of date.
-  --tools DIR      Where Node.js and the npm packages are installed. Default: dist/peers.
+  --tools DIR      Where the npm packages are installed. Default: dist/peers.
   --prepare        Install them and exit. Later runs need no network.
   --results        Compare only FlowMQ and BullMQ, with the result of every job kept. Writes
                    docs/guide/job_results.json, and does not need PostgreSQL.

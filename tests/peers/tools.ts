@@ -1,6 +1,6 @@
 /**
- * The directory in which the load runs. It holds Node.js, the npm packages of the other queues, and
- * the bundled load with this checkout's client.
+ * The directory in which the load runs. It holds the npm packages of the other queues, and the
+ * bundled load with this checkout's client.
  *
  * @module
  */
@@ -13,28 +13,19 @@ import type { Run } from "./results.ts";
 
 export const defaultTools = `${repositoryRoot}dist/peers`;
 
-export const packages = { "bullmq": "6.9.0", "ioredis": "6.2.0", "pg-boss": "12.40.0" };
+export const packages = { "bullmq": "6.9.14", "ioredis": "6.2.0", "pg-boss": "12.45.0" };
 
-/** pg-boss needs Node.js 22.12 or later. */
-const nodeVersion = "24.16.0";
 const installSeconds = 600;
 
 /**
  * Installs what the directory lacks. A complete directory needs no network.
  *
- * @returns A shell in the directory, in which `node` is the pinned version.
+ * @returns A shell in the directory.
  */
 export async function prepareTools(directory: string): Promise<Shell> {
   await Deno.mkdir(directory, { recursive: true });
   const path = await Deno.realPath(directory);
-  const shell = Shell.withoutProgram(path, { PATH: `${path}/node/bin:${Deno.env.get("PATH")}` });
-  if ((await shell.run("node --version")).stdout.trim() !== `v${nodeVersion}`) {
-    console.log(`Installing Node.js ${nodeVersion} from conda-forge`);
-    await shell.output(
-      `micromamba create --quiet --yes --prefix ./node --channel conda-forge nodejs=${nodeVersion}`,
-      installSeconds,
-    );
-  }
+  const shell = Shell.withoutProgram(path, {});
   if (Object.entries(packages).some(([name, version]) => installed(path, name) !== version)) {
     console.log(`Installing ${Object.keys(packages).join(", ")} from npm`);
     const manifest = { private: true, dependencies: packages };

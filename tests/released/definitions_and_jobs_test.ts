@@ -7,7 +7,7 @@
  */
 
 import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import type { Client } from "../../mod.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";

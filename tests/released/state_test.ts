@@ -9,7 +9,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
 import type { Command, CommandMeta } from "../../format/commands.ts";
 import { FEATURES, hasFeature } from "../../format/feature_level.ts";

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertNotMatch } from "@std/assert";
 import { stripVTControlCharacters } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { withDirectory } from "../../cli/_testing.ts";
 import { balance, readTimes, slowestFiles } from "./file_times.ts";
 import { type GroupResult, runFiles, summarize } from "./group.ts";

@@ -1,6 +1,6 @@
 /**
  * A typical user project with the client's npm package, and the runtimes and tools that
- * `docs/guide/install.md` lists, from npm. A newer Node comes from conda-forge.
+ * `docs/guide/install.md` lists, from npm.
  *
  * @module
  */
@@ -10,39 +10,38 @@ import { serveHttp } from "../../server/ports/http/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { npmPackage } from "../install/npm_package.ts";
-import { installFromConda } from "../process/client_programs.ts";
 import { longSeconds, Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingFiles, tracingPackages } from "./tracing.ts";
 import { testBrokerFiles } from "./test_broker_files.ts";
 
 const bundlerPackages = {
-  "@rollup/plugin-node-resolve": "16.0.3",
-  "@vercel/ncc": "0.38.4",
+  "@rollup/plugin-node-resolve": "16.1.0",
+  "@vercel/ncc": "0.45.0",
   "next": "16.5.3",
-  "react": "19.2.0",
-  "react-dom": "19.2.0",
-  "rollup": "4.53.3",
-  "webpack": "5.98.0",
+  "react": "19.3.1",
+  "react-dom": "19.3.1",
+  "rollup": "5.2.1",
+  "webpack": "5.114.6",
 };
 
-/** The installed packages. Newer versions of some need a Node newer than 20. */
+/** The installed packages. */
 const manifest = {
   private: true,
   dependencies: {
     "@flowmq/flowmq": "file:flowmq.tgz",
     ...tracingPackages,
     ...bundlerPackages,
-    "@types/node": "20.19.43",
+    "@types/node": "26.6.13",
     "esbuild": "0.28.2",
     "jest": "30.5.2",
     "jest-environment-jsdom": "30.5.2",
-    "jsdom": "26.1.0",
-    "miniflare": "4.20260426.0",
+    "jsdom": "31.3.0",
+    "miniflare": "5.20261225.1",
     "typescript-5": "npm:typescript@5.9.3",
     "typescript-7": "npm:typescript@7.1.2",
-    "vite": "8.4.5",
-    "vitest": "4.1.12",
+    "vite": "8.4.6",
+    "vitest": "5.1.2",
   },
   // Only the package for this platform is installed.
   optionalDependencies: {
@@ -186,11 +185,6 @@ export class Project {
     } finally {
       await http.close();
     }
-  }
-
-  /** Installs packages from conda-forge in a folder of the project. */
-  installFromConda(folder: string, packages: readonly string[]): Promise<void> {
-    return installFromConda(this.#shell({}), folder, packages);
   }
 
   remove(): void {

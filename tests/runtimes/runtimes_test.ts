@@ -6,7 +6,6 @@
  */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { hasConda } from "../process/client_programs.ts";
 import { Project } from "./project.ts";
 import { checkTracingOnDeno, checkTracingOnNode } from "./tracing.ts";
 
@@ -64,11 +63,6 @@ for (const [name, line] of Object.entries(ways)) {
     () => assertGreets(line),
   );
 }
-
-Deno.test("the client works in Node 26, from micromamba", { ignore: !hasConda }, async () => {
-  await project.installFromConda("node26", ["nodejs=26"]);
-  await assertGreets("node26/bin/node program.mjs");
-});
 
 Deno.test("a long-lived signal retains nothing from finished operations", async () => {
   const { stdout, stderr } = await project.run("node signal.mjs");

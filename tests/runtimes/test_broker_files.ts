@@ -4,9 +4,7 @@
  * @module
  */
 
-/**
- * Covers the node's code that needs polyfills on Node 20: dead letters, schedules and snapshots.
- */
+/** Covers the node's code that uses the newest built-ins: dead letters, schedules and snapshots. */
 const scenario = `
 async function scenario(startTestBroker, { QueueNotFoundError }, realSleep) {
   const broker = await startTestBroker({ now: Date.UTC(2030, 0, 1) });

@@ -8,7 +8,7 @@ import { assertEquals } from "@std/assert";
 import type { ShellResult } from "../process/shell.ts";
 
 export const tracingPackages: Readonly<Record<string, string>> = {
-  "@opentelemetry/api": "1.9.1",
+  "@opentelemetry/api": "1.10.0",
   "@opentelemetry/sdk-trace-node": "2.12.2",
 };
 

@@ -172,10 +172,8 @@ function overAfter(seconds: number): () => boolean {
 
 if (import.meta.main) {
   const { program } = await import("../process/program.ts");
-  const { seconds, rounds, moto } = parseArgs(Deno.args, {
-    string: ["moto"],
-    default: { seconds: 5, rounds: 3 },
-  });
+  const { moto, ...flags } = parseArgs(Deno.args, { string: ["moto", "seconds", "rounds"] });
+  const [seconds, rounds] = [Number(flags.seconds ?? 5), Number(flags.rounds ?? 3)];
   const MOTO = "http://127.0.0.1:18490/";
   const other = moto === undefined
     ? undefined

@@ -8,7 +8,7 @@
  * @module
  */
 
-import * as amqplib from "npm:amqplib@2.4.4";
+import * as amqplib from "npm:amqplib@2.4.6";
 import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect, type MessageProperties } from "../../mod.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const WORDS = ["a", "b", "ab", "eu", "/", ".", "amq", "default", "topic:"];
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { queueSettings } from "../../../format/settings.ts";
 import { Policies } from "../../../server/queue/policies/policies.ts";
 import { anyName, anyRegex } from "./_testing.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { AccessTable, userProblem } from "../../../server/queue/tables/access.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { matches } from "../../../format/rules/glob.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { globsOf } from "./globs.ts";

@@ -34,10 +34,8 @@ export async function nodeDialers(): Promise<
       return { socket, reader };
     }),
     tlsDialer({ caCerts, ...own }) {
-      // Node's `ca` option replaces the default CAs, while Deno adds to them, so include the
-      // defaults. Node 20 exposes only its bundled ones.
-      const known = tls.getCACertificates?.("default") ?? tls.rootCertificates;
-      const ca = caCerts && [...known, ...caCerts];
+      // Node's `ca` option replaces the default CAs, while Deno adds to them.
+      const ca = caCerts && [...tls.getCACertificates("default"), ...caCerts];
       let secureContext: ReturnType<typeof tls.createSecureContext> | undefined;
       const { connect } = dialerOf("secureConnect", (host, port) => {
         secureContext ??= tls.createSecureContext({ ...own, ...(ca && { ca }) });

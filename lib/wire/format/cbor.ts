@@ -13,8 +13,8 @@
  */
 
 import { decodeUtf8, isUtf8, readU32 } from "./bytes.ts";
-import { Decoder } from "npm:cbor-x@1.6.8/decode";
-import { addExtension, Encoder } from "npm:cbor-x@1.6.8/encode";
+import { Decoder } from "npm:cbor-x@1.6.12/decode";
+import { addExtension, Encoder } from "npm:cbor-x@1.6.12/encode";
 import { isBytes } from "../../runtime/realms.ts";
 import { ErrorCode } from "./error_codes.ts";
 import { MalformedFrameError } from "./errors.ts";

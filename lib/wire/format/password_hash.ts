@@ -5,9 +5,9 @@
  * @module
  */
 
-import { md5 } from "npm:@noble/hashes@2.4.0/legacy.js";
-import { sha256, sha512 } from "npm:@noble/hashes@2.4.0/sha2.js";
-import { concatBytes } from "npm:@noble/hashes@2.4.0/utils.js";
+import { md5 } from "npm:@noble/hashes@2.5.1/legacy.js";
+import { sha256, sha512 } from "npm:@noble/hashes@2.5.1/sha2.js";
+import { concatBytes } from "npm:@noble/hashes@2.5.1/utils.js";
 import {
   parsePasswordHash,
   PASSWORD_SALT_BYTES,

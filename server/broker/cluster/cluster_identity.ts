@@ -18,8 +18,8 @@
  * @module
  */
 
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
-import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
+import { bytesToHex } from "npm:@noble/hashes@2.5.1/utils.js";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { DataDirectory } from "../../../storage/mod.ts";
 import type { PeerHello } from "../../../lib/wire/mod.ts";

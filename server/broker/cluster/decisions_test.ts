@@ -1,7 +1,7 @@
 /** The guarantees of `docs/internals/design/quotas.md`, for random owners and requests. */
 
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decideMemory, diskHeadroom, type Growth } from "./decisions.ts";
 import { Quotas, type Stated } from "../common/shares.ts";
 

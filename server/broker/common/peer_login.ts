@@ -7,9 +7,9 @@
  * @module
  */
 
-import { hmac } from "npm:@noble/hashes@2.4.0/hmac.js";
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
-import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
+import { hmac } from "npm:@noble/hashes@2.5.1/hmac.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
+import { bytesToHex } from "npm:@noble/hashes@2.5.1/utils.js";
 import { hashToken } from "../../../lib/wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 

@@ -1,5 +1,5 @@
 import { assert, assertAlmostEquals, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { headroom, limitOf, Quotas, quotasOf, type Stated } from "./shares.ts";
 
 const CAPACITY = 1_000_000;

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { ManualClock } from "../../../lib/runtime/_testing.ts";
 import type { FollowerStatus } from "../../../lib/wire/mod.ts";

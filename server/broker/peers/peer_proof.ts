@@ -17,8 +17,8 @@
  * @module
  */
 
-import { hmac } from "npm:@noble/hashes@2.4.0/hmac.js";
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
+import { hmac } from "npm:@noble/hashes@2.5.1/hmac.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
 import type { NodeId } from "../../../raft/mod.ts";
 import { concatBytes } from "../../../lib/wire/format/bytes.ts";
 

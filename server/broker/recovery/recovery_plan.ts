@@ -14,8 +14,8 @@
  * @module
  */
 
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
-import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
+import { bytesToHex } from "npm:@noble/hashes@2.5.1/utils.js";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { firstShardsOf, isRecoveredFrom } from "../cluster/cluster_identity.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { ListedNode } from "../../queue/mod.ts";
 import { TestGroup } from "../../../raft/_test_group.ts";
 import {

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { FEATURE_LEVEL, FEATURES } from "../../../format/feature_level.ts";
 import { PublishArena, PublishBatch } from "../../../lib/wire/mod.ts";

@@ -13,7 +13,7 @@
  * @module
  */
 
-import { Cron } from "npm:croner@10.0.1";
+import { Cron } from "npm:croner@11.2.3";
 import type { ClockChange, TimeZone } from "./time_zone.ts";
 
 /** The crontab's aliases for common expressions. */
@@ -32,6 +32,12 @@ export const CRON_ALIASES: ReadonlyMap<string, string> = new Map([
  * February 30.
  */
 const YEARS = "1970-2199";
+
+/**
+ * By the position of a day field: the range that replaces `?`, or a wildcard in a list (`*,5`). The
+ * library would ignore that field, while stored schedules fire on the days of either field.
+ */
+const DAY_RANGES = [[3, "1-31"], [5, "0-6"]] as const;
 
 const HOUR_MS = 60 * 60 * 1_000;
 
@@ -75,6 +81,10 @@ export class CronTimes {
     const fields = (CRON_ALIASES.get(text.toLowerCase()) ?? text).split(/\s+/);
     if (fields.length === 5) fields.unshift("0");
     if (fields.length === 6) fields.push(YEARS);
+    for (const [at, range] of DAY_RANGES) {
+      const field = fields[at] ?? "*";
+      if (field !== "*") fields[at] = field.replaceAll(/(?<=^|,)[*?](?=,|$)/g, range);
+    }
     this.#pattern = fields.join(" ");
     parse(this.#pattern);
     this.#zone = zone;

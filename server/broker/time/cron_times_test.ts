@@ -1,5 +1,5 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CronTimes } from "./cron_times.ts";
 import { TimeZone } from "./time_zone.ts";
 
@@ -216,4 +216,14 @@ Deno.test("all spellings of a time zone share one formatter", () => {
   assertStrictEquals(TimeZone.of("Asia/Tokyo"), TimeZone.of("asia/TOKYO"));
   assertThrows(() => TimeZone.of("Asia/To\u212Ayo"), RangeError);
   assertEquals(["-02:30", "+02"].map((name) => TimeZone.of(name).offsetMs(0) / hour), [-2.5, 2]);
+});
+
+Deno.test("a stored ?, or a list of days with a wildcard, matches every day", () => {
+  for (const days of ["? * MON", "23 * ?", "*,5 * MON", "5,* * MON", "23 * *,5", "23 * 5,*"]) {
+    const expression = `0 9 ${days}`;
+    assertEquals(timesIn("UTC", expression, Date.UTC(2027, 0, 6), 2), [
+      "2027-01-06T09:00Z",
+      "2027-01-07T09:00Z",
+    ], expression);
+  }
 });

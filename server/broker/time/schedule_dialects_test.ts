@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readTiming } from "./schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "./schedule_times.ts";
 

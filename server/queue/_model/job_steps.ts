@@ -5,7 +5,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Command, SettleOperation } from "../../../format/commands.ts";
 import { JOB_ID_HEADER } from "../../../format/job_record.ts";
 import type { Step } from "./step_commands.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import type { Step } from "./step_commands.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { MessageDetails } from "../../../format/commands.ts";
 
 const debouncedDetails: fc.Arbitrary<MessageDetails> = fc.record({

@@ -4,7 +4,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import type { TagChanges } from "../../../format/tags.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { PolicyLimits } from "../../../format/queue_info.ts";
 import type { QueueSettings } from "../../../format/settings.ts";
 import type { Command, CommandOf } from "../../../format/commands.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { queueSettings } from "../../../format/settings.ts";

@@ -198,7 +198,7 @@ Deno.test("draining waits for delayed messages only if they have a deduplication
     const bench = new Bench();
     bench.publish(OLD, asked, 1);
     bench.grow();
-    assertEquals(bench.drained, drained);
+    assertEquals(bench.drained, [...drained]);
   }
 });
 

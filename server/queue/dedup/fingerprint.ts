@@ -8,7 +8,7 @@
  * @module
  */
 
-import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
+import { sha256 } from "npm:@noble/hashes@2.5.1/sha2.js";
 
 /** Three signed 32-bit words, little-endian. */
 export type Fingerprint = readonly [number, number, number];

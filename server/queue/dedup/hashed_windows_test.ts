@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fingerprintOf, formatFingerprint, parseFingerprint } from "./fingerprint.ts";
 import { HashedWindows } from "./hashed_windows.ts";
 import { type HashedWindow, ROWS_MAX, WindowRows } from "./window_rows.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { CUSTOM_ID_HEADER } from "../../../format/job_record.ts";
 import { queueSettings } from "../../../format/settings.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type HistoryEvent, HistoryEventKind, HistoryEvents } from "./history_events.ts";
 
 function eventOf(number: number, changes: Partial<HistoryEvent> = {}): HistoryEvent {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { KeyLinks } from "./key_links.ts";
 import { KeyTable } from "./key_table.ts";
 import { MessageTable } from "../messages/message_table.ts";

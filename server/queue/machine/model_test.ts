@@ -10,7 +10,7 @@
 
 import { batchIdOfTicket } from "../../../format/job_batch.ts";
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Command, CommandMeta } from "../../../format/commands.ts";
 import type { Effects } from "../messages/effects.ts";
 import { FEATURE_LEVEL, hasFeature } from "../../../format/feature_level.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { searchSize } from "../../../tests/search_size.ts";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import type { MessageDetails, SettleOperation } from "../../../format/commands.ts";

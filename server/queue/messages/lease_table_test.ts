@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Consumer } from "./consumer.ts";
 import { InvariantError } from "../structures/invariant.ts";
 import { LeaseTable } from "./lease_table.ts";

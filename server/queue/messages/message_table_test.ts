@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MessageState, MessageTable } from "./message_table.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { naiveMatch } from "../_model/routing_model.ts";
 import { type Route, Router } from "./router.ts";
 import { routeThrough, type TopicNode } from "./topic_graph.ts";

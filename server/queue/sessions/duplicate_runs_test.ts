@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { packDuplicates, RUN_FIELDS, unpackDuplicates } from "./duplicate_runs.ts";
 import type { Duplicate } from "../../../format/replies.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProducerWindow } from "./producer_window.ts";
 
 /** Batches of one message each; batch `n` got offset `100 + n` at index `200 + n`. */

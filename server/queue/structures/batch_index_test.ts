@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { batchesIn, BatchIndex } from "./batch_index.ts";
 import { InvariantError } from "./invariant.ts";
 import type { BatchRun } from "../../../format/machine_snapshot.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DeadlineHeap } from "./deadline_heap.ts";
 
 Deno.test("DeadlineHeap orders by deadline, then by id", () => {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IncreasingNumbers } from "./increasing_numbers.ts";
 
 function filled(numbers: readonly number[]): IncreasingNumbers {

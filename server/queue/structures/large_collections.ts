@@ -136,10 +136,7 @@ export function sortedNumbers(...sources: Iterable<number>[]): Float64Array {
   for (const source of sources) {
     for (const number of source) {
       if (count === numbers.length) {
-        // The test broker also runs on Node.js 20, whose `ArrayBuffer` has no `transfer()`.
-        const grown = new Float64Array(2 * count);
-        grown.set(numbers);
-        numbers = grown;
+        numbers = new Float64Array(numbers.buffer.transfer(2 * numbers.byteLength));
       }
       numbers[count++] = number;
     }

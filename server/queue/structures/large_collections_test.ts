@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LargeMap, LargeSet, sortedNumbers } from "./large_collections.ts";
 
 Deno.test("LargeMap and LargeSet behave like Map and Set across segments", () => {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OffsetMap } from "./offset_map.ts";
 
 Deno.test("an OffsetMap has the entries of a Map, in the same order", () => {

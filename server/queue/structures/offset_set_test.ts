@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { withCpuTime } from "../../../tests/cpu_time.ts";
 import { searchSize } from "../../../tests/search_size.ts";
 import { InvariantError } from "./invariant.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OffsetStrings } from "./offset_strings.ts";
 
 Deno.test("OffsetStrings matches a Map, and a capture ignores later changes", () => {

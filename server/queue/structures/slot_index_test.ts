@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "./invariant.ts";
 import { NO_SLOT, SlotIndex } from "./slot_index.ts";
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
+import { Compile, type Validator } from "npm:typebox@1.4.13/schema";
 import { type Extent, invalidateQueue, mayLimit } from "../../../../client/internal.ts";
 import type { Client, WaitOptions } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Compile } from "npm:typebox@1.4.7/schema";
+import { Compile } from "npm:typebox@1.4.13/schema";
 import { describeBodyErrors, useQueryNames } from "./validation_messages.ts";
 
 Deno.test("describeBodyErrors() names the field and its requirement", () => {

@@ -65,7 +65,7 @@ async function regexMatcher(pattern: string): Promise<PageQuery["matches"]> {
   if (/[^ -~]|\\[pPxQ]/.test(pattern)) {
     throw invalid("use only printable ASCII characters, and no \\p, \\x or \\Q");
   }
-  const { RE2JS, RE2Set } = await import("npm:re2js@2.12.0");
+  const { RE2JS, RE2Set } = await import("npm:re2js@2.14.0");
   // Only a set accepts a memory limit.
   const regex = new RE2Set(RE2Set.UNANCHORED, RE2JS.CASE_INSENSITIVE, REGEX_BYTES);
   try {

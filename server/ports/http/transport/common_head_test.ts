@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { assert, assertEquals } from "@std/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import HttpParser from "npm:bare-http-parser@2.1.4";
 import { httpLimits } from "../common/limits.ts";
 import { parseCommonHead, type ParsedHead } from "./common_head.ts";
