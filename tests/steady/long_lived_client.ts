@@ -103,7 +103,8 @@ async function finishBatch(): Promise<void> {
 async function useReplyQueue(): Promise<void> {
   const queue = await create(`reply-${crypto.randomUUID()}`);
   await queue.publish(BODY);
-  const [message] = await queue.receive({ waitMs: 30_000 });
+  // A failover can lose the response, and the message then returns only after its lease.
+  const [message] = await queue.receive({ leaseMs: 30_000, waitMs: 90_000 });
   await queue.settle([{ leaseId: message!.leaseId, operation: "ack" }]);
   await cleaner.deleteQueue(queue.name);
 }
