@@ -112,7 +112,7 @@ export async function redriveDeadLetters(
 ): Promise<RedriveReport> {
   checkSelection(options);
   checkDestructiveOptions("redrive", options, optionNames);
-  const source = await locateDeadLetters(core, queue, waitOf(options));
+  const source = await locateSource(core, queue, options);
   const resolved = options.ids &&
     await resolveCustomIds(core, source, options.ids, waitOf(options));
   const tally = new RedriveTally(resolved, options.limit);
@@ -145,7 +145,7 @@ export async function redriveDeadLetters(
   });
   const report = tally.report();
   // The redrive has succeeded, whatever happens to the wait.
-  if (report.moved > 0) await awaitArrival(core, queue, options.signal).catch(() => {});
+  if (report.moved > 0) await awaitReturn(core, queue, options.signal).catch(() => {});
   return report;
 }
 
@@ -233,16 +233,32 @@ const ARRIVAL_POLL_MS = 20;
  * Briefly waits for the messages in transit to a queue with job records. A `waitForJob()` right
  * after the redrive would otherwise still report the old failure.
  */
-async function awaitArrival(
+async function awaitReturn(core: ClientCore, queue: string, signal?: AbortSignal): Promise<void> {
+  const { settings } = await core.queues.find(queue, { signal });
+  if (settings.resultTtlMs > 0) await awaitArrival(core, { queue }, { signal });
+}
+
+/** Locates the dead letters, and briefly waits for those of jobs that have only just failed. */
+async function locateSource(
   core: ClientCore,
   queue: string,
-  signal: AbortSignal | undefined,
+  options: WaitOptions,
+): Promise<DeadLetterLocation> {
+  const location = await locateDeadLetters(core, queue, waitOf(options));
+  // The redrive itself reports a lasting problem, such as a missing permission.
+  await awaitArrival(core, location, waitOf(options)).catch(() => {});
+  return location;
+}
+
+async function awaitArrival(
+  core: ClientCore,
+  { queue, only: diedIn }: RedriveSource,
+  wait: WaitOptions,
 ): Promise<void> {
-  if ((await core.queues.find(queue, { signal })).settings.resultTtlMs === 0) return;
   for (let polls = 0; polls < ARRIVAL_POLLS_MAX; polls++) {
-    const { count, obstacle } = await incomingMessages(core, queue, { limit: 0, signal });
+    const { count, obstacle } = await incomingMessages(core, queue, { ...wait, limit: 0, diedIn });
     if (count === 0 || obstacle !== undefined) return;
-    await core.pause(ARRIVAL_POLL_MS, signal);
+    await core.pause(ARRIVAL_POLL_MS, wait.signal);
   }
 }
 
@@ -319,7 +335,7 @@ export async function startQueueRedrive(
   queue: string,
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
-  const location = await locateDeadLetters(core, queue, waitOf(options));
+  const location = await locateSource(core, queue, options);
   const hasDeadLetters = async (one: DeadLetterLocation): Promise<boolean> =>
     !(await peekDeadLetters(core, one, waitOf(options)).next()).done;
   const { former, ...current } = location;

@@ -477,3 +477,20 @@ Deno.test("a purge of a shared dead-letter queue spares letters that arrive whil
   await bury(client, "mail", 3, "failed");
   assertEquals([await purging, await count()], [2_000, 3]);
 });
+
+Deno.test("a redrive right after a failure includes the dead letters in transit", async () => {
+  await using cluster = await TestCluster.start(3, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("shared", { forDeadLetters: true });
+  for (let round = 0; round < 8; round++) {
+    const queue = client.queue(`mail-${round}`);
+    await client.createQueue(queue.name, round % 4 < 2 ? {} : { deadLetterQueue: "shared" });
+    // Large messages stay in transit for longer.
+    await queue.publishBatch(Array(4).fill({ body: new Uint8Array(500_000) }));
+    await queue.work((job) => job.reject("down"), { maxJobs: 4, concurrency: 4 });
+    const { moved } = round % 2 === 0
+      ? await queue.redriveDeadLetters()
+      : await queue.startRedrive().then(() => ended(client, queue.name));
+    assertEquals(moved, 4, queue.name);
+  }
+});
