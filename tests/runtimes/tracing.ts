@@ -8,7 +8,8 @@ import { assertEquals } from "@std/assert";
 import type { ShellResult } from "../process/shell.ts";
 
 export const tracingPackages: Readonly<Record<string, string>> = {
-  "@opentelemetry/api": "1.10.0",
+  // The SDK does not accept a newer API yet.
+  "@opentelemetry/api": "1.9.1",
   "@opentelemetry/sdk-trace-node": "2.12.2",
 };
 
