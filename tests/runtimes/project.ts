@@ -98,9 +98,10 @@ const files: Readonly<Record<string, string>> = {
     await import("./program.mjs");`,
   "edge.mjs": `
     import { readFileSync } from "node:fs";
-    import { Miniflare } from "miniflare";
+    import { convertV4MiniflareOptions, Miniflare } from "miniflare";
     const contents = readFileSync("node_modules/@flowmq/flowmq/client.js", "utf8");
-    const worker = new Miniflare({
+    const worker = new Miniflare(convertV4MiniflareOptions({
+      cf: false,
       compatibilityDate: "2026-04-01",
       compatibilityFlags: ["nodejs_compat"],
       bindings: { FLOWMQ_SERVER: process.env.FLOWMQ_HTTP },
@@ -108,7 +109,7 @@ const files: Readonly<Record<string, string>> = {
         import { connect } from "./client.mjs";${use}
         export default { fetch: async () => new Response(await use(connect)) };\` },
         { type: "ESModule", path: "client.mjs", contents }],
-    });
+    }));
     console.log(await (await worker.dispatchFetch("http://localhost/")).text());
     await worker.dispose();`,
   "typed.ts": `
