@@ -42,7 +42,7 @@ Deno.test("parseServer() parses hostnames, IPv4 and IPv6, and rejects anything e
   }
 });
 
-Deno.test("fnv1a() is FNV-1a over UTF-8", () => {
+Deno.test("fnv1a() is FNV-1a over UTF-8", async () => {
   // The published test vectors of the function.
   assertEquals(fnv1a(""), 0x811c9dc5);
   assertEquals(fnv1a("a"), 0xe40c292c);
@@ -54,13 +54,13 @@ Deno.test("fnv1a() is FNV-1a over UTF-8", () => {
     }
     return Number(hash);
   };
-  assert(property(unicodeText(), (text: string) => {
+  await assert(property(unicodeText(), (text: string) => {
     assertEquals(fnv1a(text), plainly(text));
   }));
 });
 
-Deno.test("partitionOfKey() spreads keys over all partitions", () => {
-  assert(property(nat({ max: 30 }), (extra: number) => {
+Deno.test("partitionOfKey() spreads keys over all partitions", async () => {
+  await assert(property(nat({ max: 30 }), (extra: number) => {
     const count = extra + 1;
     const used = new Set<number>();
     for (let i = 0; i < 1_000; i++) used.add(partitionOfKey(`key-${i}`, count));
@@ -68,7 +68,7 @@ Deno.test("partitionOfKey() spreads keys over all partitions", () => {
   }));
 });
 
-Deno.test("partitionOfKey() matches docs/internals/protocol.md", () => {
+Deno.test("partitionOfKey() matches docs/internals/protocol.md", async () => {
   const plainly = (key: string, count: number) => {
     const u32 = (value: bigint) => value & 0xffff_ffffn;
     let hash = BigInt(fnv1a(key));
@@ -83,16 +83,16 @@ Deno.test("partitionOfKey() matches docs/internals/protocol.md", () => {
     }
   };
   assertEquals(["", "a", "foobar"].map((key) => partitionOfKey(key, 8)), [0, 4, 7]);
-  assert(
+  await assert(
     property(unicodeText(), nat({ max: 1_023 }), (key: string, less: number) => {
       assertEquals(partitionOfKey(key, less + 1), plainly(key, less + 1));
     }),
   );
 });
 
-Deno.test("partitionOfKey() moves a key to a new partition or not at all", () => {
+Deno.test("partitionOfKey() moves a key to a new partition or not at all", async () => {
   const count = nat({ max: 500 });
-  assert(property(string(), count, count, (key: string, few: number, more: number) => {
+  await assert(property(string(), count, count, (key: string, few: number, more: number) => {
     const before = partitionOfKey(key, few + 1);
     const after = partitionOfKey(key, few + 1 + more);
     assertEquals(after === before || after > few, true);

@@ -8,7 +8,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
 import { fromFileUrl, repositoryRoot as root } from "./paths.ts";
-import { listFiles } from "./runner/test_files.ts";
+import { hasPropertyTests, listFiles } from "./runner/test_files.ts";
 
 /**
  * The folders, or single files, that each folder may import. `types` lists those allowed only for
@@ -361,5 +361,16 @@ Deno.test("libraries have one version", () => {
   const versions = Map.groupBy(libraries, ([, name]) => name!);
   for (const [name, found] of versions) {
     assertEquals(new Set(found.map(([, , version]) => version)).size, 1, name);
+  }
+});
+
+Deno.test("every property is awaited, so that its failure fails its test", () => {
+  const files = listFiles().filter(hasPropertyTests);
+  assert(files.length > 50);
+  for (const path of files) {
+    const text = Deno.readTextFileSync(root + path);
+    const [, named = ""] = /\{([^}]*)\} from "fast-check"/.exec(text) ?? [];
+    const name = /\bassert(?: as (\w+))?/.exec(named)?.findLast(Boolean) ?? "fc\\.assert";
+    assertEquals(text.match(RegExp(`.*(?<!await |[\\w.])${name}\\(`, "g")), null, path);
   }
 });

@@ -2,8 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { Histogram } from "./histogram.ts";
 
-Deno.test("Histogram.percentileMs() overestimates by at most 1/64 plus a microsecond", () => {
-  fc.assert(fc.property(
+Deno.test("Histogram.percentileMs() overestimates by at most 1/64 plus a microsecond", async () => {
+  await fc.assert(fc.property(
     fc.array(fc.double({ min: 0, max: 1e7, noNaN: true }), { minLength: 1 }),
     fc.constantFrom(0.01, 0.5, 0.9, 0.99, 0.999, 1),
     (values, share) => {

@@ -142,7 +142,7 @@ Deno.test("the other settings delete nothing from a queue at its limit", () => {
   }
 });
 
-Deno.test("the count for a size limit covers what a partition drops", () => {
+Deno.test("the count for a size limit covers what a partition drops", async () => {
   const limits = fc.record({
     overflow: fc.constantFrom("reject", "dropOldest"),
     maxMessages: fc.nat(40),
@@ -150,7 +150,7 @@ Deno.test("the count for a size limit covers what a partition drops", () => {
     maxReady: fc.integer({ min: -1, max: 40 }),
     maxReadyBytes: fc.integer({ min: -1, max: 40 * SIZE }),
   }, { requiredKeys: [] });
-  fc.assert(
+  await fc.assert(
     fc.property(limits, limits, fc.nat(30), fc.nat(5), (before, change, ready, delayed) => {
       const partition = filled({ ...before, overflow: "reject" }, ready, delayed);
       const [count, actual] = [predicted(partition, change), deleted(partition, change)];

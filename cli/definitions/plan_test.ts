@@ -87,9 +87,9 @@ function routesOf({ entries, subscriptions }: ClusterState) {
   return [...bySetting, ...bySubscription];
 }
 
-Deno.test("pruning cuts no route that the file leaves undecided, and deletes the rest", () => {
+Deno.test("pruning cuts no route that the file leaves undecided, and deletes the rest", async () => {
   const seen = { deleted: 0, chains: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyCase, (given) => {
       const { queues, omitted } = given;
       const creation = makePlan(EMPTY, fileOf(given));
@@ -244,9 +244,9 @@ function assertSafe(before: ClusterState, plan: Plan): void {
   assertEquals(contentOf(stateAfter(rehearsal)), contentOf(after), "no step is left out");
 }
 
-Deno.test("if the old and the new state drop no messages, no step between them does", () => {
+Deno.test("if the old and the new state drop no messages, no step between them does", async () => {
   const seen = { steps: 0, deletions: 0, cycles: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anySoundCase, anySoundCase, (first, second) => {
       const creation = makePlan(EMPTY, fileOf(first));
       const before = stateAfter(creation);

@@ -128,7 +128,7 @@ Deno.test("a truncated file is never complete", () => {
   }
 });
 
-Deno.test("any text survives being written and read", () => {
+Deno.test("any text survives being written and read", async () => {
   const awkward = fc.constantFrom(
     "<<",
     "no",
@@ -145,7 +145,7 @@ Deno.test("any text survives being written and read", () => {
   );
   const text = fc.oneof(awkward, fc.string());
   const allowedKey = text.filter((key) => key !== "__proto__");
-  fc.assert(
+  await fc.assert(
     fc.property(allowedKey, text, fc.constantFrom("yaml", "json"), (key, value, format) => {
       const content = { queues: [{ name: value, tags: { [key]: value } }] };
       assertEquals(parseText(writeText(content, format)).value, content);

@@ -27,8 +27,8 @@ Deno.test("LeasedOffsets.dropOldest() drops the earliest deliveries", () => {
   assertEquals([...held], [[2, 4]]);
 });
 
-Deno.test("LeasedOffsets behaves like a Map, in and out of order", () => {
-  assert(property(noBias(iterator(nat({ max: 999 }), { minLength: Infinity })), (numbers) => {
+Deno.test("LeasedOffsets behaves like a Map, in and out of order", async () => {
+  await assert(property(noBias(iterator(nat({ max: 999 }), { minLength: Infinity })), (numbers) => {
     const below = (end: number) => Math.floor(numbers.next().value! * end / 1_000);
     const held = new LeasedOffsets();
     const model = new Map<number, number>();

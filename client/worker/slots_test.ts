@@ -153,7 +153,7 @@ Deno.test("a job that never ends does not block other slots from moving", () => 
   assertEquals([worker.held[0], worker.done[2]], [1, 5]);
 });
 
-Deno.test("slots are neither created nor lost, and each partition gets its turn", () => {
+Deno.test("slots are neither created nor lost, and each partition gets its turn", async () => {
   const step = fc.oneof(
     fc.record({ publish: fc.nat(7), count: fc.integer({ min: 1, max: 40 }) }),
     fc.record({ finish: fc.nat(7) }),
@@ -178,7 +178,7 @@ Deno.test("slots are neither created nor lost, and each partition gets its turn"
     worker.work(60_000);
     return worker.ready.every((left) => left === 0) && worker.heldCount === 0;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 12 }),
       fc.integer({ min: 1, max: 8 }),

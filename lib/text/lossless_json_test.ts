@@ -13,8 +13,10 @@ const { json } = fc.letrec((tie) => ({
   ),
 }));
 
-Deno.test("parseLossless() keeps every number, and leaves strings alone", () => {
-  fc.assert(fc.property(json, (text) => assertEquals(JSON.stringify(parseLossless(text)), text)));
+Deno.test("parseLossless() keeps every number, and leaves strings alone", async () => {
+  await fc.assert(
+    fc.property(json, (text) => assertEquals(JSON.stringify(parseLossless(text)), text)),
+  );
 });
 
 Deno.test("countValues() ignores the contents of strings", () => {

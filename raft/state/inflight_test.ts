@@ -24,13 +24,13 @@ Deno.test("InflightWindow is full at its byte limit, which the last message may 
   assertEquals([window.full, window.bytes, window.count], [false, 0, 0]);
 });
 
-Deno.test("InflightWindow matches a list model under random operations", () => {
+Deno.test("InflightWindow matches a list model under random operations", async () => {
   const action = fc.oneof(
     fc.record({ add: fc.nat({ max: 50 }) }),
     fc.record({ free: fc.nat({ max: 5 }) }),
     fc.constant({ clear: true }),
   );
-  fc.assert(fc.property(fc.array(action, { maxLength: 200 }), (actions) => {
+  await fc.assert(fc.property(fc.array(action, { maxLength: 200 }), (actions) => {
     const window = new InflightWindow(20, 400);
     let list: { index: number; bytes: number }[] = [];
     let index = 0;

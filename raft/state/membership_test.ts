@@ -79,7 +79,7 @@ Deno.test("bootstrapConfiguration() rejects invalid or duplicate ids", () => {
   assertThrows(() => bootstrapConfiguration([1, 2], [2]), RangeError, "1, 2, 2");
 });
 
-Deno.test("decodeConfigChange() round-trips with encodeConfigChange()", () => {
+Deno.test("decodeConfigChange() round-trips with encodeConfigChange()", async () => {
   const step = fc.record({
     kind: fc.constantFrom("addVoter" as const, "addLearner" as const, "remove" as const),
     node: fc.maxSafeNat().filter((id) => id > 0),
@@ -88,7 +88,7 @@ Deno.test("decodeConfigChange() round-trips with encodeConfigChange()", () => {
     steps: fc.array(step),
     transition: fc.constantFrom("auto" as const, "implicit" as const, "explicit" as const),
   });
-  fc.assert(fc.property(changes, (change) => {
+  await fc.assert(fc.property(changes, (change) => {
     assertEquals(decodeConfigChange(encodeConfigChange(change)), change);
   }));
 });

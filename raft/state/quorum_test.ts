@@ -29,29 +29,29 @@ const reached = fc.array(fc.tuple(fc.integer({ min: 1, max: 12 }), fc.nat({ max:
 const votes = fc.array(fc.tuple(fc.integer({ min: 1, max: 12 }), fc.boolean()))
   .map((pairs) => new Map(pairs));
 
-Deno.test("majorityIndex() matches the reference model", () => {
-  fc.assert(fc.property(voters, reached, (voters, reached) => {
+Deno.test("majorityIndex() matches the reference model", async () => {
+  await fc.assert(fc.property(voters, reached, (voters, reached) => {
     const fast = majorityIndex(voters, (id) => reached.get(id) ?? 0);
     assertEquals(fast, naiveMajorityIndex(voters, reached));
   }));
 });
 
-Deno.test("quorumIndex() is the lower of both halves", () => {
-  fc.assert(fc.property(voters, voters, reached, (incoming, outgoing, reached) => {
+Deno.test("quorumIndex() is the lower of both halves", async () => {
+  await fc.assert(fc.property(voters, voters, reached, (incoming, outgoing, reached) => {
     const fast = quorumIndex(configurationOf(incoming, outgoing), (id) => reached.get(id) ?? 0);
     const halves = [naiveMajorityIndex(incoming, reached), naiveMajorityIndex(outgoing, reached)];
     assertEquals(fast, Math.min(...halves));
   }));
 });
 
-Deno.test("majorityVote() agrees with trying out every outcome", () => {
-  fc.assert(fc.property(voters, votes, (voters, votes) => {
+Deno.test("majorityVote() agrees with trying out every outcome", async () => {
+  await fc.assert(fc.property(voters, votes, (voters, votes) => {
     assertEquals(majorityVote(voters, votes), naiveVote(voters, votes));
   }));
 });
 
-Deno.test("quorumVote() is won only in both halves, and lost in either", () => {
-  fc.assert(fc.property(voters, voters, votes, (incoming, outgoing, votes) => {
+Deno.test("quorumVote() is won only in both halves, and lost in either", async () => {
+  await fc.assert(fc.property(voters, voters, votes, (incoming, outgoing, votes) => {
     const halves = [naiveVote(incoming, votes), naiveVote(outgoing, votes)];
     const expected = halves.includes("lost")
       ? "lost"

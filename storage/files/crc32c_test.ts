@@ -55,9 +55,9 @@ Deno.test("crc32c() agrees with the naive model across chunks of its memory", ()
   assertEquals(crc32c(bytes, 7), expected);
 });
 
-Deno.test("crc32c() agrees with the naive model on large inputs, however they are split", () => {
+Deno.test("crc32c() agrees with the naive model on large inputs, however they are split", async () => {
   const bytes = noise(200_100);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(99),
       fc.oneof(fc.nat(5_000), fc.nat(200_000)),
@@ -77,8 +77,8 @@ Deno.test("crc32c() agrees with the naive model on large inputs, however they ar
   );
 });
 
-Deno.test("crc32c() of two parts is the checksum of the whole", () => {
-  fc.assert(fc.property(
+Deno.test("crc32c() of two parts is the checksum of the whole", async () => {
+  await fc.assert(fc.property(
     fc.uint8Array({ maxLength: 500 }),
     fc.uint8Array({ maxLength: 500 }),
     (a: Uint8Array, b: Uint8Array) => {
@@ -100,11 +100,11 @@ Deno.test("crc32c() detects every flipped bit", () => {
   }
 });
 
-Deno.test("Crc32cScanner checksums any ranges, even between other checksums", () => {
+Deno.test("Crc32cScanner checksums any ranges, even between other checksums", async () => {
   const bytes = noise(10_000);
   const other = noise(3_000).reverse();
   const range = fc.tuple(fc.nat(10_000), fc.nat(2_000), fc.nat(0xffff_ffff), fc.nat(5));
-  fc.assert(fc.property(fc.array(range, { maxLength: 30 }), (ranges) => {
+  await fc.assert(fc.property(fc.array(range, { maxLength: 30 }), (ranges) => {
     const scanner = new Crc32cScanner(bytes);
     for (const [start, length, seed, interruption] of ranges) {
       const end = Math.min(start + length, bytes.length);

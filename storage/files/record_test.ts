@@ -26,8 +26,8 @@ import {
 
 const mark = { nextIndex: 10, durableIndex: 9, group: { bytes: 0, checksum: 0 } };
 
-Deno.test("decodeRecords() round-trips with encodeRecords()", () => {
-  fc.assert(fc.property(
+Deno.test("decodeRecords() round-trips with encodeRecords()", async () => {
+  await fc.assert(fc.property(
     fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER - 20 }),
     fc.array(
       fc.record({

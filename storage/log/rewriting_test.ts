@@ -436,7 +436,7 @@ Deno.test("unacked entries survive any ack pattern and take about their own size
     reopen: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 12 }), async (rounds) => {
+    fc.property(fc.array(round, { minLength: 1, maxLength: 12 }), async (rounds) => {
       const rig = await new Rig(1_000).open();
       let live: number[] = [];
       for (const { publish, keep, seed, reopen } of rounds) {

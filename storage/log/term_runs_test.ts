@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { InvariantError } from "../files/invariant.ts";
 import { TermRuns } from "./term_runs.ts";
 
-Deno.test("TermRuns agrees with a plain list of terms", () => {
-  fc.assert(fc.property(
+Deno.test("TermRuns agrees with a plain list of terms", async () => {
+  await fc.assert(fc.property(
     fc.array(
       fc.record({ keep: fc.nat(30), rise: fc.nat(2), count: fc.integer({ min: 1, max: 5 }) }),
     ),

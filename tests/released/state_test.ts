@@ -200,7 +200,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
     const anyStep = hasFeature(rules.level, "cooldowns")
       ? fc.oneof({ weight: 15, arbitrary: step }, cooldownStep)
       : step;
-    fc.assert(
+    await fc.assert(
       fc.property(
         settings,
         fc.array(anyStep, { minLength: 60, maxLength: 120 }),

@@ -99,9 +99,9 @@ Deno.test("the output of a test that has not ended is printed on request", () =>
   assertEquals(lines, ["hangs ...\na clue"]);
 });
 
-Deno.test("each file is in one group, and no group exceeds its share by more than a file", () => {
+Deno.test("each file is in one group, and no group exceeds its share by more than a file", async () => {
   const times = fc.array(fc.oneof(fc.nat(300), fc.nat(30_000)), { minLength: 1, maxLength: 200 });
-  fc.assert(fc.property(times, fc.integer({ min: 1, max: 12 }), (times, count) => {
+  await fc.assert(fc.property(times, fc.integer({ min: 1, max: 12 }), (times, count) => {
     const files = times.map((_, index) => String(index));
     const sum = (files: string[]) => files.reduce((ms, file) => ms + times[Number(file)]!, 0);
     const groups = balance(files, count, (file) => times[Number(file)]!);

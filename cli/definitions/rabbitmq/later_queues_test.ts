@@ -36,9 +36,9 @@ const anyPolicy: fc.Arbitrary<Given> = fc.record({
   }, { requiredKeys: [] }),
 });
 
-Deno.test("a later queue gets the values of RabbitMQ's policies, or a listed lack of them", () => {
+Deno.test("a later queue gets the values of RabbitMQ's policies, or a listed lack of them", async () => {
   let exact = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom("/", "a"),
       fc.array(anyPolicy, { maxLength: 3 }),

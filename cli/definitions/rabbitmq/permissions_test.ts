@@ -22,9 +22,9 @@ const anyCase = fc.record({
   later: fc.array(anyName, { minLength: 3, maxLength: 3 }),
 });
 
-Deno.test("a user can do nothing that RabbitMQ forbids, and every loss is listed", () => {
+Deno.test("a user can do nothing that RabbitMQ forbids, and every loss is listed", async () => {
   const seen = { allowed: 0, exact: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyCase, ({ vhost, expressions, restricted, existing, later }) => {
       const [configure, write, read] = expressions;
       const { definitions, problems, unmapped } = convertRabbitMq({

@@ -5,8 +5,8 @@ import { anyName, anyRegex } from "./_testing.ts";
 import { globsOf } from "./globs.ts";
 import { Regex } from "./regex.ts";
 
-Deno.test("expressions match as RegExp does, and their patterns never match more", () => {
-  fc.assert(
+Deno.test("expressions match as RegExp does, and their patterns never match more", async () => {
+  await fc.assert(
     fc.property(anyRegex, fc.array(anyName, { minLength: 10 }), (source, names) => {
       // Each name that is not declared starts its own time limit, which is slow.
       const regex = new Regex(source, new Set(names.slice(1)));

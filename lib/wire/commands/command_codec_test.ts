@@ -491,7 +491,7 @@ Deno.test("decodeCommand() decodes the numeric fields of a publish command", () 
   });
 });
 
-Deno.test("decodeCommand() throws MalformedFrameError and nothing else on damaged bytes", () => {
+Deno.test("decodeCommand() throws MalformedFrameError and nothing else on damaged bytes", async () => {
   const all = [...packed, ...commands.map(encodeCommand)];
   const damage = array(tuple(nat({ max: 120 }), nat({ max: 255 })), { maxLength: 3 });
   const check = (bytes: Uint8Array) => {
@@ -501,7 +501,7 @@ Deno.test("decodeCommand() throws MalformedFrameError and nothing else on damage
       if (!(error instanceof MalformedFrameError)) throw error;
     }
   };
-  assert(
+  await assert(
     property(
       tuple(nat({ max: all.length - 1 }), damage, nat({ max: 10 })),
       ([which, changes, cut]: [number, [number, number][], number]) => {
@@ -513,7 +513,7 @@ Deno.test("decodeCommand() throws MalformedFrameError and nothing else on damage
     ),
     { numRuns: 2_000 },
   );
-  assert(property(uint8Array({ maxLength: 80 }), check));
+  await assert(property(uint8Array({ maxLength: 80 }), check));
 });
 
 Deno.test("decodeCommand() rejects unknown kinds and versions", () => {

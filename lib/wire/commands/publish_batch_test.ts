@@ -109,8 +109,8 @@ function expected(messages: readonly PlainMessage[]): PlainMessage[] {
   }));
 }
 
-Deno.test("PublishBatch encodes what decodeMessage() reads", () => {
-  assert(property(someMessages, (messages: PlainMessage[]) => {
+Deno.test("PublishBatch encodes what decodeMessage() reads", async () => {
+  await assert(property(someMessages, (messages: PlainMessage[]) => {
     const command = encodePublishCommand(target, messages);
     assertEquals(checkPublishCommand(command, defaultLimits), -1);
     assertEquals(decodeAll(command), expected(messages));
@@ -134,8 +134,8 @@ Deno.test("PublishBatch.encodeHead() and the area are the frame of the same comm
   assertEquals(frame.payload, batch.encodeCommand({ ...target, shard: 3 }));
 });
 
-Deno.test("PublishBatch keeps its messages when later batches of the arena outgrow the chunk", () => {
-  assert(property(
+Deno.test("PublishBatch keeps its messages when later batches of the arena outgrow the chunk", async () => {
+  await assert(property(
     tuple(array(someMessages, { minLength: 1, maxLength: 10 }), nat({ max: 200 })),
     ([groups, chunkBytes]: [PlainMessage[][], number]) => {
       const arena = new PublishArena(chunkBytes);
@@ -194,9 +194,9 @@ Deno.test("messageBounds() agrees with messageStart() and messageEnd()", () => {
   assertEquals(previousEnd, command.length);
 });
 
-Deno.test("checkPublishCommand() throws MalformedFrameError and nothing else on damaged bytes", () => {
+Deno.test("checkPublishCommand() throws MalformedFrameError and nothing else on damaged bytes", async () => {
   const damage = array(tuple(nat({ max: 400 }), nat({ max: 255 })), { maxLength: 4 });
-  assert(
+  await assert(
     property(
       tuple(someMessages, damage, nat({ max: 30 })),
       ([messages, changes, cut]: [PlainMessage[], [number, number][], number]) => {
@@ -256,8 +256,8 @@ Deno.test("checkPublishCommand() finds the first message over the limit, framing
   assertEquals(check({ body: "01234", headers }), 0);
 });
 
-Deno.test("measureMessage() counts what checkPublishCommand() counts", () => {
-  assert(property(anyMessage, ({ body, key, headers, options }: PlainMessage) => {
+Deno.test("measureMessage() counts what checkPublishCommand() counts", async () => {
+  await assert(property(anyMessage, ({ body, key, headers, options }: PlainMessage) => {
     const encoded = headers === undefined ? undefined : encodeHeaders(headers);
     const exact = bytesOf(body).length + (key === undefined ? 0 : encodeUtf8(key).length) +
       (encoded === undefined ? 0 : encoded.length);
@@ -293,8 +293,8 @@ Deno.test("encodeHeaders() rejects values that are not strings", () => {
   assertThrows(() => encodeHeaders(JSON.parse('{"__proto__": "x"}')), TypeError, "__proto__");
 });
 
-Deno.test("publishDetails() reads per-message options, and returns undefined if there are none", () => {
-  assert(property(someMessages, (messages: PlainMessage[]) => {
+Deno.test("publishDetails() reads per-message options, and returns undefined if there are none", async () => {
+  await assert(property(someMessages, (messages: PlainMessage[]) => {
     const details = publishDetails(encodePublishCommand(target, messages));
     const asked = messages.map(({ key, options }) => ({
       ...(key === undefined ? {} : { key }),

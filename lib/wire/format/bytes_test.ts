@@ -20,8 +20,8 @@ import {
 } from "./bytes.ts";
 import { MalformedFrameError } from "./errors.ts";
 
-Deno.test("readU64() and writeU64() round-trip and agree with DataView", () => {
-  assert(property(maxSafeNat(), nat({ max: 7 }), (value: number, offset: number) => {
+Deno.test("readU64() and writeU64() round-trip and agree with DataView", async () => {
+  await assert(property(maxSafeNat(), nat({ max: 7 }), (value: number, offset: number) => {
     const bytes = new Uint8Array(16);
     writeU64(bytes, offset, value);
     assertEquals(readU64(bytes, offset), value);
@@ -29,8 +29,8 @@ Deno.test("readU64() and writeU64() round-trip and agree with DataView", () => {
   }));
 });
 
-Deno.test("setU64() and getU64() agree with writeU64() and readU64()", () => {
-  assert(property(maxSafeNat(), (value: number) => {
+Deno.test("setU64() and getU64() agree with writeU64() and readU64()", async () => {
+  await assert(property(maxSafeNat(), (value: number) => {
     const bytes = new Uint8Array(20).subarray(3);
     setU64(viewOf(bytes), 0, value);
     writeU64(bytes, 8, value);
@@ -39,8 +39,8 @@ Deno.test("setU64() and getU64() agree with writeU64() and readU64()", () => {
   assertThrows(() => getU64(viewOf(new Uint8Array(8).fill(255)), 0), MalformedFrameError);
 });
 
-Deno.test("u32 and u16 values round-trip", () => {
-  assert(property(nat({ max: 0xffff_ffff }), (value: number) => {
+Deno.test("u32 and u16 values round-trip", async () => {
+  await assert(property(nat({ max: 0xffff_ffff }), (value: number) => {
     const bytes = new Uint8Array(8);
     writeU32(bytes, 1, value);
     writeU16(bytes, 6, value & 0xffff);
@@ -60,7 +60,7 @@ Deno.test("readU64() rejects values beyond the safe integer range", () => {
   assertThrows(() => readU64(bytes, 0), MalformedFrameError);
 });
 
-Deno.test("isUtf8() agrees with TextDecoder on any bytes", () => {
+Deno.test("isUtf8() agrees with TextDecoder on any bytes", async () => {
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const isDecodable = (bytes: Uint8Array) => {
     try {
@@ -87,7 +87,7 @@ Deno.test("isUtf8() agrees with TextDecoder on any bytes", () => {
     0xf4,
     0xf5,
   ];
-  assert(
+  await assert(
     property(uint8Array({ maxLength: 6, max: interesting.length - 1 }), (choice: Uint8Array) => {
       const bytes = choice.map((i) => interesting[i]!);
       assertEquals(isUtf8(bytes, 0, bytes.length), isDecodable(bytes));
@@ -96,13 +96,13 @@ Deno.test("isUtf8() agrees with TextDecoder on any bytes", () => {
   );
 });
 
-Deno.test("utf8Length() counts what TextEncoder writes, lone surrogates included", () => {
+Deno.test("utf8Length() counts what TextEncoder writes, lone surrogates included", async () => {
   const check = (text: string) => {
     assertEquals(utf8Length(text), encodeUtf8(text).length);
     const target = new Uint8Array(text.length * 3 + 2);
     assertEquals(encodeUtf8Into(text, target, 2), utf8Length(text));
   };
-  assert(property(unicodeText(), check));
+  await assert(property(unicodeText(), check));
   for (const text of ["\ud800", "\udc00", "a\ud800b", "\udc00\ud800", "\ud83d\ude00"]) check(text);
 });
 

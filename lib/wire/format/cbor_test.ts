@@ -83,7 +83,7 @@ function normalized(value: unknown): unknown {
   return value instanceof Uint8Array ? [...value] : value;
 }
 
-Deno.test("values round-trip through encodeCbor() and decodeCbor()", () => {
+Deno.test("values round-trip through encodeCbor() and decodeCbor()", async () => {
   const { value } = letrec((tie) => ({
     value: oneof(
       { maxDepth: 5 },
@@ -100,7 +100,7 @@ Deno.test("values round-trip through encodeCbor() and decodeCbor()", () => {
       }),
     ),
   }));
-  assert(property(value, (original: unknown) => {
+  await assert(property(value, (original: unknown) => {
     assertEquals(decodeCbor(encodeCbor(original)), original);
   }));
 });
@@ -123,8 +123,8 @@ Deno.test("decodeCbor() preserves a leading byte order mark", () => {
   }
 });
 
-Deno.test("decodeCbor() throws MalformedFrameError and nothing else on any bytes", () => {
-  assert(
+Deno.test("decodeCbor() throws MalformedFrameError and nothing else on any bytes", async () => {
+  await assert(
     property(uint8Array({ maxLength: 64 }), (bytes: Uint8Array) => {
       try {
         decodeCbor(bytes);

@@ -28,9 +28,9 @@ function plain(frame: Frame): Plain {
   return { type, shard, correlationId, payload };
 }
 
-Deno.test("FrameParser finds the same frames wherever the stream is cut, in chunks of any size", () => {
+Deno.test("FrameParser finds the same frames wherever the stream is cut, in chunks of any size", async () => {
   const cuts = array(nat({ max: 120 }), { minLength: 1, maxLength: 8 });
-  assert(property(
+  await assert(property(
     tuple(array(anyFrame, { maxLength: 12 }), cuts, nat({ max: 400 })),
     ([frames, steps, chunk]: [Plain[], number[], number]) => {
       const stream = concatBytes(frames.map(encode));
@@ -51,8 +51,8 @@ Deno.test("FrameParser finds the same frames wherever the stream is cut, in chun
   ));
 });
 
-Deno.test("FrameParser throws MalformedFrameError and nothing else on any bytes", () => {
-  assert(property(uint8Array({ maxLength: 100 }), (bytes: Uint8Array) => {
+Deno.test("FrameParser throws MalformedFrameError and nothing else on any bytes", async () => {
+  await assert(property(uint8Array({ maxLength: 100 }), (bytes: Uint8Array) => {
     try {
       new FrameParser(() => {}, { frameBytesMax: 1_000 }).push(bytes);
     } catch (error) {

@@ -865,7 +865,7 @@ Deno.test("decodeRequest() names the field that is wrong", () => {
   for (const [run, field] of cases) assertThrows(run, MalformedFrameError, field);
 });
 
-Deno.test("decodeRequest() and decodeReply() throw MalformedFrameError and nothing else on damaged bytes", () => {
+Deno.test("decodeRequest() and decodeReply() throw MalformedFrameError and nothing else on damaged bytes", async () => {
   const frames = [
     ...requests.map((request) => decodeFrame(encodeRequest(request, 0, 1))),
     ...replies.map((reply) => decodeFrame(encodeReply(reply, 0, 1))),
@@ -880,7 +880,7 @@ Deno.test("decodeRequest() and decodeReply() throw MalformedFrameError and nothi
       }
     }
   };
-  assert(
+  await assert(
     property(
       tuple(nat({ max: frames.length - 1 }), damage, nat({ max: 5 })),
       ([which, changes, cut]: [number, [number, number][], number]) => {
@@ -892,9 +892,11 @@ Deno.test("decodeRequest() and decodeReply() throw MalformedFrameError and nothi
     ),
     { numRuns: 2_000 },
   );
-  assert(property(tuple(nat({ max: 255 }), uint8Array()), ([type, bytes]: [number, Uint8Array]) => {
-    check(type, bytes);
-  }));
+  await assert(
+    property(tuple(nat({ max: 255 }), uint8Array()), ([type, bytes]: [number, Uint8Array]) => {
+      check(type, bytes);
+    }),
+  );
 });
 
 Deno.test("every push round-trips through encodePush() and decodePush()", () => {

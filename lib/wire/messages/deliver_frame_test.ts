@@ -53,9 +53,9 @@ function readAll(payload: Uint8Array): Plain[] {
   return found;
 }
 
-Deno.test("visitDeliveries() reads what DeliverBuilder was given", () => {
+Deno.test("visitDeliveries() reads what DeliverBuilder was given", async () => {
   const likely = nat({ max: 50 });
-  assert(
+  await assert(
     property(
       tuple(array(anyDelivery, { maxLength: 40 }), likely),
       ([deliveries, countLikely]: [Plain[], number]) => {
@@ -70,9 +70,9 @@ Deno.test("visitDeliveries() reads what DeliverBuilder was given", () => {
   );
 });
 
-Deno.test("visitDeliveries() throws MalformedFrameError and nothing else on damaged bytes", () => {
+Deno.test("visitDeliveries() throws MalformedFrameError and nothing else on damaged bytes", async () => {
   const damage = array(tuple(nat({ max: 200 }), nat({ max: 255 })), { maxLength: 3 });
-  assert(
+  await assert(
     property(
       tuple(array(anyDelivery, { maxLength: 3 }), damage, nat({ max: 20 })),
       ([deliveries, changes, cut]: [Plain[], [number, number][], number]) => {
@@ -98,11 +98,13 @@ Deno.test("visitDeliveries() rejects every truncation", () => {
   }
 });
 
-Deno.test("DeliverBuilder leaks no bytes of reused memory, whether or not the frame fits", () => {
-  assert(property(array(anyDelivery), nat({ max: 1_000 }), (deliveries: Plain[], bytes: number) => {
-    const used = new Uint8Array(bytes).fill(0xaa);
-    assertEquals(build(deliveries, 1, used).bytes, build(deliveries, 1).bytes);
-  }));
+Deno.test("DeliverBuilder leaks no bytes of reused memory, whether or not the frame fits", async () => {
+  await assert(
+    property(array(anyDelivery), nat({ max: 1_000 }), (deliveries: Plain[], bytes: number) => {
+      const used = new Uint8Array(bytes).fill(0xaa);
+      assertEquals(build(deliveries, 1, used).bytes, build(deliveries, 1).bytes);
+    }),
+  );
 });
 
 Deno.test("a record cannot reach beyond its source into the rest of the buffer", () => {

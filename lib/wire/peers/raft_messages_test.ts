@@ -72,7 +72,7 @@ Deno.test("decodeRaftMessage() returns the log records of an append request sepa
   assertEquals(decodeRaftMessage(frame.payload), { message: messages[0]!, records });
 });
 
-Deno.test("decodeRaftMessage() throws MalformedFrameError and nothing else on damaged bytes", () => {
+Deno.test("decodeRaftMessage() throws MalformedFrameError and nothing else on damaged bytes", async () => {
   const payloads = messages.map((message) => decodeFrame(encodeRaftMessage(0, message)).payload);
   const damage = array(tuple(nat({ max: 120 }), nat({ max: 255 })), { maxLength: 3 });
   const check = (bytes: Uint8Array) => {
@@ -82,7 +82,7 @@ Deno.test("decodeRaftMessage() throws MalformedFrameError and nothing else on da
       if (!(error instanceof MalformedFrameError)) throw error;
     }
   };
-  assert(
+  await assert(
     property(
       tuple(nat({ max: payloads.length - 1 }), damage, nat({ max: 8 })),
       ([which, changes, cut]: [number, [number, number][], number]) => {
@@ -94,5 +94,5 @@ Deno.test("decodeRaftMessage() throws MalformedFrameError and nothing else on da
     ),
     { numRuns: 2_000 },
   );
-  assert(property(uint8Array({ maxLength: 100 }), check));
+  await assert(property(uint8Array({ maxLength: 100 }), check));
 });

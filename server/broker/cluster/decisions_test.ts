@@ -67,8 +67,8 @@ const RESOURCES: Record<string, (growth: Growth) => boolean> = {
 };
 
 for (const [resource, admits] of Object.entries(RESOURCES)) {
-  Deno.test(`a request within its owner's quota of ${resource} is admitted, whatever others use`, () => {
-    fc.assert(
+  Deno.test(`a request within its owner's quota of ${resource} is admitted, whatever others use`, async () => {
+    await fc.assert(
       fc.property(
         scenario,
         (one) =>
@@ -81,8 +81,8 @@ for (const [resource, admits] of Object.entries(RESOURCES)) {
     );
   });
 
-  Deno.test(`an owner exceeds its maximum of ${resource} by one request and its small partitions`, () => {
-    fc.assert(
+  Deno.test(`an owner exceeds its maximum of ${resource} by one request and its small partitions`, async () => {
+    await fc.assert(
       fc.property(scenario, (one) =>
         play(one, admits, ({ usage: { owner } }) => {
           const smallBytes = resource === "memory" ? CAPACITY / 128 : 2 * MIB;
@@ -92,8 +92,8 @@ for (const [resource, admits] of Object.entries(RESOURCES)) {
     );
   });
 
-  Deno.test(`a borrower of ${resource} leaves the quotas that are reserved for others`, () => {
-    fc.assert(
+  Deno.test(`a borrower of ${resource} leaves the quotas that are reserved for others`, async () => {
+    await fc.assert(
       fc.property(
         scenario,
         (one) =>

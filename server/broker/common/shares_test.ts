@@ -5,18 +5,18 @@ import { headroom, limitOf, Quotas, quotasOf, type Stated } from "./shares.ts";
 const CAPACITY = 1_000_000;
 const size = fc.integer({ min: 1, max: CAPACITY });
 
-Deno.test("an owner can fill its quota, whatever the others use", () => {
-  fc.assert(fc.property(size, size, size, size, (quota, used, others, reserved) => {
+Deno.test("an owner can fill its quota, whatever the others use", async () => {
+  await fc.assert(fc.property(size, size, size, size, (quota, used, others, reserved) => {
     const owner = { used, quota, max: Infinity };
     const usage = { capacity: CAPACITY, used: used + 2 * others, reserved, owner, own: used };
     assert(used >= quota || headroom(usage) >= quota - used);
   }));
 });
 
-Deno.test("in any order, greedy owners get their quotas and stay below their maximums", () => {
+Deno.test("in any order, greedy owners get their quotas and stay below their maximums", async () => {
   const stated = fc.tuple(fc.option(size, { nil: undefined }), fc.option(size, { nil: undefined }));
   const turns = fc.array(fc.nat(), { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stated, { minLength: 1, maxLength: 6 }), turns, (all: Stated[], order) => {
       const used = all.map(() => 0);
       const total = () => used.reduce((sum, bytes) => sum + bytes);

@@ -46,14 +46,14 @@ class Rig {
   }
 }
 
-Deno.test("planTransfers() evens out the counts with the fewest transfers", () => {
+Deno.test("planTransfers() evens out the counts with the fewest transfers", async () => {
   const clusters = fc.integer({ min: 1, max: 7 }).chain((count) =>
     fc.tuple(
       fc.constant(count),
       fc.array(fc.integer({ min: 1, max: count }), { minLength: 1, maxLength: 64 }),
     )
   );
-  fc.assert(
+  await fc.assert(
     fc.property(clusters, ([count, before]) => {
       const nodes = Array.from({ length: count }, (_, i) => i + 1);
       const countsOf = (leaders: number[]) =>

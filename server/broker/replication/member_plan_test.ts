@@ -293,8 +293,8 @@ const event = fc.tuple(
   fc.nat(11),
 );
 
-Deno.test("nextMemberStep() loses no entry, elects no second leader and ends with the right votes", () => {
-  fc.assert(
+Deno.test("nextMemberStep() loses no entry, elects no second leader and ends with the right votes", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 5 }),
       fc.array(event, { maxLength: 80 }),

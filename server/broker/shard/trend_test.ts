@@ -141,11 +141,11 @@ Deno.test("a moved partition has no history before its arrival, but other partit
   assertEquals(await trend([1, 2], false), [[1, 1_001, 0], [2, 1_001, 0], [3, 1_001, 0]]);
 });
 
-Deno.test("changes are packed without loss", () => {
+Deno.test("changes are packed without loss", async () => {
   const change = integer({ min: -(2 ** 50), max: 2 ** 50 });
   const six = tuple(change, change, change, change, change, change);
   const partition = tuple(integer({ min: 0, max: 2 ** 32 - 1 }), six);
-  assert(
+  await assert(
     property(uniqueArray(partition, { selector: ([id]) => id }), (all) => {
       const packed = packChanges(new Map(all));
       for (const [id, changes] of all) {

@@ -62,12 +62,12 @@ class Rig {
   }
 }
 
-Deno.test("liveSetOf() has the entries of all unacked messages", () => {
+Deno.test("liveSetOf() has the entries of all unacked messages", async () => {
   const step = fc.oneof(
     fc.record({ publish: fc.integer({ min: 1, max: 5 }) }),
     fc.record({ operation: fc.constantFrom(0 as const, 1 as const), picks: fc.array(fc.nat(9)) }),
   );
-  fc.assert(fc.property(fc.nat(4), fc.array(step, { maxLength: 40 }), (prefetch, steps) => {
+  await fc.assert(fc.property(fc.nat(4), fc.array(step, { maxLength: 40 }), (prefetch, steps) => {
     const rig = new Rig(prefetch + 1);
     for (const step of steps) {
       if ("publish" in step) rig.publish(step.publish);

@@ -183,11 +183,11 @@ const ZONES = [
   "UTC",
 ];
 
-Deno.test("due times match those of a minute-by-minute search", () => {
+Deno.test("due times match those of a minute-by-minute search", async () => {
   const zone = fc.constantFrom(...ZONES);
   const year = fc.integer({ min: 2020, max: 2036 });
   let changes = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(zone, year, fields, fc.boolean(), fc.nat(), (name, year, fields, isFirst, at) => {
       const timeZone = TimeZone.of(name);
       const half = Date.UTC(year, isFirst ? 0 : 6);

@@ -129,7 +129,7 @@ Deno.test("systemd calendar events are parsed", () => {
   });
 });
 
-Deno.test("any input is parsed or rejected, without a crash", () => {
+Deno.test("any input is parsed or rejected, without a crash", async () => {
   const word = fc.constantFrom(
     ...[
       "constructor",
@@ -169,7 +169,7 @@ Deno.test("any input is parsed or rejected, without a crash", () => {
     fc.array(word, { maxLength: 14 }).map((words) => words.join("")),
     fc.string(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (cron) => {
       try {
         new ScheduleTimes(readTiming({ cron, timeZone: "UTC" })).after(Date.UTC(2027, 0));
@@ -227,9 +227,9 @@ function isNearest(day: Date, date: number): boolean {
   return near?.getTime() === day.getTime();
 }
 
-Deno.test("Quartz day fields match a day-by-day search", () => {
+Deno.test("Quartz day fields match a day-by-day search", async () => {
   const field = fc.constantFrom(...Object.keys(DAY_FIELDS));
-  fc.assert(
+  await fc.assert(
     fc.property(field, fc.integer({ min: 2020, max: 2060 }), (field, year) => {
       const from = Date.UTC(year, 0);
       const expected = Array.from({ length: 731 }, (_, at) => from + at * DAY_MS)

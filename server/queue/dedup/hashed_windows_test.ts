@@ -39,7 +39,7 @@ Deno.test("fingerprints that differ in any word are different keys", () => {
   }
 });
 
-Deno.test("every field of a window survives packing and a snapshot", () => {
+Deno.test("every field of a window survives packing and a snapshot", async () => {
   const number = fc.oneof(fc.nat(200), fc.nat(70_000), fc.maxSafeNat());
   const fields = fc.record({
     endsMs: fc.integer({ min: 1, max: 30_000 }),
@@ -49,7 +49,7 @@ Deno.test("every field of a window survives packing and a snapshot", () => {
     partition: fc.nat(300),
     digest: fc.constantFrom("", "é"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fields, { maxLength: 30 }), (all) => {
       const table = new HashedWindows();
       const windows = all.map((one, n) => windowOf(n, 0, one));

@@ -75,7 +75,7 @@ function* partsOf(entries: [number, string][]): ReturnType<typeof partsOfCustomI
   }
 }
 
-Deno.test("CustomIds matches a Map, and its captures do not change", () => {
+Deno.test("CustomIds matches a Map, and its captures do not change", async () => {
   const round = fc.record({
     count: fc.nat(700),
     gap: fc.constantFrom(1, 3, 2 ** 33),
@@ -110,7 +110,7 @@ Deno.test("CustomIds matches a Map, and its captures do not change", () => {
       assertEquals([...partsOfCustomIds(capture)], [...partsOf(entries)]);
     }
   });
-  fc.assert(matches, { numRuns: 40, seed: 1 });
+  await fc.assert(matches, { numRuns: 40, seed: 1 });
 });
 
 Deno.test("a few old jobs do not keep the memory of deleted custom ids", () => {

@@ -22,14 +22,14 @@ function restored(capture: ReturnType<HistoryEvents["capture"]>): HistoryEvent[]
   return [...events];
 }
 
-Deno.test("HistoryEvents keep their order through adds, shifts and captures, like a plain list", () => {
+Deno.test("HistoryEvents keep their order through adds, shifts and captures, like a plain list", async () => {
   const step = fc.oneof(
     fc.record({ add: fc.integer({ min: 1, max: 700 }), hasDetail: fc.boolean() }),
     fc.record({ shift: fc.integer({ min: 1, max: 900 }) }),
     fc.constant("capture" as const),
     fc.constant("clear" as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const events = new HistoryEvents();
       let plain: HistoryEvent[] = [];

@@ -5,7 +5,7 @@ import { KeyTable } from "./key_table.ts";
 import { MessageTable } from "../messages/message_table.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and removals", () => {
+Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and removals", async () => {
   const step = fc.record({
     hash: fc.integer({ min: 1, max: 3 }),
     offset: fc.integer({ min: 0, max: 60 }),
@@ -13,7 +13,7 @@ Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and r
     removes: fc.integer({ min: 0, max: 2 }),
     pick: fc.nat(100),
   });
-  fc.assert(fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
     const keys = new KeyTable();
     const links = new KeyLinks(keys, new MessageTable());
     let all: { key: number; offset: number; rank: number; link: number }[] = [];

@@ -134,14 +134,14 @@ Deno.test("a producer name belongs to its user for as long as that user exists",
   assertEquals(shard.open("ann", "importer"), "sessionOpened");
 });
 
-Deno.test("a copy has the users of its revision, despite lost, duplicated and late updates", () => {
+Deno.test("a copy has the users of its revision, despite lost, duplicated and late updates", async () => {
   const step = record({
     what: constantFrom("set", "set", "remove", "send", "send", "again", "restart"),
     name: constantFrom("bob", "cid", "dora"),
     digit: constantFrom("b", "c", "d", "e"),
     which: nat(20),
   });
-  assertProperty(
+  await assertProperty(
     property(array(step, { maxLength: 40 }), (steps) => {
       const source = new Shard();
       source.make("ann", ["admin"], "a");

@@ -54,11 +54,8 @@ const anyStep = fc.oneof(
 );
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
-/**
- * Stops shrinking before the test times out, which would hide the failure. The plugin that replaces
- * these options needs a timer, so it cannot stop a synchronous property.
- */
-const TIME_LIMIT = { interruptAfterTimeLimit: 290_000, markInterruptAsFailure: true };
+/** Stops shrinking before the test times out, which would hide the failure. */
+const TIME_LIMIT = fc.interruptAfterTimeLimit(290_000, { failOnInterrupt: true });
 const LIMITS = {
   windowBatches: 3,
   windowBatchesKept: 1,
@@ -499,13 +496,13 @@ function assertSame(actual: unknown, expected: unknown, what: string): void {
 }
 
 /** Runs `numRuns` sequences of random steps, each after the steps of `prefix`. */
-function compare(
+async function compare(
   settings: fc.Arbitrary<QueueSettings>,
   step: fc.Arbitrary<Step>,
   numRuns: number,
   prefix: fc.Arbitrary<Step[]> = fc.constant([]),
 ) {
-  fc.assert(
+  await fc.assert(
     fc.property(
       settings,
       fc.array(step, { minLength: 30, maxLength: 120 }),
@@ -523,28 +520,28 @@ function compare(
         assertEquals(replayed.stateHash(), pair.machine.stateHash());
       },
     ),
-    { numRuns, ...TIME_LIMIT },
+    { numRuns, plugins: [TIME_LIMIT] },
   );
 }
 
-Deno.test("ShardMachine.apply() matches the reference model", () => {
-  compare(settings, anyStep, RUNS);
+Deno.test("ShardMachine.apply() matches the reference model", async () => {
+  await compare(settings, anyStep, RUNS);
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with job batches", () => {
-  compare(settings, fc.oneof(step, jobBatchStep), Math.ceil(RUNS / 10));
+Deno.test("ShardMachine.apply() matches the reference model with job batches", async () => {
+  await compare(settings, fc.oneof(step, jobBatchStep), Math.ceil(RUNS / 10));
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {
-  compare(orderedSettings, keyRunStep, Math.ceil(RUNS / 10));
+Deno.test("ShardMachine.apply() matches the reference model with key runs", async () => {
+  await compare(orderedSettings, keyRunStep, Math.ceil(RUNS / 10));
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with cooldowns and checkpoints", () => {
+Deno.test("ShardMachine.apply() matches the reference model with cooldowns and checkpoints", async () => {
   const command = { kind: "raiseLevel", level: FEATURE_LEVEL } as const;
   const upgraded = fc.constant<Step[]>([{ kind: "command", command, passMs: 0 }]);
   const runs = Math.ceil(RUNS / 10);
-  compare(settings, fc.oneof({ weight: 6, arbitrary: step }, cooldownStep), runs, upgraded);
-  compare(
+  await compare(settings, fc.oneof({ weight: 6, arbitrary: step }, cooldownStep), runs, upgraded);
+  await compare(
     orderedSettings,
     fc.oneof({ weight: 6, arbitrary: keyRunStep }, cooldownStep),
     runs,
@@ -552,7 +549,7 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
   );
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with awaited keys", () => {
+Deno.test("ShardMachine.apply() matches the reference model with awaited keys", async () => {
   const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
   const report = (from: number) =>
     fc.record({
@@ -564,10 +561,10 @@ Deno.test("ShardMachine.apply() matches the reference model with awaited keys", 
     });
   const upgrade = fc.constant(stepOf({ kind: "raiseLevel", level: FEATURE_LEVEL }));
   const steps = fc.oneof({ weight: 20, arbitrary: step }, report(0), report(1), cooldownStep);
-  compare(settings, steps, Math.ceil(RUNS / 10), fc.tuple(upgrade, report(0)));
+  await compare(settings, steps, Math.ceil(RUNS / 10), fc.tuple(upgrade, report(0)));
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with held keys in the catalog", () => {
+Deno.test("ShardMachine.apply() matches the reference model with held keys in the catalog", async () => {
   const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
   const growth: Command[] = [
     { kind: "raiseLevel", level: FEATURE_LEVEL },
@@ -579,10 +576,15 @@ Deno.test("ShardMachine.apply() matches the reference model with held keys in th
     revision: fc.constantFrom(0, 1, 5),
     hashes: fc.subarray([7, 8, 9]),
   }).map((fields) => stepOf({ kind: "reportUniqueKeys", queueName: "a", ...fields }));
-  compare(settings, fc.oneof(step, report), Math.ceil(RUNS / 20), fc.constant(growth.map(stepOf)));
+  await compare(
+    settings,
+    fc.oneof(step, report),
+    Math.ceil(RUNS / 20),
+    fc.constant(growth.map(stepOf)),
+  );
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with purges of many jobs", () => {
+Deno.test("ShardMachine.apply() matches the reference model with purges of many jobs", async () => {
   const commands: Command[] = [
     { kind: "raiseLevel", level: FEATURE_LEVEL },
     { kind: "purgePartition", partitionId: 1 },
@@ -593,7 +595,7 @@ Deno.test("ShardMachine.apply() matches the reference model with purges of many 
     passMs: 0,
   }));
   const unlimited = { resultTtlMs: 3_000, maxMessages: 0, maxBytes: 0, maxReady: -1 };
-  compare(
+  await compare(
     settings.map((one) => ({ ...one, ...unlimited })),
     fc.oneof({ weight: 14, arbitrary: step }, fc.constant(purge!)),
     Math.ceil(RUNS / 5),
@@ -601,12 +603,12 @@ Deno.test("ShardMachine.apply() matches the reference model with purges of many 
   );
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with direct replies", () => {
-  compare(settings, replyStep, Math.ceil(RUNS / 10), replySetUp);
+Deno.test("ShardMachine.apply() matches the reference model with direct replies", async () => {
+  await compare(settings, replyStep, Math.ceil(RUNS / 10), replySetUp);
 });
 
-Deno.test("ShardMachine.apply() matches the reference model with topics", () => {
-  compare(settings, topicStep, Math.ceil(RUNS / 20), topicSetUp);
+Deno.test("ShardMachine.apply() matches the reference model with topics", async () => {
+  await compare(settings, topicStep, Math.ceil(RUNS / 20), topicSetUp);
 });
 
 /** Steps that store one message without a publish or a transfer. */

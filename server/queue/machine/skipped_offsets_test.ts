@@ -126,8 +126,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.constant<Step>((twin) => twin.apply({ kind: "purgePartition", partitionId })),
 );
 
-Deno.test("a partition that skips offsets behaves like one that does not", () => {
-  fc.assert(
+Deno.test("a partition that skips offsets behaves like one that does not", async () => {
+  await fc.assert(
     fc.property(settings, fc.array(step, { maxLength: 25, size: "max" }), (settings, steps) => {
       const [plain, skipping] = [new Twin(settings), new Twin(settings)];
       for (const step of steps) {

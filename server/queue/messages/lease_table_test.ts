@@ -82,7 +82,7 @@ Deno.test("LeaseTable frees the memory of a large backlog, and stays usable", ()
   table.checkInvariants([consumer]);
 });
 
-Deno.test("LeaseTable matches a model of plain lists", () => {
+Deno.test("LeaseTable matches a model of plain lists", async () => {
   interface Plain {
     readonly offset: number;
     readonly slot: number;
@@ -93,7 +93,7 @@ Deno.test("LeaseTable matches a model of plain lists", () => {
     pick: fc.nat(1_000),
     holder: fc.nat(2),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 150, size: "max" }), (actions) => {
       const table = new LeaseTable();
       const consumers = [0, 1, 2].map((id) => consumerOf(table, id));

@@ -42,7 +42,7 @@ function assertHas(table: MessageTable, plain: ReadonlyMap<number, Plain>): void
   for (const offset of offsets) assertEquals(rowOf(table, offset), plain.get(offset));
 }
 
-Deno.test("MessageTable and its captures match a map of plain objects", () => {
+Deno.test("MessageTable and its captures match a map of plain objects", async () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "add", "lease", "change", "delete", "delete", "capture"),
     pick: fc.nat(1_000),
@@ -54,7 +54,7 @@ Deno.test("MessageTable and its captures match a map of plain objects", () => {
   });
   /** Consecutive offsets, colliding offsets within a page, and offsets alone on their page. */
   const apart = fc.constantFrom(1, 8, 64, 1_000, 5_000);
-  fc.assert(
+  await fc.assert(
     fc.property(apart, fc.array(step, { maxLength: 300, size: "max" }), (apart, steps) => {
       const table = new MessageTable();
       const plain = new Map<number, Plain>();

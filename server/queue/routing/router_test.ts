@@ -29,9 +29,9 @@ const anyLabels = fc.record(
   { requiredKeys: [] },
 );
 
-Deno.test("the router agrees with a naive matcher, whatever the order of changes", () => {
+Deno.test("the router agrees with a naive matcher, whatever the order of changes", async () => {
   const changes = fc.array(fc.tuple(anyRoute, fc.boolean()), { maxLength: 30, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, fc.array(anyLabels, { minLength: 5 }), (changes, messages) => {
       const router = routerOf(changes.map(([route]) => route));
       // Fill the caches, so that a stale one shows.

@@ -13,7 +13,7 @@ Deno.test("packDuplicates() encodes consecutive or identical originals as one ru
   assertEquals([runsOf(rising), runsOf(rising.fill(7)), runsOf([1, 3, 5, 7])], [1, 1, 4]);
 });
 
-Deno.test("unpackDuplicates() inverts packDuplicates()", () => {
+Deno.test("unpackDuplicates() inverts packDuplicates()", async () => {
   const repeat = fc.record({
     skipped: fc.nat(1),
     offset: fc.nat(4),
@@ -23,7 +23,7 @@ Deno.test("unpackDuplicates() inverts packDuplicates()", () => {
     refusal: fc.constantFrom("uniqueConflict" as const, "limitReached" as const),
   }, { requiredKeys: ["skipped", "offset", "index", "term"] })
     .filter(({ partition, refusal }) => partition === undefined || refusal === undefined);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(repeat), (found) => {
       let position = 0;
       const repeats = found.map(({ skipped, ...rest }) => {

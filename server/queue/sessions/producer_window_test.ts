@@ -50,8 +50,8 @@ Deno.test("ProducerWindow records a rejected batch", () => {
   assertEquals(window.nextSequence, 4);
 });
 
-Deno.test("ProducerWindow.capture() is unaffected by later batches", () => {
-  fc.assert(
+Deno.test("ProducerWindow.capture() is unaffected by later batches", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(40), fc.nat(20), (capacity, one, more) => {
       const window = windowOf(capacity, one);
       const before = window.snapshot();
@@ -74,8 +74,8 @@ Deno.test("ProducerWindow may start at any sequence number", () => {
   assertEquals(window.classify(51, 1).kind, "gap");
 });
 
-Deno.test("ProducerWindow.restore() gives the same responses, before and after the ring wraps", () => {
-  fc.assert(
+Deno.test("ProducerWindow.restore() gives the same responses, before and after the ring wraps", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(40), fc.nat(20), (capacity, one, more) => {
       const window = windowOf(capacity, one);
       const restored = ProducerWindow.restore(capacity, structuredClone(window.snapshot()));

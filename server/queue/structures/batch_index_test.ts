@@ -38,7 +38,7 @@ function assertLocates(index: BatchIndex, batches: Batch[], offsets: number[]): 
   }
 }
 
-Deno.test("BatchIndex.locate() finds messages in any order, like a search of a plain list", () => {
+Deno.test("BatchIndex.locate() finds messages in any order, like a search of a plain list", async () => {
   const action = fc.oneof(
     {
       weight: 5,
@@ -51,7 +51,7 @@ Deno.test("BatchIndex.locate() finds messages in any order, like a search of a p
     },
     { weight: 1, arbitrary: fc.record({ copy: fc.integer({ min: 1, max: 50 }) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 200, size: "max" }), (actions) => {
       let index = new BatchIndex();
       let batches: Batch[] = [];
@@ -132,13 +132,13 @@ Deno.test("RangeCapture.runs() does not depend on the chunk layout", () => {
   assertEquals([...long.capture().runs(4)], [...short.capture().runs(4)]);
 });
 
-Deno.test("BatchIndex.capture() is unaffected by later changes", () => {
+Deno.test("BatchIndex.capture() is unaffected by later changes", async () => {
   const step = fc.record({
     count: fc.integer({ min: 1, max: 3_000 }),
     even: fc.boolean(),
     drop: fc.oneof(fc.constant(0), fc.constant(1), fc.double({ min: 0, max: 1, noNaN: true })),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
       const index = new BatchIndex();
       let batches: Batch[] = [];

@@ -2,12 +2,12 @@ import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { DeadlineHeap } from "./deadline_heap.ts";
 
-Deno.test("DeadlineHeap orders by deadline, then by id", () => {
+Deno.test("DeadlineHeap orders by deadline, then by id", async () => {
   const action = fc.record({
     id: fc.nat(30),
     deadlineMs: fc.option(fc.nat(20), { nil: undefined, freq: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 200, size: "max" }), (actions) => {
       const heap = new DeadlineHeap();
       const plain = new Map<number, number>();

@@ -8,14 +8,14 @@ function filled(numbers: readonly number[]): IncreasingNumbers {
   return rising;
 }
 
-Deno.test("IncreasingNumbers are equal packed and unpacked, for any steps", () => {
+Deno.test("IncreasingNumbers are equal packed and unpacked, for any steps", async () => {
   const step = fc.oneof(
     fc.constant(1),
     fc.integer({ min: 1, max: 300 }),
     fc.integer({ min: 1, max: 100_000 }),
   );
   const numbers = fc.tuple(fc.nat(2 ** 40), fc.array(step, { maxLength: 60 }));
-  fc.assert(fc.property(numbers, fc.boolean(), ([first, steps], isEven) => {
+  await fc.assert(fc.property(numbers, fc.boolean(), ([first, steps], isEven) => {
     const all = [first];
     for (const step of steps) all.push(all.at(-1)! + (isEven ? steps[0]! : step));
     const rising = filled(all);

@@ -2,12 +2,12 @@ import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { LargeMap, LargeSet, sortedNumbers } from "./large_collections.ts";
 
-Deno.test("LargeMap and LargeSet behave like Map and Set across segments", () => {
+Deno.test("LargeMap and LargeSet behave like Map and Set across segments", async () => {
   const { segmentSize } = LargeMap;
   using _ = { [Symbol.dispose]: () => void (LargeMap.segmentSize = segmentSize) };
   LargeMap.segmentSize = 3;
   const steps = fc.array(fc.tuple(fc.nat(40), fc.nat(20)), { minLength: 100 });
-  fc.assert(fc.property(steps, (steps) => {
+  await fc.assert(fc.property(steps, (steps) => {
     const run = (map: Map<number, number>, set: Set<number>): unknown[] =>
       steps.map(([step, key]) => {
         const seen: unknown[] = [map.get(key)];
@@ -53,8 +53,8 @@ Deno.test("the tables of a partition use no Map or Set that has V8's maximum siz
   assertEquals(found, [], "Use LargeMap and LargeSet");
 });
 
-Deno.test("sortedNumbers() merges and sorts its sources", () => {
-  fc.assert(fc.property(fc.array(fc.array(fc.maxSafeNat())), (sources) => {
+Deno.test("sortedNumbers() merges and sorts its sources", async () => {
+  await fc.assert(fc.property(fc.array(fc.array(fc.maxSafeNat())), (sources) => {
     assertEquals(sortedNumbers(...sources), Float64Array.from(sources.flat()).sort());
   }));
 });

@@ -17,9 +17,9 @@ function runsOf(set: OffsetSet, runsMax = 1_000) {
   return [...set.runs(runsMax)];
 }
 
-Deno.test("OffsetSet and its captures match a Set, and it is restored from its runs", () => {
+Deno.test("OffsetSet and its captures match a Set, and it is restored from its runs", async () => {
   const offset = fc.oneof(fc.nat(70), fc.integer({ min: 4_090, max: 4_100 }), fc.constant(FAR));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(offset, fc.constant("capture" as const)), { maxLength: 200, size: "max" }),
       fc.integer({ min: 1, max: 5 }),
@@ -92,12 +92,12 @@ Deno.test("OffsetSet.runs() compactly encodes a million consecutive or alternati
   assertEquals(runsOf(others).map(({ steps }) => steps.length < 10), Array(10).fill(true));
 });
 
-Deno.test("OffsetSet.runs() returns the ranges that were added, wherever they cross words and pages", () => {
+Deno.test("OffsetSet.runs() returns the ranges that were added, wherever they cross words and pages", async () => {
   const length = fc.oneof(
     fc.integer({ min: 1, max: 70 }),
     fc.constantFrom(32, 4_095, 4_096, 9_000),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0, FAR), fc.array(fc.tuple(length, length)), (first, steps) => {
       const [set, restored] = [new OffsetSet(), new OffsetSet()];
       let end = first - 1;

@@ -2,9 +2,9 @@ import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
 import { OffsetStrings } from "./offset_strings.ts";
 
-Deno.test("OffsetStrings matches a Map, and a capture ignores later changes", () => {
+Deno.test("OffsetStrings matches a Map, and a capture ignores later changes", async () => {
   const step = fc.tuple(fc.nat(300), fc.string({ minLength: 1 }), fc.constantFrom(0, 2 ** 40));
-  fc.assert(fc.property(fc.array(step, { size: "large" }), (steps) => {
+  await fc.assert(fc.property(fc.array(step, { size: "large" }), (steps) => {
     const [table, map] = [new OffsetStrings(), new Map<number, string>()];
     const captures = steps.flatMap(([low, value, high], at) => {
       const offset = high + low;

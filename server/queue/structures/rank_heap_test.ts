@@ -14,12 +14,12 @@ function shuffled(count: number): number[] {
   return Array.from({ length: count }, (_, at) => (at * 7_919) % count);
 }
 
-Deno.test("RankHeap orders by rank and offset, like a sort", () => {
+Deno.test("RankHeap orders by rank and offset, like a sort", async () => {
   const item = fc.oneof(
     { weight: 3, arbitrary: fc.nat(9) },
     { weight: 1, arbitrary: fc.constant("pop" as const) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item, { maxLength: 120, size: "max" }), (steps) => {
       const heap = new RankHeap();
       let plain: number[][] = [];

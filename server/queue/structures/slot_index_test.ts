@@ -3,11 +3,11 @@ import * as fc from "fast-check";
 import { InvariantError } from "./invariant.ts";
 import { NO_SLOT, SlotIndex } from "./slot_index.ts";
 
-Deno.test("SlotIndex matches a Map", () => {
+Deno.test("SlotIndex matches a Map", async () => {
   // Few distinct offsets, far apart and close together, so that collisions are frequent.
   const offset = fc.oneof(fc.nat(60), fc.nat(60).map((at) => at * 2 ** 32 + at * 64));
   const action = fc.record({ offset, slot: fc.nat(1_000) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 300, size: "max" }), (actions) => {
       const index = new SlotIndex();
       const map = new Map<number, number>();

@@ -16,9 +16,9 @@ function read(bytes: Uint8Array): [number, number][] {
   return steps;
 }
 
-Deno.test("StepReader decodes what StepWriter encoded", () => {
+Deno.test("StepReader decodes what StepWriter encoded", async () => {
   const number = fc.oneof(fc.nat(3), fc.nat(1_000), fc.nat(2 ** 31), fc.maxSafeNat());
-  fc.assert(fc.property(fc.array(fc.tuple(number, number), { size: "large" }), (steps) => {
+  await fc.assert(fc.property(fc.array(fc.tuple(number, number), { size: "large" }), (steps) => {
     assertEquals(read(written(steps)), steps);
   }));
 });

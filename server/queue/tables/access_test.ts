@@ -22,10 +22,10 @@ function tableOf(...users: UserRecord[]): AccessTable {
   return table;
 }
 
-Deno.test("matches() treats * as a wildcard", () => {
+Deno.test("matches() treats * as a wildcard", async () => {
   const text = string({ unit: constantFrom("a", "b", "*", "."), maxLength: 8 });
   const name = string({ unit: constantFrom("a", "b", "."), maxLength: 8 });
-  assertProperty(
+  await assertProperty(
     property(text, name, (pattern, name) => {
       const expression = pattern.replaceAll(".", "\\.").replaceAll("*", ".*");
       assertEquals(matches(pattern, name), new RegExp(`^${expression}$`).test(name));

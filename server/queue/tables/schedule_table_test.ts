@@ -265,7 +265,7 @@ Deno.test("a schedule with a field out of range is rejected", () => {
   }
 });
 
-Deno.test("under random commands and restarts, each due time fires once, in order", () => {
+Deno.test("under random commands and restarts, each due time fires once, in order", async () => {
   const id = constantFrom("a", "b");
   const step = oneof(
     record({ what: constant("add" as const), id, delay: integer({ min: 1, max: 3_000 }) }),
@@ -278,7 +278,7 @@ Deno.test("under random commands and restarts, each due time fires once, in orde
       after: integer({ min: -1, max: 2_000 }),
     }),
   );
-  assertProperty(property(array(step, { maxLength: 40 }), (steps) => {
+  await assertProperty(property(array(step, { maxLength: 40 }), (steps) => {
     const shard = new Shard();
     const fired = new Map<number, number>();
     let published = 0;

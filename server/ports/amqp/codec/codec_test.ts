@@ -140,8 +140,8 @@ function failureOf(run: () => unknown): number | undefined {
   }
 }
 
-Deno.test("tables survive a round trip, and splitting keeps their bytes", () => {
-  fc.assert(fc.property(table, (value) => {
+Deno.test("tables survive a round trip, and splitting keeps their bytes", async () => {
+  await fc.assert(fc.property(table, (value) => {
     const encoded = encodeTable(value);
     assertEquals(decodeTable(encoded), value);
     assertEquals(encodeTable(splitTable(encoded)), encoded);
@@ -170,8 +170,8 @@ Deno.test("every type letter that clients send is decoded", () => {
   }
 });
 
-Deno.test("validating and decoding a corrupt table agree, and fail only with 502", () => {
-  fc.assert(
+Deno.test("validating and decoding a corrupt table agree, and fail only with 502", async () => {
+  await fc.assert(
     fc.property(table, mutations, (value, changes) => {
       const corrupt = mutate(encodeTable(value), changes);
       const code = failureOf(() => decodeTable(corrupt));
@@ -193,8 +193,8 @@ Deno.test("nesting is limited", () => {
   assertThrows(() => splitTable(nested(TABLE_DEPTH_MAX + 1)), AmqpError, "nested");
 });
 
-Deno.test("properties are read one by one, and edited without changing the others", () => {
-  fc.assert(fc.property(properties, (value) => {
+Deno.test("properties are read one by one, and edited without changing the others", async () => {
+  await fc.assert(fc.property(properties, (value) => {
     const encoded = encodeProperties(value);
     for (const name of ["headers", "priority", "timestamp", "clusterId"] as const) {
       assertEquals(propertyOf(encoded, name), value[name]);
@@ -222,11 +222,11 @@ Deno.test("every method encodes to the bytes that it was decoded from", () => {
   }
 });
 
-Deno.test("the methods with their own code agree with the table of fields", () => {
+Deno.test("the methods with their own code agree with the table of fields", async () => {
   // Small bytes are short ASCII strings, and all combinations of two bits.
   const payload = fc.uint8Array({ minLength: 40, maxLength: 40, max: 3 });
   for (const kind of Object.keys(METHOD_IDS) as MethodKind[]) {
-    fc.assert(fc.property(payload, (fields) => {
+    await fc.assert(fc.property(payload, (fields) => {
       const frame = new ByteWriter();
       frame.long(METHOD_IDS[kind]);
       frame.raw(fields);
@@ -250,14 +250,14 @@ Deno.test("a long reply text is cut between characters", () => {
   assertEquals(new ByteReader(writer.written()).shortstr(), "é".repeat(127));
 });
 
-Deno.test("frames are parsed in any chunking, and corrupt ones fail only with a reply code", () => {
+Deno.test("frames are parsed in any chunking, and corrupt ones fail only with a reply code", async () => {
   const sizes = fc.array(
     fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 70_000 })),
     {
       minLength: 1,
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(traffic, sizes, mutations, (messages, sizes, changes) => {
       const writer = new FrameWriter();
       writer.frameMax = FRAME_MAX;

@@ -42,7 +42,7 @@ Deno.test("a head with one changed byte is parsed as by the library, or left to 
   }
 });
 
-Deno.test("any combination of headers is parsed as by the library, or left to it", () => {
+Deno.test("any combination of headers is parsed as by the library, or left to it", async () => {
   const header = fc.tuple(
     fc.constantFrom(
       ...["Host", "host", "Content-Length", "Transfer-Encoding", "Cookie", "Set-Cookie"],
@@ -51,7 +51,7 @@ Deno.test("any combination of headers is parsed as by the library, or left to it
     fc.constantFrom("1", "007", "1, 1", "+1", "1e3", "9".repeat(16), "chunked", "a b", "a ", ""),
   ).map(([name, value]) => `${name}: ${value}\r\n`);
   const version = fc.constantFrom("1.0", "1.1", "1.2");
-  fc.assert(
+  await fc.assert(
     fc.property(version, fc.array(header, { maxLength: 4 }), (version, headers) => {
       assertAgreesWithLibrary(`POST / HTTP/${version}\r\n${headers.join("")}\r\n`);
     }),
