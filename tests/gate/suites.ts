@@ -232,12 +232,18 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       command: commandOf("tenants"),
       runs: "alone",
     }),
-    on("bundle", { name: "repeat:nodes", command: commandOf("repeat"), runs: "alone" }),
-    on("bundle", {
-      name: "repeat:threads",
-      command: commandOf("repeat", "--nodes 1 --threads 2"),
-      runs: "alone",
-    }),
+    ...Object.entries({ nodes: "--nodes 3", threads: "--nodes 1 --threads 2" }).flatMap((
+      [kind, flags],
+    ) =>
+      inParts(
+        3,
+        on("bundle", {
+          name: `repeat:${kind}`,
+          command: commandOf("repeat", flags),
+          runs: "alone",
+        }),
+      )
+    ),
     ...[1, 3].map((nodes) =>
       on("bundle", {
         name: `steady:nodes-${nodes}`,

@@ -122,9 +122,13 @@ async function run(): Promise<string[]> {
       const { count, end, growth: { live, charged }, peakMiB, refusal, failures } = trial;
       const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
       printRow([backlog, count, end, inMiB(live), inMiB(charged), peakMiB, seconds], name);
-      // Memory that an earlier trial frees late makes the growth look smaller than the charge.
-      if (!isNew && failures.length === 1 && charged > live && !trial.isChargeAccurate) {
-        console.log("    The charge looks too high, so a new cluster repeats the measurement");
+      // Memory that an earlier trial frees late makes the growth look smaller than the charge, and
+      // a charge that it ends late makes the difference negative.
+      const isDistorted = !isNew && !trial.isChargeAccurate && (charged > live || charged < 0);
+      if (isDistorted && failures.length === 1) {
+        console.log(
+          "    An earlier trial may have distorted the charge, so a new cluster repeats it",
+        );
         pending.unshift({ name, sample, index, backlog });
         break;
       }
