@@ -22,9 +22,22 @@ export function checkRequest(what: string, request: ClientRequest): void {
   try {
     const { type, payload } = decodeFrame(encodeRequest(request, 0, 0));
     decodeRequest(type, payload);
+    if (hasLoneSurrogate(request)) {
+      throw new MalformedFrameError("Cannot read CBOR text that is not UTF-8");
+    }
   } catch (error) {
     if (!(error instanceof MalformedFrameError)) throw error;
     const problem = error.message.replace(/^Cannot read /, "");
     throw argumentTypeError(`Cannot ${what}: invalid argument: ${problem}`, { cause: error });
   }
+}
+
+/** Released clients accept longer text, and send its lone surrogates as U+FFFD. */
+const CHECKED_LENGTH_MAX = 63;
+
+/** The encoder would replace it with U+FFFD, so that different names would become the same. */
+function hasLoneSurrogate(value: unknown): boolean {
+  if (typeof value === "string") return value.length <= CHECKED_LENGTH_MAX && !value.isWellFormed();
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return false;
+  return Object.entries(value).some((entry) => entry.some(hasLoneSurrogate));
 }
