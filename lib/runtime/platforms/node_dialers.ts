@@ -34,8 +34,10 @@ export async function nodeDialers(): Promise<
       return { socket, reader };
     }),
     tlsDialer({ caCerts, ...own }) {
-      // Node's `ca` option replaces the default CAs, while Deno adds to them.
-      const ca = caCerts && [...tls.getCACertificates("default"), ...caCerts];
+      // Node's `ca` option replaces the default CAs, while Deno adds to them, so include the
+      // defaults. Deno 2.6 exposes only its bundled ones.
+      const known = tls.getCACertificates?.("default") ?? tls.rootCertificates;
+      const ca = caCerts && [...known, ...caCerts];
       let secureContext: ReturnType<typeof tls.createSecureContext> | undefined;
       const { connect } = dialerOf("secureConnect", (host, port) => {
         secureContext ??= tls.createSecureContext({ ...own, ...(ca && { ca }) });
