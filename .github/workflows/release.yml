@@ -43,6 +43,9 @@ jobs:
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: packaging/check_release.sh "$TAG"
         env:
           TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
