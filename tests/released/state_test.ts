@@ -52,6 +52,26 @@ interface ReleasedRules {
   readonly fill: Fill;
   /** The queue settings that were added after the release. */
   readonly laterNames: ReadonlySet<string>;
+  /** Removes the differences between snapshots that have the same meaning. */
+  readonly normalize: (parts: SnapshotPart[]) => SnapshotPart[];
+}
+
+/**
+ * Leading messages that never expire need no row. Before 0.5.0, a change of the TTL gave them one,
+ * so the current version cannot match both those versions and the later ones.
+ */
+function withoutLeadingNever(parts: SnapshotPart[]): SnapshotPart[] {
+  return parts.flatMap((part, at): SnapshotPart[] => {
+    if (part.kind !== "expiries" || parts[at - 1]?.kind === "expiries") return [part];
+    const start = part.expiresAtMs.findIndex((ms) => ms !== 0);
+    if (start < 0) return [];
+    const { firstOffset, expiresAtMs } = part;
+    return [{
+      ...part,
+      firstOffset: firstOffset.slice(start),
+      expiresAtMs: expiresAtMs.slice(start),
+    }];
+  });
 }
 
 async function rulesOf(release: Release): Promise<ReleasedRules> {
@@ -62,7 +82,10 @@ async function rulesOf(release: Release): Promise<ReleasedRules> {
   const laterNames = new Set(Object.keys(queueSettings())).difference(
     new Set(Object.keys(fill({}))),
   );
-  return { ShardMachine, level, fill, laterNames };
+  const normalize = isAtLeast(release, "0.5.0")
+    ? (parts: SnapshotPart[]) => parts
+    : withoutLeadingNever;
+  return { ShardMachine, level, fill, laterNames, normalize };
 }
 
 /** Whether a command can be logged only after all nodes run a later version. */
@@ -173,7 +196,7 @@ class Versions {
       reply: machine.apply(meta, withSettings(command, fill, rules)),
       effects: pick(machine.effects, Object.keys(this.#before.effects)),
       nextDeadlineMs: machine.nextDeadlineMs(),
-      stateHash: hashAll(readBy(rules.fill, machine.capture().parts())),
+      stateHash: hashAll(rules.normalize(readBy(rules.fill, machine.capture().parts()))),
     }));
     if (textOf(today, rules) !== textOf(before, rules)) {
       assertEquals(today, before, `After ${command.kind}`);
