@@ -126,6 +126,10 @@ jobs:
       - run: packaging/publish.sh ${{ matrix.part }} ${{ matrix.platform }}
         env:
           GH_TOKEN: ${{ github.token }}
+      - uses: actions/setup-node@v6
+        if: matrix.part == 'executable'
+        with:
+          node-version: 26
       - run: packaging/try_release.sh portable
         if: matrix.part == 'executable'
 
