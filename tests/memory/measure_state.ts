@@ -271,9 +271,13 @@ function usedBytes(): number {
   return heapUsed + external;
 }
 
+/** V8 can retain a load for a while. Freeing it later would reduce the next measurement. */
+const kept: Load[] = [];
+
 function measure(name: string): { name: string; estimate: number; measured: number } {
   const before = usedBytes();
   const load = new Load();
+  kept.push(load);
   LOADS[name]!(load);
   const measured = usedBytes() - before;
   return { name, estimate: load.machine.memory.bytes, measured };
