@@ -517,7 +517,7 @@ Deno.test("--discard-corrupt without --lost fails in a cluster, because it only 
   await corruptRecord(machines.path(1));
   const words = ["cluster", "recover", machines.path(1), "--discard-corrupt"];
   const { code, stdout, stderr } = await flowmq(words);
-  assertEquals(code, ExitCode.usage);
+  assertEquals(code, ExitCode.usage, stderr.join());
   assertStringIncludes(stdout, "--lost 2,3 --discard-corrupt");
   assertStringIncludes(stderr.join(), "needs --lost");
   assertEquals((await flowmq([...words, "--dry-run"])).code, ExitCode.ok);

@@ -6,7 +6,7 @@
 
 import type { Client } from "../../../mod.ts";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
-import { ReadOnlyView } from "../../../storage/mod.ts";
+import { readMeta, ReadOnlyView } from "../../../storage/mod.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";
 import type { ClusterMember } from "../common/config.ts";
@@ -46,7 +46,21 @@ export class Machines implements AsyncDisposable {
     const cluster = await TestCluster.startOnDisk(count, settings, () => {
       return Promise.resolve({ dataDirectory: `${directory}/${++id}` });
     });
-    return new Machines(cluster, directory);
+    const machines = new Machines(cluster, directory);
+    await until("every node can be a survivor", () => {
+      return machines.members.every(({ id }) => machines.#canSurvive(id));
+    });
+    return machines;
+  }
+
+  /**
+   * A recovery needs the member list and an entry of every shard. A new cluster confirms messages
+   * before each node has stored those, because a publish needs only a majority of some shards.
+   */
+  #canSurvive(id: number): boolean {
+    const { shards } = this.cluster.nodes.get(id)!.status();
+    return shards.filter(({ durableIndex }) => durableIndex > 0).length === settings.shards &&
+      readMeta(runtime.files, this.path(id))?.members !== undefined;
   }
 
   path(id: number): string {
