@@ -91,6 +91,8 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await lease();
     await open("videos/messages/0/1");
     await job.getByRole("link", { name: "videos/0/2" }).waitFor();
+    // A confirmation closes when the queue's id changes, and also when that id is first loaded.
+    await page.getByRole("region", { name: "Details" }).waitFor();
     await button("Cancel job").click();
     await button("Cancel job videos/0/2").click();
     await shows("canceled");
