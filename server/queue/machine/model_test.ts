@@ -54,8 +54,9 @@ const anyStep = fc.oneof(
 );
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
-/** Stops shrinking before the test times out, which would hide the failure. */
-const TIME_LIMIT = fc.interruptAfterTimeLimit(290_000, { failOnInterrupt: true });
+/** The timeout only has to end a hang, so it grows with the search. */
+const TIMEOUT_MS = 20 * 60_000 + RUNS * 1_000;
+const SHRINK_MS = 120_000;
 const LIMITS = {
   windowBatches: 3,
   windowBatchesKept: 1,
@@ -495,6 +496,23 @@ function assertSame(actual: unknown, expected: unknown, what: string): void {
   }
 }
 
+/**
+ * Stops shrinking before the test times out, which would hide the failure. The time counts from the
+ * first failure, so a busy machine cannot interrupt a search that has found none.
+ */
+function limitShrinking<Ts>(): fc.PluginInstance<Ts> {
+  let endMs = Infinity;
+  return {
+    decorateRun: (run) => (value, context) => {
+      if (performance.now() > endMs) return new fc.PreconditionFailure(true);
+      // The property is synchronous and has no preconditions, so any result is a failure.
+      const result = run(value, context);
+      if (result !== null) endMs = Math.min(endMs, performance.now() + SHRINK_MS);
+      return result;
+    },
+  };
+}
+
 /** Runs `numRuns` sequences of random steps, each after the steps of `prefix`. */
 async function compare(
   settings: fc.Arbitrary<QueueSettings>,
@@ -520,11 +538,11 @@ async function compare(
         assertEquals(replayed.stateHash(), pair.machine.stateHash());
       },
     ),
-    { numRuns, plugins: [TIME_LIMIT] },
+    { numRuns, plugins: [limitShrinking] },
   );
 }
 
-Deno.test("ShardMachine.apply() matches the reference model", async () => {
+Deno.test("ShardMachine.apply() matches the reference model", { timeout: TIMEOUT_MS }, async () => {
   await compare(settings, anyStep, RUNS);
 });
 
