@@ -10,6 +10,7 @@ import { type ClientRequest, isReadOnly, type RequestKind } from "../../../lib/w
 import type { FileSystem } from "../../../lib/runtime/file_system.ts";
 import { denoNodeRuntime } from "../../../lib/runtime/platforms/deno_node_runtime.ts";
 import { type Client, connect } from "../../../mod.ts";
+import { describeLowDisks } from "../../../server/broker/admission/wording.ts";
 import { diskFloor, hardDiskFloor } from "../../../server/broker/common/disk_shares.ts";
 import { LOCAL_KINDS, REQUESTS } from "../../../server/broker/dispatch/request_table.ts";
 import type { Shard } from "../../../server/broker/shard/shard.ts";
@@ -236,12 +237,21 @@ export class SmallNode implements AsyncDisposable {
     await this.#publish(this.bank, 0.9 * QUOTA_BYTES);
     this.assertFree(FLOOR_BYTES);
     if (refusal === undefined) return;
-    await this.follow(refusal);
+    if (!this.#awaitsSnapshot(refusal)) await this.follow(refusal);
     const retry = () => step(new Caller(this.shop), countMax);
     await this.pass(5_000);
     // A purge keeps leased messages, and the next error advises what to do about those.
     await retry().catch((error) => isRefusal(error) ? this.follow(error.message) : undefined);
     await this.#assertAdmitted(retry);
+  }
+
+  /**
+   * A burst of leases raises the estimate of the next snapshot, so a half-empty disk can be low
+   * until an early snapshot corrects it. That error blames no queue, and must end without a remedy.
+   */
+  #awaitsSnapshot(refusal: string): boolean {
+    const { problem, fix } = describeLowDisks([1]);
+    return refusal.endsWith(`${problem}. ${fix}`) && this.lowestFreeBytes > DISK_BYTES / 2;
   }
 
   assertFree(bytes: number): void {
