@@ -131,15 +131,18 @@ export class SmallNode implements AsyncDisposable {
     return node;
   }
 
+  /** The floor is the working space of compaction, so its copy of a segment counts as free. */
   #measure(): void {
-    this.lowestFreeBytes = Math.min(this.lowestFreeBytes, this.#files.freeBytes(this.#directory));
+    const freeBytes = this.#files.freeBytes(this.#directory);
+    const copyBytes = freeBytes < FLOOR_BYTES ? this.#bytesOfFiles(".seg.new") : 0;
+    this.lowestFreeBytes = Math.min(this.lowestFreeBytes, freeBytes + copyBytes);
     if (this.lowestFreeBytes < HARD_FLOOR_BYTES) this.#belowHardFloor.resolve();
   }
 
-  get #snapshotBytes(): number {
+  #bytesOfFiles(suffix: string): number {
     const paths = [0, 1].flatMap((shard) => {
       const directory = `${this.#directory}/shard-${shard}`;
-      return filesIn(this.#files, directory).filter((path) => path.endsWith(".snap"));
+      return filesIn(this.#files, directory).filter((path) => path.endsWith(suffix));
     });
     return paths.reduce((sum, path) => sum + this.#files.readFile(path).length, 0);
   }
@@ -150,7 +153,7 @@ export class SmallNode implements AsyncDisposable {
    */
   async leave(bytes: number): Promise<void> {
     for (let round = 0; round < 3; round++) {
-      const freeBytes = bytes + (round === 0 ? RESERVE_BYTES / 2 : this.#snapshotBytes);
+      const freeBytes = bytes + (round === 0 ? RESERVE_BYTES / 2 : this.#bytesOfFiles(".snap"));
       if (this.realDisk === undefined) {
         this.cluster.disk(1).capacityBytes = this.cluster.disk(1).usedBytes + freeBytes;
       } else {
