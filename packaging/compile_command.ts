@@ -8,20 +8,21 @@
  * @module
  */
 
+import { DENO_VERSION } from "../lib/runtime/platforms/deno_version.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 
 /** Names a program that takes the arguments of `deno compile`. */
 export const COMPILE_COMMAND_VARIABLE = "FLOWMQ_COMPILE_COMMAND";
 
 /** Runs the broker with only npm. The README starts with the same line. */
-export const START_FROM_SOURCES = "npx -y deno@2.9.6 task start";
+export const START_FROM_SOURCES: string = `npx -y deno@${DENO_VERSION} task start`;
 
 /**
  * Defines a `flowmq` command that needs only npm. The README has the same line. A command from
  * `deno install` would need Deno on the `PATH`.
  */
-export const RUN_FROM_SOURCES =
-  `alias flowmq="npx -y deno@2.9.6 run -A --v8-flags=--max-old-space-size=1000000 '$PWD/main.ts'"`;
+export const RUN_FROM_SOURCES: string =
+  `alias flowmq="npx -y deno@${DENO_VERSION} run -A --v8-flags=--max-old-space-size=1000000 '$PWD/main.ts'"`;
 
 export interface CompileCommand {
   readonly path: string;

@@ -20,7 +20,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version-file: .dvmrc
       - id: list
         shell: bash
         run: |
@@ -53,7 +53,7 @@ jobs:
           path: dist/flower
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version-file: .dvmrc
       - uses: mamba-org/setup-micromamba@v3
       # Hosted runners have neither cgroup v1, which Kubernetes needs here, nor FLOWMQ_TEST_DATA.
       - run: |

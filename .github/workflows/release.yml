@@ -42,7 +42,7 @@ jobs:
           fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version-file: .dvmrc
       - uses: actions/setup-node@v6
         with:
           node-version: 26
@@ -85,7 +85,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version-file: .dvmrc
       - run: packaging/build_release.sh ${{ matrix.platform }}
       - uses: actions/upload-artifact@v7
         with:
@@ -117,7 +117,7 @@ jobs:
           persist-credentials: false
       - uses: denoland/setup-deno@v2
         with:
-          deno-version: 2.9.6
+          deno-version-file: .dvmrc
       - uses: actions/download-artifact@v8
         with:
           name: ${{ matrix.platform }}

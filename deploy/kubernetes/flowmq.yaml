@@ -183,7 +183,7 @@ spec:
             matchLabels: { app: flowmq }
       containers:
         - name: flowmq
-          image: ghcr.io/OWNER/NAME:0.7.0
+          image: ghcr.io/OWNER/NAME:0.8.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,6 +1,6 @@
 /** The HTML. The `html` tag escapes every value, so titles and file names stay text. */
 
-import { html } from "npm:hono@5.0.9/html";
+import { html } from "npm:hono@5.0.10/html";
 import type { Jobs } from "./jobs.ts";
 import type { Album, Store } from "./store.ts";
 

@@ -1,8 +1,8 @@
 /** The HTTP routes: the page, the upload, the cancel button and the webhook endpoint. */
 
-import { Hono } from "npm:hono@5.0.9";
-import { bodyLimit } from "npm:hono@5.0.9/body-limit";
-import { csrf } from "npm:hono@5.0.9/csrf";
+import { Hono } from "npm:hono@5.0.10";
+import { bodyLimit } from "npm:hono@5.0.10/body-limit";
+import { csrf } from "npm:hono@5.0.10/csrf";
 import { Webhook } from "npm:standardwebhooks@1.4.2";
 import * as z from "npm:zod@4";
 import type { Jobs } from "./jobs.ts";

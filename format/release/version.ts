@@ -4,4 +4,4 @@
  * @module
  */
 
-export const version = "0.7.0";
+export const version = "0.8.0";

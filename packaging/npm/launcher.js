@@ -18,7 +18,7 @@ const minorMin = 6;
  * Prints the path of the Deno binary, because wrapper scripts such as npm's do not forward signals.
  */
 const printPath = ["eval", "--print", "Deno.execPath()"];
-const npmPackage = "deno@2.9.6";
+const npmPackage = "deno@2.9.11";
 
 const folder = fileURLToPath(new URL(".", import.meta.url));
 

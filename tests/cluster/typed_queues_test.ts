@@ -7,7 +7,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type } from "npm:arktype@3.0.11";
 import * as v from "npm:valibot@1.6.0";
-import * as z from "npm:zod@4.7.3";
+import * as z from "npm:zod@4";
 import { MessageInvalidError } from "../../client/typed/message_schema.ts";
 import type { Client, Queue } from "../../mod.ts";
 import { until } from "../waiting.ts";

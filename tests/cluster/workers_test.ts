@@ -5,7 +5,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import * as z from "npm:zod@4.7.3";
+import * as z from "npm:zod@4";
 import { type Delivery, MessageInvalidError, RequestFailedError } from "../../mod.ts";
 import { captureWarnings } from "../../client/_testing.ts";
 import { until } from "../waiting.ts";
@@ -36,10 +36,10 @@ Deno.test("a worker with concurrency 1 leases one job at a time across partition
     if (done.size === 60) stop.abort();
   }, { signal: stop.signal });
   const counts = await report;
-  assertEquals([done.size, counts], [
-    60,
-    { acked: 60, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 },
-  ]);
+  assertEquals(
+    [done.size, counts],
+    [60, { acked: 60, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 }],
+  );
   assertEquals(leasedMax, 1);
   const { acked, dead, leased } = await queue.info();
   assertEquals([acked, dead, leased], [60, 0, 0]);

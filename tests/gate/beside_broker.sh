@@ -16,7 +16,7 @@ fi
 log=$(mktemp)
 # The broker gets its own process group.
 set -m
-npx -y deno@2.9.6 task start > "$log" 2>&1 < /dev/null &
+npx -y "deno@$(cat .dvmrc)" task start > "$log" 2>&1 < /dev/null &
 broker=$!
 set +m
 trap 'kill -KILL -- "-$broker" 2> /dev/null; wait 2> /dev/null; rm "$log"' EXIT

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { DENO_VERSION } from "../../lib/runtime/platforms/deno_version.ts";
 import { commandOf, type ProgramName } from "./programs.ts";
 import type { RequirementName } from "./requirements.ts";
 
@@ -125,7 +126,7 @@ export function ciSuites(commit: string): Suite[] {
   return [
     seeded({
       name: "test",
-      command: "tests/gate/beside_broker.sh npx -y deno@2.9.6 task test",
+      command: `tests/gate/beside_broker.sh npx -y deno@${DENO_VERSION} task test`,
       runs: "alone",
       uses: ["FLOWMQ_TEST_DATA", "fish", "zsh", "systemd-analyze"],
     }),

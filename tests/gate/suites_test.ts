@@ -86,7 +86,8 @@ Deno.test("CI and the workflows run tests only through the gate", () => {
 
 Deno.test("CI runs the README's first two commands", () => {
   const commands = read("README.md").match(/^npx .* task \w+/gm)!.slice(0, 2);
-  const script = ciSuites("abcdef0")[0]!.command + read("tests/gate/beside_broker.sh");
+  const script = (ciSuites("abcdef0")[0]!.command + read("tests/gate/beside_broker.sh"))
+    .replace(`"deno@$(cat .dvmrc)"`, `deno@${read(".dvmrc").trim()}`);
   assertEquals(commands.map((command) => script.includes(command)), [true, true]);
 });
 

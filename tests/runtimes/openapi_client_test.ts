@@ -10,6 +10,7 @@ const manifest = {
   dependencies: {
     "openapi-fetch": "0.17.0",
     "openapi-typescript": "7.13.0",
+    // openapi-typescript accepts no newer compiler.
     "typescript": "5.9.3",
   },
 };

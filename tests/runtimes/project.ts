@@ -37,7 +37,8 @@ const manifest = {
     "jest": "30.5.2",
     "jest-environment-jsdom": "30.5.2",
     "jsdom": "31.3.0",
-    "miniflare": "5.20261225.1",
+    "miniflare": "5.20261225.2",
+    // The types must work with the oldest compiler that the manual lists.
     "typescript-5": "npm:typescript@5.9.3",
     "typescript-7": "npm:typescript@7.1.2",
     "vite": "8.4.6",

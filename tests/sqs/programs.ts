@@ -9,7 +9,7 @@ import { hasConda, installClients } from "../process/client_programs.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 
 /** Dependencies of the JavaScript clients. */
-const packages = ["@aws-sdk/client-sqs@3.1197.0", "sqs-consumer@15.0.5", "sqs-producer@8.0.4"];
+const packages = ["@aws-sdk/client-sqs@3.1204.0", "sqs-consumer@15.0.5", "sqs-producer@8.0.4"];
 
 /** Dependencies of the Python clients. */
 const pythonPackages = ["python", "boto3", "awscli", "celery", "kombu", "pycurl"];
