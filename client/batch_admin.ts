@@ -120,18 +120,12 @@ export interface JobBatches {
    * @throws The same errors as {@linkcode status}.
    */
   cancel(id: string, options?: WaitOptions): Promise<BatchStatus>;
-
-  /** @deprecated Use `client.batches.list()`. */
-  (queue: string, options?: ListBatchesOptions): Promise<BatchStatus[]>;
 }
 
-/** The methods of {@linkcode JobBatches}, without its deprecated call signature. */
-export type JobBatchMethods = Pick<JobBatches, keyof JobBatches>;
-
-export function jobBatchMethods(
+export function jobBatches(
   core: ClientCore,
   queueOf: (name: string) => Queue<unknown, MessageBody>,
-): JobBatchMethods {
+): JobBatches {
   return {
     create: async (options) => new JobBatch(core, queueOf, await createBatch(core, options), true),
     open: (ticket) => new JobBatch(core, queueOf, { ticket }, false),

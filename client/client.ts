@@ -4,20 +4,8 @@
  * @module
  */
 
-import type { TopicInfo } from "../format/topic.ts";
-import {
-  argumentTypeError,
-  type ClusterMetadata,
-  type NodeStatus,
-  type QueueInfo,
-  type TrendMinute,
-} from "../lib/wire/mod.ts";
-import { type JobBatches, type JobBatchMethods, jobBatchMethods } from "./batch_admin.ts";
-import type {
-  BatchStatus,
-  CreateBatchOptions,
-  ListBatchesOptions,
-} from "./batches/batch_requests.ts";
+import { argumentTypeError, type QueueInfo, type TrendMinute } from "../lib/wire/mod.ts";
+import { type JobBatches, jobBatches } from "./batch_admin.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 import type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
@@ -25,7 +13,6 @@ import { jobTarget } from "./common/job_id.ts";
 import type { MessagePlace } from "./common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import type { WaitOptions } from "./common/options.ts";
-import type { JobBatch } from "./job_batch.ts";
 import {
   type JobOptions,
   type JobStatus,
@@ -34,13 +21,7 @@ import {
   type WaitForJobOptions,
 } from "./jobs/job_status.ts";
 import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
-import {
-  ClusterAdmin,
-  type ClusterNode,
-  type DrainOptions,
-  type EditClusterOptions,
-} from "./manage/cluster_admin.ts";
-import type { ShardComparison } from "./manage/comparison.ts";
+import { ClusterAdmin } from "./manage/cluster_admin.ts";
 import { explain } from "./manage/explain.ts";
 import type { Explanation } from "./manage/explanation.ts";
 import { LiveReports } from "./manage/live_reports.ts";
@@ -55,7 +36,6 @@ import {
   type Removal,
   removeMessage,
 } from "./manage/message_by_id.ts";
-import type { MovedPartition } from "./manage/move_queue.ts";
 import { type WhoAmI, whoAmI } from "./manage/nodes.ts";
 import { type QueueReport, queueReports } from "./manage/queue_report.ts";
 import { trend } from "./manage/trend.ts";
@@ -76,12 +56,6 @@ import { QueueHost } from "./queue_host.ts";
 import { type CloseOptions, Shutdown } from "./shutdown.ts";
 import { Topic } from "./topic.ts";
 import { Topics } from "./topic_admin.ts";
-import type {
-  CreateTopicOptions,
-  DeleteTopicOptions,
-  EditTopicOptions,
-  ListTopicsOptions,
-} from "./topics/topic_requests.ts";
 import type { MessageBody } from "./typed/message_body.ts";
 import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
@@ -148,21 +122,12 @@ export class Client implements AsyncDisposable {
   readonly policies: Policies;
   readonly #core: ClientCore;
   readonly #queues: QueueHost;
-  readonly #batches: JobBatchMethods;
   readonly #shutdown: Shutdown;
 
   static {
     coreOf = (client) => client.#core;
     hostOf = (client) => client.#queues;
     invalidateQueue = (client, name) => client.#queues.invalidate(name);
-    // `batches()` was a method in 0.4.0, so tests may spy on it through the prototype.
-    Object.defineProperty(this.prototype, "batches", {
-      configurable: true,
-      writable: true,
-      value(this: Client, queue: string, options?: ListBatchesOptions) {
-        return this.#batches.list(queue, options);
-      },
-    });
   }
 
   /**
@@ -173,13 +138,9 @@ export class Client implements AsyncDisposable {
   constructor(core: ClientCore) {
     this.#core = core;
     this.#queues = new QueueHost(core);
-    this.#batches = jobBatchMethods(core, (name) => this.queue(name));
     this.#shutdown = new Shutdown(core);
     this.topics = new Topics(this.#queues);
-    this.batches = Object.assign(
-      (...args: Parameters<JobBatches>) => Client.prototype.batches.apply(this, args),
-      this.#batches,
-    );
+    this.batches = jobBatches(core, (name) => this.queue(name));
     this.cluster = new ClusterAdmin(core);
     this.users = new Users(core);
     this.policies = new Policies(core);
@@ -610,106 +571,5 @@ export class Client implements AsyncDisposable {
   /** Closes the client at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  // Deprecated aliases. Those for batches use `#batches`, because a spy may have replaced
-  // `batches`.
-
-  /** @deprecated Use `client.cluster.metadata()`. */
-  metadata(options?: WaitOptions): Promise<ClusterMetadata> {
-    return this.cluster.metadata(options);
-  }
-
-  /** @deprecated Use `client.cluster.nodes()`. */
-  nodes(options?: WaitOptions): Promise<ClusterNode[]> {
-    return this.cluster.nodes(options);
-  }
-
-  /** @deprecated Use `client.cluster.nodeStatus()`. */
-  nodeStatus(
-    address?: string,
-    options?: WaitOptions & { readonly nodeId?: number | undefined },
-  ): Promise<NodeStatus> {
-    return this.cluster.nodeStatus(address, options);
-  }
-
-  /** @deprecated Use `client.cluster.edit()`. */
-  editCluster(options: EditClusterOptions): Promise<void> {
-    return this.cluster.edit(options);
-  }
-
-  /** @deprecated Use `client.cluster.drainNode()`. */
-  drainNode(nodeId: number, options?: DrainOptions): Promise<void> {
-    return this.cluster.drainNode(nodeId, options);
-  }
-
-  /** @deprecated Use `client.cluster.removeNode()`. */
-  removeNode(nodeId: number, options?: WaitOptions): Promise<void> {
-    return this.cluster.removeNode(nodeId, options);
-  }
-
-  /** @deprecated Use `client.cluster.finishUpgrade()`. */
-  finishUpgrade(options?: WaitOptions): Promise<void> {
-    return this.cluster.finishUpgrade(options);
-  }
-
-  /** @deprecated Use `client.cluster.spreadQueues()`. */
-  spreadQueues(options?: WaitOptions): Promise<MovedPartition[]> {
-    return this.cluster.spreadQueues(options);
-  }
-
-  /** @deprecated Use `client.cluster.compareReplicas()`. */
-  compareReplicas(options?: WaitOptions): Promise<ShardComparison[]> {
-    return this.cluster.compareReplicas(options);
-  }
-
-  /** @deprecated Use `client.topics.create()`. */
-  createTopic(name: string, options?: CreateTopicOptions): Promise<TopicInfo> {
-    return this.topics.create(name, options);
-  }
-
-  /** @deprecated Use `client.topics.ensure()`. */
-  ensureTopic(name: string, options?: EditTopicOptions): Promise<TopicInfo> {
-    return this.topics.ensure(name, options);
-  }
-
-  /** @deprecated Use `client.topics.edit()`. */
-  editTopic(name: string, options: EditTopicOptions): Promise<TopicInfo> {
-    return this.topics.edit(name, options);
-  }
-
-  /** @deprecated Use `client.topics.delete()`. */
-  deleteTopic(name: string, options?: DeleteTopicOptions): Promise<void> {
-    return this.topics.delete(name, options);
-  }
-
-  /** @deprecated Use `client.topics.list()`. */
-  listTopics(options?: ListTopicsOptions): Promise<TopicInfo[]> {
-    return this.topics.list(options);
-  }
-
-  /** @deprecated Use `client.batches.create()`. */
-  createBatch(options: CreateBatchOptions): Promise<JobBatch> {
-    return this.#batches.create(options);
-  }
-
-  /** @deprecated Use `client.batches.open()`. */
-  openBatch(ticket: string): JobBatch {
-    return this.#batches.open(ticket);
-  }
-
-  /** @deprecated Use `client.batches.status()`. */
-  batch(id: string, options?: WaitOptions): Promise<BatchStatus> {
-    return this.#batches.status(id, options);
-  }
-
-  /** @deprecated Use `client.batches.wait()`. */
-  waitForBatch(id: string, options?: WaitOptions): Promise<BatchStatus> {
-    return this.#batches.wait(id, options);
-  }
-
-  /** @deprecated Use `client.batches.cancel()`. */
-  cancelBatch(id: string, options?: WaitOptions): Promise<BatchStatus> {
-    return this.#batches.cancel(id, options);
   }
 }

@@ -56,8 +56,7 @@ import {
   startQueueRedrive,
   type StartRedriveOptions,
 } from "./manage/redrive.ts";
-import { warnOnce } from "./common/warnings.ts";
-import { redriveFailure, type RedriveReport } from "./manage/redrive_tally.ts";
+import type { RedriveReport } from "./manage/redrive_tally.ts";
 import { type ReplayOptions, replayQueue, type ReplayReport } from "./manage/replay.ts";
 import { Schedules } from "./manage/schedules.ts";
 import type { RequestOptions } from "./request/requester.ts";
@@ -608,31 +607,6 @@ export class Queue<
    */
   async redriveDeadLetters(options: RedriveOptions = {}): Promise<RedriveReport> {
     return await redriveDeadLetters(this.#host.core, this.name, options);
-  }
-
-  /**
-   * Like {@linkcode redriveDeadLetters}, but throws if a dead letter cannot be moved, after moving
-   * all others. Leased dead letters are skipped with a warning, unless `ids` names them.
-   *
-   * @param options Which dead letters, how many, and the target queue.
-   * @returns The number of dead letters moved.
-   * @throws {QueueNotFoundError} when a dead letter's source queue is deleted.
-   * @throws {TypeError} when a dead letter has no source queue and `to` is not given.
-   * @throws {FlowMQError} when the target queue is full, or one of `ids` is not found.
-   * @throws {RequestTimeoutError} when the request times out.
-   * @deprecated Use {@linkcode redriveDeadLetters}, which returns the dead letters that stayed.
-   */
-  async redrive(options: RedriveOptions = {}): Promise<number> {
-    const report = await this.redriveDeadLetters(options);
-    const failure = redriveFailure(report, options.ids !== undefined);
-    if (failure !== undefined) throw failure;
-    if (report.left.length > 0) {
-      warnOnce(
-        "leased letters",
-        "skipped leased or superseded dead letters: redriveDeadLetters() lists them.",
-      );
-    }
-    return report.moved;
   }
 
   /**

@@ -78,7 +78,7 @@ for (const name of ["a publisher", "a fan-out"]) {
   });
 }
 
-Deno.test("idle() resumes createBatch() when a worker drains its completion queue", async () => {
+Deno.test("idle() resumes batches.create() when a worker drains its completion queue", async () => {
   await using broker = await startTestBroker();
   const client = await block(broker, (client) => {
     client.batches.create({ completion: { queue: "full" } }).then(

@@ -468,7 +468,7 @@ test("a publish to a full queue continues when a job frees capacity", async () =
   await published;
 });
 
-test("waitForBatch() resolves before the clock moves far past the end of the batch", async () => {
+test("batches.wait() resolves before the clock moves far past the end of the batch", async () => {
   await using broker = await startTestBroker();
   const client = await broker.connect();
   void client.queue("members").work(() => {});

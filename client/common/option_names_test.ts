@@ -11,7 +11,7 @@ Deno.test("a misspelled option throws if it would change how a message is sent",
     [() => queue.publish("x", loose({ ttl_ms: 5 })), "ttlMs"],
     [() => queue.publish("x", loose({ delaySeconds: 5 })), "delayMs"],
     [() => queue.producer("p", loose({ partitions: 1 })), "partition"],
-    [() => queue.redrive(loose({ limits: 5 })), "limit"],
+    [() => queue.redriveDeadLetters(loose({ limits: 5 })), "limit"],
     [() => queue.schedules.add(loose({ cron: "@daily", every: 5 })), "everyMs"],
     [() => network.connect(loose({ Token: "secret" })), "token"],
   ];

@@ -1,10 +1,6 @@
 /**
  * Schedule options and their validation.
  *
- * Version 0.2.0 ignored some options, such as `tz`. They now take effect or are rejected. A
- * schedule that 0.2.0 created without them is still accepted, so that the same program keeps
- * starting after an upgrade.
- *
  * @module
  */
 
@@ -23,10 +19,10 @@ import {
   propertyNames,
   uniqueTimeOf,
 } from "../publish/message_properties.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { type OptionNames, rejectUnknownOptions } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
-import { routedHeaders, strictOptionNames } from "../topics/routing_key.ts";
+import { routedHeaders } from "../topics/routing_key.ts";
 import { withJobId } from "../common/job_id.ts";
 
 /** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
@@ -46,12 +42,6 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
   /** The time zone of `cron`, such as `Europe/Berlin`. @default {"UTC"} */
   readonly timeZone?: string | undefined;
   /**
-   * An alias for `timeZone`.
-   *
-   * @deprecated Use `timeZone`.
-   */
-  readonly tz?: string | undefined;
-  /**
    * The interval in milliseconds, at least 1,000. The first message is published after one
    * interval.
    */
@@ -61,10 +51,7 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
    * {""}
    */
   readonly body?: Body | undefined;
-  /**
-   * The key of each message. On a queue with several partitions, this requires FlowMQ 0.4.0 on all
-   * nodes.
-   */
+  /** The key of each message. */
   readonly key?: string | undefined;
   /** The routing key of each message, for a schedule of `topic:NAME`. */
   readonly routingKey?: string | undefined;
@@ -94,7 +81,6 @@ const ownNames: OptionNames<ScheduleOptions> = [
   "id",
   "cron",
   "timeZone",
-  "tz",
   "everyMs",
   "body",
   "key",
@@ -125,13 +111,6 @@ const unsupportedOptions = {
 export interface CheckedSchedule {
   readonly timing: ScheduleTiming;
   readonly message: ScheduledMessage;
-  /** The schedule as version 0.2.0 would have created it, if it ignored some of the options. */
-  readonly legacy: Pick<CheckedSchedule, "timing" | "message"> | undefined;
-  /**
-   * The error for an unsupported option. `add()` throws it unless version 0.2.0 already created the
-   * schedule.
-   */
-  readonly optionError: TypeError | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -147,10 +126,11 @@ export function checkSchedule(
   options: ScheduleOptions<MessageBody> & MessageProperties,
   clock: Clock,
 ): CheckedSchedule {
-  const { cron, everyMs, tz, timeZone = tz ?? "UTC", key } = options;
+  const { cron, everyMs, timeZone = "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
-  checkOptionNames("add a schedule", options, knownNames, strictOptionNames(ownNames));
+  rejectUnknownOptions("add a schedule", options, knownNames);
+  rejectUnsupportedOptions(options);
   const headers = routedHeaders(options) ?? {};
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });
@@ -160,7 +140,7 @@ export function checkSchedule(
   const { priority = 0 } = options;
   const ttlMs = wholeMs(options.ttlMs);
   const delayMs = wholeMs(options.delayMs);
-  const plain = {
+  const message = {
     ...(key === undefined ? {} : { key }),
     // CBOR encodes a Map like an object, so schedules have always accepted one.
     headers: headers instanceof Map
@@ -169,35 +149,17 @@ export function checkSchedule(
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),
-  };
-  const message = {
-    ...plain,
     ...(delayMs === undefined ? {} : { delayMs }),
     ...(unique === undefined ? {} : { unique }),
     ...(uniqueUntil === undefined ? {} : { uniqueUntil }),
   };
-  const timingIn = (timeZone: string): ScheduleTiming =>
-    cron === undefined ? { everyMs: wholeMs(everyMs)! } : { cron, timeZone };
-  const optionError = unsupportedOptionError(options);
-  const { timeZone: zoneBefore = "UTC" } = options;
-  const differsFromLegacy = optionError !== undefined ||
-    cron !== undefined && zoneBefore !== timeZone ||
-    requiresLevel2(message);
-  const before = differsFromLegacy ? { timing: timingIn(zoneBefore), message: plain } : undefined;
-  return { timing: timingIn(timeZone), message, legacy: before, optionError };
+  const timing = cron === undefined ? { everyMs: wholeMs(everyMs)! } : { cron, timeZone };
+  return { timing, message };
 }
 
-/** Whether a message uses options that nodes before 0.3.0 would ignore. */
-export function requiresLevel2(
-  { delayMs, unique }: Pick<ScheduledMessage, "delayMs" | "unique">,
-): boolean {
-  return delayMs !== undefined || unique !== undefined;
-}
-
-function unsupportedOptionError(options: MessageProperties): TypeError | undefined {
+function rejectUnsupportedOptions(options: MessageProperties): void {
   for (const [name, instead] of Object.entries(unsupportedOptions)) {
     if (options[name as keyof typeof unsupportedOptions] === undefined) continue;
-    return argumentTypeError(`Cannot add a schedule with option ${name}: ${instead}`);
+    throw argumentTypeError(`Cannot add a schedule with option ${name}: ${instead}`);
   }
-  return undefined;
 }

@@ -5,13 +5,11 @@
  */
 
 import {
-  argumentRangeError,
   argumentTypeError,
   ErrorCode,
   type ReplyTo,
   type RequestKind,
   type ScheduleInfo,
-  type ScheduleTiming,
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
@@ -20,17 +18,10 @@ import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
-import {
-  type CheckedSchedule,
-  checkSchedule,
-  requiresLevel2,
-  type ScheduleOptions,
-} from "./schedule_options.ts";
-import { warnOnce } from "../common/warnings.ts";
+import { type CheckedSchedule, checkSchedule, type ScheduleOptions } from "./schedule_options.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { findDestination, isForTopic } from "../topics/routing_key.ts";
-import { isSameTiming } from "../../format/schedule.ts";
 
 /** The result of `Schedules.add()` or `Schedules.ensure()`. */
 export interface AddedSchedule {
@@ -48,10 +39,6 @@ export interface EnsureScheduleOptions<Body = string | Uint8Array>
   /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
 }
-
-const LEGACY_WARNING =
-  "ignores tz, delayMs, at and unique for a schedule that version 0.2.0 created without them: " +
-  "use schedules.ensure() to update it";
 
 /** The schedules of one queue; see `Queue.schedules`. */
 export class Schedules<Body = string | Uint8Array> {
@@ -82,8 +69,7 @@ export class Schedules<Body = string | Uint8Array> {
    * @returns The schedule.
    * @throws {TypeError} when not exactly one of `cron` and `everyMs` is given, or when `at` or
    *   `uniqueForMs` is given, which schedules do not support.
-   * @throws {RangeError} when a value is out of range, or when there is a key, the queue has
-   *   several partitions and a node is older than 0.4.0.
+   * @throws {RangeError} when a value is out of range.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {FlowMQError} with code `scheduleExists` when a different schedule has this id,
    *   `invalidArgument` when an option is invalid.
@@ -95,13 +81,7 @@ export class Schedules<Body = string | Uint8Array> {
    */
   async add(options: ScheduleOptions<Body>): Promise<AddedSchedule> {
     const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
-    const { legacy: before, optionError } = checked;
     const id = options.id ?? randomId(this.#core.runtime.random);
-    if (before !== undefined && await this.#hasLegacySchedule(options.id, before.timing, options)) {
-      warnOnce("schedule as before", LEGACY_WARNING);
-      return this.#add(id, before, false, options);
-    }
-    if (optionError !== undefined) throw optionError;
     return this.#add(id, checked, false, options);
   }
 
@@ -117,8 +97,7 @@ export class Schedules<Body = string | Uint8Array> {
    * @throws {TypeError} as {@linkcode add} does.
    * @throws {RangeError} as {@linkcode add} does.
    * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
-   * @throws {FlowMQError} with code `unknownRequest` while a node is older than 0.3.0,
-   *   `invalidArgument` when an option is invalid.
+   * @throws {FlowMQError} with code `invalidArgument` when an option is invalid.
    *
    * @example Usage
    * ```ts ignore
@@ -134,7 +113,6 @@ export class Schedules<Body = string | Uint8Array> {
     }
     const { create = true, ...options } = schedule;
     const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
-    if (checked.optionError !== undefined) throw checked.optionError;
     try {
       return await this.#add(id, checked, true, options);
     } catch (error) {
@@ -157,26 +135,18 @@ export class Schedules<Body = string | Uint8Array> {
 
   async #add(
     id: string,
-    { timing, message }: Pick<CheckedSchedule, "timing" | "message">,
+    { timing, message }: CheckedSchedule,
     replace: boolean,
     options: WaitOptions,
   ): Promise<AddedSchedule> {
     if (isForTopic(this.#queue, message)) {
       await findDestination(this.#core, this.#queue, message, false, waitOf(options));
     }
-    const isRoutable = message.key === undefined ||
-      (await this.#list(waitOf(options), "publish")).routesKeys;
     const { schedule, created, sameAs } = await this.#request(
       `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,
-      (partitionId, partitions) => {
-        if (!isRoutable && partitions > 1) {
-          throw argumentRangeError(
-            `Cannot create a schedule with a key on a queue with ${partitions} partitions: ` +
-              "this requires FlowMQ 0.4.0 on all nodes",
-          );
-        }
+      (partitionId) => {
         const wanted = { partitionId, id, timing, message };
-        return replace || requiresLevel2(message)
+        return replace
           ? { kind: "ensureSchedule", ...wanted, replace }
           : { kind: "addSchedule", ...wanted };
       },
@@ -184,19 +154,6 @@ export class Schedules<Body = string | Uint8Array> {
       "publish",
     );
     return { schedule, created, ...(sameAs === undefined ? {} : { sameAs }) };
-  }
-
-  /** Whether a schedule with this id and timing exists that uses no options added after 0.2.0. */
-  async #hasLegacySchedule(
-    id: string | undefined,
-    timing: ScheduleTiming,
-    options: WaitOptions,
-  ): Promise<boolean> {
-    if (id === undefined) return false;
-    const schedules = await this.list(waitOf(options));
-    return schedules.some((one) =>
-      one.id === id && isSameTiming(one.timing, timing) && !requiresLevel2(one)
-    );
   }
 
   /**
@@ -207,16 +164,12 @@ export class Schedules<Body = string | Uint8Array> {
    * @throws {QueueNotFoundError} when the queue does not exist.
    */
   async list(options: WaitOptions = {}): Promise<readonly ScheduleInfo[]> {
-    return (await this.#list(options)).schedules;
-  }
-
-  #list(options: WaitOptions, ...needs: Verb[]): Promise<ReplyTo<"listSchedules">> {
-    return this.#request(
+    const { schedules } = await this.#request(
       `list the schedules of queue ${JSON.stringify(this.#queue)}`,
       (partitionId) => ({ kind: "listSchedules", partitionId }),
       options,
-      ...needs,
     );
+    return schedules;
   }
 
   /**
@@ -280,7 +233,7 @@ export class Schedules<Body = string | Uint8Array> {
   /** Sends a request to the first partition, which stores the queue's schedules. */
   async #request<K extends RequestKind>(
     what: string,
-    request: (partitionId: number, partitions: number) => TypedRequest<K>,
+    request: (partitionId: number) => TypedRequest<K>,
     options: WaitOptions,
     ...needs: Verb[]
   ): Promise<ReplyTo<K>> {

@@ -236,10 +236,10 @@ Deno.test("AMQP publishing", async (t) => {
     for (const queue of Object.keys(queues)) {
       await until("they arrive", async () => (await channel.checkQueue(queue)).messageCount === 3);
     }
-    assertEquals([await take(client, "ranked"), await take(client, "unranked")], [
-      "5 9 1",
-      "1 5 9",
-    ]);
+    assertEquals(
+      [await take(client, "ranked"), await take(client, "unranked")],
+      ["5 9 1", "1 5 9"],
+    );
   });
 
   await t.step("a quorum queue favors priorities above 4, two to one", async () => {
@@ -359,9 +359,14 @@ Deno.test("AMQP publishing", async (t) => {
   await t.step("a malformed or huge x-death does not fail a move", async () => {
     await client.createQueue("snug", { messageBytesMax: 2_000 });
     const valid = death("a", "rejected", 1);
-    const changes = [{ count: -1 }, { reason: "?" }, { time: 1 }, { queue: null }, {
-      queue: "q".repeat(20_000),
-    }, { time: { "!": "timestamp", value: 2 ** 50 } }];
+    const changes = [
+      { count: -1 },
+      { reason: "?" },
+      { time: 1 },
+      { queue: null },
+      { queue: "q".repeat(20_000) },
+      { time: { "!": "timestamp", value: 2 ** 50 } },
+    ];
     const values = ["text", [], [1], ...changes.map((change) => [{ ...valid, ...change }])];
     const shovel = await shovelTo("moved");
     for (const value of [...values, Array(400).fill(valid)]) {
@@ -465,7 +470,8 @@ Deno.test("AMQP publishing", async (t) => {
       const letters = await client.queue("parked").deadLetters();
       assertEquals(letters.map(({ death }) => death?.reason), ["overflow", "overflow"]);
       await using operator = await amqp.cluster.connect(1, "operator", { token });
-      await assertRejects(() => operator.queue("parked").redrive(), Error, "publish=foreign");
+      const { left } = await operator.queue("parked").redriveDeadLetters();
+      assertEquals(left.map(({ error }) => error.message.includes("publish=foreign")), [true]);
       await until("the redrive", async () => await take(client, "own") === "own");
       assertEquals([await take(client, "foreign"), await take(client, "parked")], ["", "foreign"]);
     },

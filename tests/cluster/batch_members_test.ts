@@ -54,7 +54,7 @@ Deno.test("the members of a batch", async (t) => {
     await client.queue("children").work(() => "small", { maxJobs: 2 });
     await client.batches.wait(batch.id);
     await until("it is dead", async () => (await parents.deadLetters()).length === 1);
-    await parents.redrive();
+    await parents.redriveDeadLetters();
     for (const queue of [parents, client.queue("done")]) {
       await queue.move({ shards: [1 - (await queue.info()).partitions[0]!.shard] });
     }

@@ -131,8 +131,8 @@ Deno.test("job batches", async (t) => {
     const batch = await client.batches.create({ completion: { queue: "again" } });
     await old.add("shared", "");
     await assertCode(old.seal(), ErrorCode.batchNotFound);
-    for (const call of ["batch", "cancelBatch", "waitForBatch"] as const) {
-      await assertCode(client[call](old.ticket), ErrorCode.batchNotFound);
+    for (const call of ["status", "cancel", "wait"] as const) {
+      await assertCode(client.batches[call](old.ticket), ErrorCode.batchNotFound);
     }
     await take(client, "shared", 1, (job) => job.ack());
     const other = client.batches.open(batch.ticket);

@@ -59,7 +59,7 @@ Deno.test("a redriven job is canceled by its original id, and its waiter gets Jo
     "the job is dead-lettered",
     async () => (await client.queue("jobs.dead").info().catch(() => undefined))?.ready === 1,
   );
-  await queue.redrive();
+  await queue.redriveDeadLetters();
   await until("the job is back", async () => (await queue.info()).ready === 1);
   await using consumer = queue.consume();
   const delivery = (await consumer.next()).value!;

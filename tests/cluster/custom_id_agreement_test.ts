@@ -93,7 +93,10 @@ Deno.test("all operations agree on which job a custom id names", async (t) => {
     async () => {
       const { queue, id } = await withFailures();
       await queue.publish("v3", { jobId: "x" });
-      const { message } = await assertRejects(() => queue.redrive({ ids: [id] }), Error);
+      const { left } = await queue.redriveDeadLetters({ ids: [id] });
+      const message = left.map(({ error }) => error.message).find((text) =>
+        text.includes("To run")
+      )!;
       const advised = /To run another job with this id, redrive (\S+)$/.exec(message)![1];
       const failed = await call(`queue dlq redrive ${queue.name} ${id}`);
       assertEquals(failed.code, ExitCode.notFound);

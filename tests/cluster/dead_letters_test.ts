@@ -82,7 +82,7 @@ Deno.test("a redrive moves only as many dead letters as the source queue has cap
         if (++count === 100) return;
       }
     })();
-    await Promise.all([client.queue("mail").redrive(), work]);
+    await Promise.all([client.queue("mail").redriveDeadLetters(), work]);
     assertEquals((await client.queue("mail.dead").info()).ready, 0);
   });
 });
@@ -93,10 +93,7 @@ Deno.test("dead letters are redriven by ID, and a limit counts only those that m
     await client.queue("mail.dead").publish("by hand");
     await bury(client, "mail", 10);
     const one = await flowmq("queue", "dlq", "redrive", "mail", "mail/0/7", "3", "mail/0/99");
-    assertEquals([one.code, one.stdout], [
-      ExitCode.notFound,
-      "redrove 2 messages of queue mail\n",
-    ]);
+    assertEquals([one.code, one.stdout], [ExitCode.notFound, "redrove 2 messages of queue mail\n"]);
     assertMatch(one.stderr, /^1 message skipped \(mail\/0\/99\): .* dead letter does not exist/);
     await until(
       "both are ready again",
@@ -107,7 +104,7 @@ Deno.test("dead letters are redriven by ID, and a limit counts only those that m
     const { moved, left } = await client.queue("mail").redriveDeadLetters({ limit: 1 });
     assertEquals([moved, left.length], [1, 1]);
     await assertRejects(
-      () => client.queue("mail").redrive({ ids: ["7"] }),
+      () => client.queue("mail").redriveDeadLetters({ ids: ["7"] }),
       TypeError,
       "invalid id",
     );
@@ -169,10 +166,10 @@ Deno.test("a message that cannot be removed does not block the removal of others
     await using consumer = client.queue("mail").consume({ prefetch: 1 });
     await consumer.next();
     const told = await flowmq("msg", "rm", "mail/0/0", "mail/0/1", "mail/0/9", "mail/0/2");
-    assertEquals([told.code, told.stdout], [
-      ExitCode.refused,
-      "removed mail/0/1\nremoved mail/0/2\n",
-    ]);
+    assertEquals(
+      [told.code, told.stdout],
+      [ExitCode.refused, "removed mail/0/1\nremoved mail/0/2\n"],
+    );
     assertMatch(told.stderr, /could not remove mail\/0\/0: .*\n.*could not remove mail\/0\/9: /);
   });
 });

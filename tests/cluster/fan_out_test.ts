@@ -115,7 +115,7 @@ Deno.test("a message that returns to its queue does not fan out again", async ()
     else await delivery.ack();
   }
   await until("one is dead", async () => (await orders.deadLetters()).length === 1);
-  assertEquals(await orders.redrive(), 1);
+  assertEquals((await orders.redriveDeadLetters()).moved, 1);
   assertEquals((await orders.replay({ since: 0 })).count, 1);
   await until("both are back", async () => (await orders.info()).ready === 2);
   await hasHad(client, "mails", 2);

@@ -70,7 +70,7 @@ Deno.test("a restore keeps records, redriven ids and an open debounce burst, als
   await until("both are dead letters", async () => {
     return (await Array.fromAsync(before.queue("jobs.dead").peek()).catch(() => [])).length === 2;
   });
-  await jobs.redrive({ ids: ["jobs/0/1"] });
+  await jobs.redriveDeadLetters({ ids: ["jobs/0/1"] });
   const burst = { unique: "u", debounceMs: 3_600_000 };
   const { offset } = await jobs.publish("first", burst);
 
@@ -89,7 +89,7 @@ Deno.test("a restore keeps records, redriven ids and an open debounce burst, als
       assertObjectMatch(await client.job(`${name}/0/2`), { state: "failed", error: "bad" });
       const { id: replacedBy } = await queue.publish("second", burst);
       assertObjectMatch(await client.job(`${name}/0/${offset}`), { state: "replaced", replacedBy });
-      await queue.redrive();
+      await queue.redriveDeadLetters();
       await queue.work((job) => job.jobId, { maxJobs: 2 });
       for (const id of [`${name}/0/1`, `${name}/0/2`]) {
         assertEquals(await client.waitForJob(id), id);

@@ -72,11 +72,10 @@ Deno.test("a dead letter keeps its priority, does not expire, and starts afresh 
   };
   await until("both are dead", async () => (await mail.deadLetters()).length === 2);
   await cluster.advance(500);
-  assertEquals(await seen("mail.dead"), [["urgent", undefined, { priority: 7 }], [
-    "plain",
-    "k",
-    {},
-  ]]);
+  assertEquals(await seen("mail.dead"), [
+    ["urgent", undefined, { priority: 7 }],
+    ["plain", "k", {}],
+  ]);
   const deaths = (await mail.deadLetters()).map(({ death }) => death!);
   assertEquals(deaths.map(({ ttlMs }) => ttlMs), [400, undefined]);
   const [partition] = (await mail.info()).partitions;
@@ -85,13 +84,12 @@ Deno.test("a dead letter keeps its priority, does not expire, and starts afresh 
   assertEquals(deaths.map(({ unique }) => unique), ["u", undefined]);
   assertEquals(deaths.map((death) => death.publishedAtMs), publishedAtMs);
   await mail.pause();
-  assertEquals(await mail.redrive(), 2);
+  assertEquals((await mail.redriveDeadLetters()).moved, 2);
   await until("both are back", async () => (await mail.info()).published === 4);
-  assertEquals(await seen("mail"), [["urgent", undefined, { priority: 7, ttlMs: 400 }], [
-    "plain",
-    "k",
-    {},
-  ]]);
+  assertEquals(await seen("mail"), [
+    ["urgent", undefined, { priority: 7, ttlMs: 400 }],
+    ["plain", "k", {}],
+  ]);
   await cluster.advanceUntil("one has expired", async () => (await mail.info()).expired === 1);
   assertEquals((await seen("mail")).map(([text]) => text), ["plain"]);
 });

@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertIsError, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { type Client, LeaseExpiredError, QueueNotFoundError } from "../../mod.ts";
 import { withDeadLetterHeaders } from "../../lib/wire/mod.ts";
@@ -78,7 +78,7 @@ Deno.test("dead letters are listed, redriven once, and purged", async () => {
   const dlq = (...words: string[]) =>
     flowmq(["queue", "dlq", ...words, "--server", cluster.server()]);
   await client.createQueue("mail", { partitions: 2 });
-  assertEquals(await client.queue("mail").redrive(), 0);
+  assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 0);
   assertEquals(await client.queue("mail").purgeDeadLetters(), 0);
   assertEquals((await dlq("ls", "mail")).stderr, ["queue mail has no dead letters"]);
   const death = {
@@ -117,13 +117,11 @@ Deno.test("dead letters are listed, redriven once, and purged", async () => {
   await consumer.close();
 
   await client.queue("mail.dead").publish("from nowhere");
-  await assertRejects(
-    () => client.queue("mail").redrive(),
-    TypeError,
-    "its source queue is unknown",
-  );
-  await assertRejects(() => client.queue("mail").redrive({ to: "nowhere" }), QueueNotFoundError);
-  assertEquals(await client.queue("mail").redrive({ to: "mail" }), 1);
+  const unknown = await client.queue("mail").redriveDeadLetters();
+  assertIsError(unknown.left[0]!.error, TypeError, "its source queue is unknown");
+  const missing = await client.queue("mail").redriveDeadLetters({ to: "nowhere" });
+  assertIsError(missing.left[0]!.error, QueueNotFoundError);
+  assertEquals((await client.queue("mail").redriveDeadLetters({ to: "mail" })).moved, 1);
   assertEquals(await take(client, "mail", 1), ["- from nowhere {}"]);
 });
 
@@ -131,6 +129,8 @@ Deno.test("any number of dead letters that cannot be redriven is reported", asyn
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.queue("mail.dead").publishBatch(Array.from({ length: 1_100 }, () => ({ body: "" })));
-  await assertRejects(() => client.queue("mail").redrive({ to: "nowhere" }), QueueNotFoundError);
+  const { moved, left } = await client.queue("mail").redriveDeadLetters({ to: "nowhere" });
+  assertEquals(moved, 0);
+  assertIsError(left[0]!.error, QueueNotFoundError);
   assertEquals((await client.queue("mail.dead").info()).ready, 1_100);
 });

@@ -21,7 +21,6 @@ import {
 } from "../../mod.ts";
 import { type Verb, VERBS } from "../../format/rules/permissions.ts";
 import { insertNumbers, openSqlite } from "../outbox/databases.ts";
-import { DEPRECATED_METHODS } from "./deprecated_methods.ts";
 import { addFormerNode } from "./former_node.ts";
 import { grantUntilAllowed } from "./named_permissions.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -202,7 +201,6 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   // Publishing the dead letters needs another permission. Without it they stay, and the report
   // gives the reason.
   "Queue.redriveDeadLetters": [(queue) => queue.redriveDeadLetters(), "consume"],
-  "Queue.redrive": [(queue) => queue.redrive()],
   "Queue.startRedrive": [(queue) => queue.startRedrive()],
   "Queue.redrives": [(queue) => queue.redrives(), "consume", "manage"],
   "Queue.cancelRedrive": [
@@ -351,6 +349,6 @@ Deno.test("the permission table covers every client call", async () => {
       Object.getOwnPropertyNames(prototype).map((call) => `${name}.${call}`)
     ),
     ...Object.keys(client.batches).map((call) => `JobBatches.${call}`),
-  ].filter((call) => !DEPRECATED_METHODS.some((name) => call === `Client.${name}`));
+  ];
   assertEquals(calls.filter((call) => !(call in WHO_MAY || OTHERS.test(call))), []);
 });

@@ -18,9 +18,11 @@ import { TestCluster } from "./test_cluster.ts";
 async function bury(client: Client, queue: string, count: number, place = "mail.dead") {
   const messages = Array.from({ length: count }, (_, offset) => {
     const death = { queue, partition: 0, offset, deliveryCount: 1, atMs: 0 };
-    const headers = withDeadLetterHeaders({ own: "x" }, { ...death, reason: "rejected" }, {
-      ttlMs: 60_000,
-    });
+    const headers = withDeadLetterHeaders(
+      { own: "x" },
+      { ...death, reason: "rejected" },
+      { ttlMs: 60_000 },
+    );
     return { body: `${queue} ${offset}`, key: `${offset}`, headers };
   });
   await client.queue(place).publishBatch(messages);
@@ -295,9 +297,9 @@ for (const heldLevel of [undefined, 2, 0]) {
       await until("the outbox is empty", async () => (await mail.incoming()).count === 0);
       assertEquals(await bodiesOf(client, "mail"), bodies);
     };
-    assertEquals(await mail.redrive({ limit: 2 }), 2);
+    assertEquals((await mail.redriveDeadLetters({ limit: 2 })).moved, 2);
     await arrived("0", "9");
-    assertEquals(await mail.redrive({ reason: "expired" }), 2);
+    assertEquals((await mail.redriveDeadLetters({ reason: "expired" })).moved, 2);
     await arrived("0", "3", "4", "9");
     const ids = ["mail/0/106", "mail.dead/0/6", "mail.dead/0/7", "mail/0/999"];
     assertEquals(outcomeOf(await mail.redriveDeadLetters({ ids })), [2, [
@@ -309,12 +311,16 @@ for (const heldLevel of [undefined, 2, 0]) {
     await consumer.next();
     const [moved, codes] = outcomeOf(await mail.redriveDeadLetters());
     const { messageLeased, queueFull } = ErrorCode;
-    assertEquals([moved, codes.sort()], [
-      2,
-      [messageLeased, queueFull, queueFull, queueFull].sort(),
-    ]);
+    assertEquals(
+      [moved, codes.sort()],
+      [2, [messageLeased, queueFull, queueFull, queueFull].sort()],
+    );
     await mail.purge();
-    assertEquals(await mail.redrive(), 3, "a leased letter does not fail a redrive, as in 0.3.0");
+    assertEquals(
+      (await mail.redriveDeadLetters()).moved,
+      3,
+      "a leased letter does not fail a redrive",
+    );
     if (heldLevel === undefined) return;
     const rejection = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
     assertMatch(rejection.message, /needs FlowMQ 0.4.0, but a node defers the upgrade/);
@@ -328,8 +334,8 @@ Deno.test("a redrive covers all partitions and more ids than one request takes",
   await client.createQueue("mail.dead", { partitions: 3 });
   await bury(client, "mail", 1_300);
   const ids = Array.from({ length: 1_200 }, (_, offset) => `mail/0/${offset}`);
-  assertEquals(await client.queue("mail").redrive({ ids }), 1_200);
-  assertEquals(await client.queue("mail").redrive(), 100);
+  assertEquals((await client.queue("mail").redriveDeadLetters({ ids })).moved, 1_200);
+  assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 100);
 });
 
 Deno.test("a background redrive covers all partitions, and is listed and cancelled as one", async () => {
@@ -389,12 +395,16 @@ Deno.test("an awaited redrive is cancelled by its signal, and fails when an oper
     return (await mail.redrives())[0]!.id;
   };
   const abort = new AbortController();
-  const aborted = assertRejects(() => mail.redrive({ signal: abort.signal }), Error, "enough");
+  const aborted = assertRejects(
+    () => mail.redriveDeadLetters({ signal: abort.signal }),
+    Error,
+    "enough",
+  );
   await running();
   abort.abort(new Error("enough"));
   await aborted;
   assertEquals(await mail.redrives(), []);
-  const cancelled = assertRejects(() => mail.redrive(), Error, "it was cancelled");
+  const cancelled = assertRejects(() => mail.redriveDeadLetters(), Error, "it was cancelled");
   await mail.cancelRedrive(await running());
   await cancelled;
 });
@@ -411,8 +421,8 @@ Deno.test("dead letters stay reachable after their queue gets another dead-lette
   await bury(client, "mail", 2, "morgue");
   const queues = (await mail.deadLetters()).map(({ id }) => id.split("/")[0]);
   assertEquals(queues, [...Array(5).fill("mail.dead"), "morgue", "morgue"]);
-  assertEquals(await mail.redrive({ ids: ["mail.dead/0/2", "morgue/0/0"] }), 2);
-  assertEquals(await mail.redrive({ limit: 2 }), 2);
+  assertEquals((await mail.redriveDeadLetters({ ids: ["mail.dead/0/2", "morgue/0/0"] })).moved, 2);
+  assertEquals((await mail.redriveDeadLetters({ limit: 2 })).moved, 2);
   assertEquals(await mail.purgeDeadLetters(), 3);
 });
 
@@ -455,7 +465,7 @@ Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes
   assertEquals(outcomeOf(await mail.redriveDeadLetters()), [2, [queueFull, queueFull, queueFull]]);
   await assertRejects(() => mail.purgeDeadLetters({ ids: [] } as object), TypeError, "deletes all");
   await assertRejects(() => mail.purge(["mail/0/0"] as object), TypeError, "deletes all");
-  await assertRejects(() => mail.redrive(["mail/0/0"] as object), TypeError, "{ ids:");
+  await assertRejects(() => mail.redriveDeadLetters(["mail/0/0"] as object), TypeError, "{ ids:");
   await mail.startRedrive();
   await cluster.advance(300);
   const received = [];

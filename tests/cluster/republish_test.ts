@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import type { Client, Delivery, PublishMessageOptions } from "../../mod.ts";
 import { captureWarnings } from "../../client/_testing.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -72,7 +72,7 @@ Deno.test("messages from peek() and deadLetters() can be republished unchanged",
   assertEquals(told, []);
 });
 
-Deno.test("a schedule accepts both names of the time zone option, and rejects per-message options", async () => {
+Deno.test("a schedule accepts a time zone, and rejects unknown and per-message options", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("news");
@@ -80,34 +80,21 @@ Deno.test("a schedule accepts both names of the time zone option, and rejects pe
   const cron = "0 9 * * *";
   const berlin = { cron, timeZone: "Europe/Berlin" };
   const told = await captureWarnings(async () => {
-    const { schedule } = await schedules.add({ id: "a", cron, tz: "Europe/Berlin" });
+    const { schedule } = await schedules.add({ id: "a", cron, timeZone: "Europe/Berlin" });
     assertEquals(schedule.timing, berlin);
     // The application restarts.
-    assertEquals((await schedules.add({ id: "a", cron, tz: "Europe/Berlin" })).created, false);
-    await schedules.add({ id: "b", everyMs: 1_000.5, ttlMs: 5_000.5, ...{ atMs: 5 } });
+    assertEquals(
+      (await schedules.add({ id: "a", cron, timeZone: "Europe/Berlin" })).created,
+      false,
+    );
+    await schedules.add({ id: "b", everyMs: 1_000.5, ttlMs: 5_000.5 });
   });
   assertEquals(told, []);
+  const zoned = { id: "c", cron, tz: "Europe/Berlin" };
+  await assertRejects(() => schedules.add(zoned), TypeError, 'unknown option "tz"');
   for (const name of ["uniqueForMs", "at"]) {
     const options = { id: "c", cron, unique: "u", [name]: 5 };
     await assertRejects(() => schedules.add(options), TypeError, `option ${name}: `);
   }
   assertEquals((await schedules.list()).map(({ timing }) => timing), [berlin, { everyMs: 1_001 }]);
-});
-
-Deno.test("a schedule that 0.2.0 created without some options survives being declared again", async () => {
-  await using cluster = await TestCluster.start(1);
-  await using client = await cluster.connect();
-  await client.createQueue("news");
-  const { schedules } = client.queue("news");
-  const cron = "0 9 * * *";
-  await schedules.add({ id: "nine", cron });
-  await schedules.add({ id: "often", everyMs: 60_000, body: "tick" });
-  const told = await captureWarnings(async () => {
-    const { created, schedule } = await schedules.add({ id: "nine", cron, tz: "Europe/Berlin" });
-    assertEquals([created, schedule.timing], [false, { cron, timeZone: "UTC" }]);
-    const often = { id: "often", everyMs: 60_000, body: "tick", ...{ unique: "u", delayMs: 5 } };
-    assertEquals((await schedules.add(often)).created, false);
-  });
-  assertEquals(told.length, 1);
-  assertMatch(told[0]!, /use schedules\.ensure\(\) to update it/);
 });

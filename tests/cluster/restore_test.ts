@@ -389,7 +389,7 @@ Deno.test("a copy restored beside the original has its own dead letters, schedul
   assertEquals(original.nextSequence, 3);
   // A message that was dead-lettered in the original is redriven into the copy.
   await Promise.all([copy.resume(), client.queue("copy.dead").resume()]);
-  assertEquals(await copy.redrive(), 1);
+  assertEquals((await copy.redriveDeadLetters()).moved, 1);
   assertEquals((await jobs.deadLetters()).length, 1);
   assertEquals((await copy.replay({ since: 0 })).count, 1);
   await until("both are back", async () => (await copy.info()).ready === 4);

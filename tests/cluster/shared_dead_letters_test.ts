@@ -64,7 +64,7 @@ Deno.test("queues that share a dead-letter queue each list, redrive and purge th
   }
   await until("it is dropped", async () => (await client.queue("morgue").info()).dropped === 1);
 
-  assertEquals(await client.queue("mail").redrive(), 2);
+  assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 2);
   await until("they are back", async () => (await client.queue("mail").info()).ready === 2);
   assertEquals((await client.queue("morgue").info()).ready, 3);
   const one = await call("queue", "dlq", "redrive", "sms", "sms/0/1");

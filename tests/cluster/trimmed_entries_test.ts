@@ -237,7 +237,10 @@ Deno.test("messages of trimmed entries are dead-lettered, redriven and replayed"
         ),
     );
   await arrival("jobs.dead", rejected);
-  assertEquals(await cluster.advanceDuring(queue.redrive({ to: "again" })), rejected.length);
+  assertEquals(
+    (await cluster.advanceDuring(queue.redriveDeadLetters({ to: "again" }))).moved,
+    rejected.length,
+  );
   await arrival("again", rejected);
   assertEquals(textsOf(await drain(client, "again")), textsOf(rejected));
 

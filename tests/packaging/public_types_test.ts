@@ -38,7 +38,7 @@ const PROGRAM = `
 import * as T from "./client.d.ts";
 declare const client: InstanceType<typeof T.Client>;
 declare const delivery: T.Delivery;
-export const lists: Promise<T.BatchStatus[]>[] = [client.batches("a"), client.batches.list("a")];
+export const list: Promise<T.BatchStatus[]> = client.batches.list("a");
 export const batch: T.ConsumerBatch = new T.ConsumerBatch([delivery]);
 // @ts-expect-error: only connect() creates a client.
 new T.Client({ url: "localhost" });

@@ -107,9 +107,13 @@ async function useBatch(run: Run, client: Client): Promise<void> {
     await run.calls.make("batchMembers", [id], () => Array.fromAsync(client.batches.members(id)));
     return;
   }
-  const method = run.random.pick(["batch", "waitForBatch", "cancelBatch"] as const);
-  if (method === "cancelBatch") members.mayDiscard = true;
-  await run.calls.make(method, [id], () => client[method](id, { timeoutMs: 1_000 }));
+  const method = run.random.pick(["status", "wait", "cancel"] as const);
+  if (method === "cancel") members.mayDiscard = true;
+  await run.calls.make(
+    `batches.${method}`,
+    [id],
+    () => client.batches[method](id, { timeoutMs: 1_000 }),
+  );
 }
 
 async function changeSchedule(run: Run, client: Client): Promise<void> {

@@ -86,7 +86,7 @@ async function fillTopicsAndJobs(
   client: Client,
 ): Promise<(client: Client) => Promise<unknown>> {
   if (!isAtLeast(release, "0.4.0")) return () => Promise.resolve(undefined);
-  await client.createTopic("orders");
+  await client.topics.create("orders");
   await client.createQueue("invoices");
   await client.topic("orders").subscribe("invoices", { pattern: "order.paid.*" });
   await client.topic("orders").publish("one coffee", { routingKey: "order.paid.eu" });
@@ -99,13 +99,13 @@ async function fillTopicsAndJobs(
   const thumbnails = client.queue("thumbnails");
   const { id: jobId } = await thumbnails.publish("cat.jpg");
   await thumbnails.work(() => ({ url: "/cat.jpg" }), { maxJobs: 1 });
-  const batch = await client.createBatch({ completion: { queue: "albums", body: "album" } });
+  const batch = await client.batches.create({ completion: { queue: "albums", body: "album" } });
   await batch.add("thumbnails", "beach.jpg");
   await batch.seal();
 
   return async (client) => {
     const { state, attempts, result } = await client.job(jobId);
-    const { state: batchState, total, pending } = await client.batch(batch.id);
+    const { state: batchState, total, pending } = await client.batches.status(batch.id);
     const { routes } = await client.topic("orders").route([{ routingKey: "order.paid.eu" }]);
     return {
       job: { state, attempts, result },
@@ -152,7 +152,7 @@ async function fillCheckpointsAndCooldowns(
 
   return async (client) => {
     const [imports, hooks] = [client.queue("imports"), client.queue("hooks")];
-    assertEquals(await imports.redrive(), 1);
+    assertEquals((await imports.redriveDeadLetters()).moved, 1);
     const checkpoints: unknown[] = [];
     await imports.work((job) => void checkpoints.push(job.checkpoint), {
       concurrency: 1,
@@ -401,7 +401,7 @@ for (const hasSnapshot of [false, true]) {
       const released = shellCommandOf(release);
       const first = await test.connect("released", {}, connect);
       await first.queue("mails").publish("kept");
-      await first.createTopic("events");
+      await first.topics.create("events");
       await first.topic("events").publish("skipped");
       await test.closeClients(100);
       await node.kill();
@@ -437,7 +437,7 @@ for (const hasSnapshot of [false, true]) {
       assert(!status.includes("quarantine"), status);
       await shell.output("flowmq quarantine lift --shard 0");
       await shell.output("flowmq backup all.backup && flowmq backup check all.backup");
-      await client.createTopic("events");
+      await client.topics.create("events");
     },
   );
 }

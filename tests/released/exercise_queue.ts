@@ -41,7 +41,7 @@ export async function useQueue(client: Client, name: string): Promise<void> {
     "maxDeliveries",
     "rejected",
   ]);
-  assertEquals(await queue.redrive(), 2);
+  assertEquals((await queue.redriveDeadLetters()).moved, 2);
   {
     await using producer = await queue.producer("importer");
     await Promise.all([producer.publish("zero"), producer.publish("one", { sequence: 1 })]);

@@ -45,7 +45,7 @@ async function useFallbacks(client: Client, release: Release): Promise<void> {
   await until("nothing is in transit", async () => (await jobs.incoming()).count === 0);
   assertEquals((await client.queues()).map(({ name }) => name), ["jobs", "jobs.dead"]);
   assert(Array.isArray(await client.trend()));
-  assertEquals((await client.nodes()).length, isAtLeast(release, "0.3.0") ? 1 : 0);
+  assertEquals((await client.cluster.nodes()).length, isAtLeast(release, "0.3.0") ? 1 : 0);
   const reports = await client.liveReports().next();
   assertEquals(reports.find(({ name }) => name === "jobs")?.ready, 1);
 }
@@ -62,7 +62,7 @@ const FEATURES: readonly (readonly [string, (client: Client) => Promise<unknown>
   ["0.4.0", (client) => client.queue("new").publish("x", { unique: "a", debounceMs: 1_000 })],
   ["0.4.0", (client) => client.editQueue("new", { resultTtlMs: 1_000 })],
   ["0.4.0", (client) => client.createQueue("own", { temporary: true })],
-  ["0.4.0", (client) => client.createTopic("news")],
+  ["0.4.0", (client) => client.topics.create("news")],
   ["0.4.0", (client) => client.cancelJob("jobs/0/0")],
   ["0.5.0", (client) => client.editQueue("new", { sqsAttributes: { Policy: "{}" } })],
 ];

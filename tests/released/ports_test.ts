@@ -74,7 +74,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       const client = await test.connect("operator");
       const untilLevel = (level: number) =>
         until(`the shards are at level ${level}`, async () => {
-          const { shards } = await client.nodeStatus();
+          const { shards } = await client.cluster.nodeStatus();
           return shards.every(({ featureLevel = 0 }) => featureLevel >= level);
         });
       const restart = async (version: "released" | "today") => {
@@ -105,7 +105,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
         await assertUnchanged();
         await restart("today");
       }
-      await client.finishUpgrade();
+      await client.cluster.finishUpgrade();
       assertEquals(await tagNames(client), ["team"]);
       await assertUnchanged();
 

@@ -43,7 +43,7 @@ for (const release of releases) {
     assertEquals({ acked, purged, published }, { acked: 19, purged: 1, published: 20 });
     assertEquals((await queue.activity()).length, 1);
     assertEquals((await queue.storage()).length, 1);
-    assertEquals((await client.nodeStatus()).nodeId, 1);
+    assertEquals((await client.cluster.nodeStatus()).nodeId, 1);
 
     const unknown = client.queue("unknown").publish("x", { create: false });
     const error = await unknown.catch((error) => error);

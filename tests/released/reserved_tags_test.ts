@@ -24,16 +24,16 @@ for (const release of [withTags, withSettings]) {
         await declareAll(ports);
         await using client = await (await release.client()).connect(cluster.server());
         const queues = (await client.queues()).filter(({ name }) => name !== "failed.fifo");
-        const topics = await client.listTopics();
+        const topics = await client.topics.list();
         if (heldLevel === 3) await today.cluster.finishUpgrade();
         for (const { name, settings } of queues) {
           await client.deleteQueue(name);
           for (let i = 0; i < 2; i++) await client.createQueue(name, settings);
         }
         for (const { name, tags, fallback, autoDelete } of topics) {
-          await client.deleteTopic(name);
+          await client.topics.delete(name);
           for (let i = 0; i < 2; i++) {
-            await client.createTopic(name, { tags, fallback, autoDelete });
+            await client.topics.create(name, { tags, fallback, autoDelete });
           }
         }
         await assertAsDeclared(ports);
@@ -69,7 +69,7 @@ Deno.test("programs of 0.4.0 read and edit reserved tags with the client, the co
 
     const { tags } = await client.topic("events").info();
     assertEquals(tags, { "amqp.durable": "true", "amqp.type": "fanout" });
-    await client.editTopic("events", { tags: { ...tags, "amqp.type": "direct" } });
+    await client.topics.edit("events", { tags: { ...tags, "amqp.type": "direct" } });
     assertEquals((await today.topic("events").info()).amqpDeclaration?.["type"], "direct");
   }));
 

@@ -64,10 +64,10 @@ processTest(
     for (const version of ["today", "released", "today"] as const) {
       for (const node of nodes) await move(node, version);
     }
-    await client.finishUpgrade();
+    await client.cluster.finishUpgrade();
     const levels = async () => {
       const statuses = await Promise.all(
-        nodes.map((node) => client.nodeStatus(node.clientAddress)),
+        nodes.map((node) => client.cluster.nodeStatus(node.clientAddress)),
       );
       return statuses.flatMap(({ shards }) => shards).map(({ featureLevel }) => featureLevel);
     };

@@ -20,7 +20,7 @@ import { Versions } from "./versions.ts";
  * differently.
  */
 async function assertSameState(client: Client): Promise<void> {
-  for (const { shard, replicas } of await client.compareReplicas()) {
+  for (const { shard, replicas } of await client.cluster.compareReplicas()) {
     const hashes = new Set(replicas.map(({ hash, problem }) => hash ?? problem));
     assertEquals(hashes.size, 1, `shard ${shard}: ${JSON.stringify(replicas)}`);
   }
@@ -103,7 +103,7 @@ for (const release of releases) {
       const operator = await test.connect("operator");
       if (release === firstRelease) {
         await assertNeedsUpgrade(
-          () => operator.editCluster({ shards: 3, timeoutMs: 1_000 }),
+          () => operator.cluster.edit({ shards: 3, timeoutMs: 1_000 }),
           /all nodes .*(have|run|running) FlowMQ 0\.2\.0 or later/,
         );
       }
@@ -111,7 +111,7 @@ for (const release of releases) {
       await restart(leader, "released");
       await restart(leader, "today");
       // The running released clients continue in shards that are new to them.
-      await operator.editCluster({ shards: 3 });
+      await operator.cluster.edit({ shards: 3 });
       await work.progressed(200);
       await Promise.all(users.map((user, i) => useQueue(user, `more-shards-user-${i}`)));
       await assertSameState(users[0]!);
@@ -122,11 +122,10 @@ for (const release of releases) {
       console.log(work.history.summary());
       assertEquals(work.history.check(), []);
       const { published, confirmed, acked, redelivered } = work.history.totals;
-      assertEquals({ confirmed, acked, redelivered }, {
-        confirmed: published,
-        acked: published,
-        redelivered: 0,
-      });
+      assertEquals(
+        { confirmed, acked, redelivered },
+        { confirmed: published, acked: published, redelivered: 0 },
+      );
       assertAllRun(test.cluster);
     },
   );
@@ -158,7 +157,7 @@ processTest(
     // A request is retried until its timeout, and then fails with the last rejection.
     const client = await test.connect("operator", { requestTimeoutMs: 1_000 });
     const attempts: (() => Promise<unknown>)[] = [
-      () => client.editCluster({ shards: 3 }),
+      () => client.cluster.edit({ shards: 3 }),
       () => client.queue("jobs").move(),
       () => client.users.add("ann", ["admin"]),
       () => client.queue("jobs").publish("once", { unique: "a", uniqueForMs: 60_000 }),

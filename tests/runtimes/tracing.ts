@@ -55,7 +55,7 @@ export const tracingFiles: Readonly<Record<string, string>> = {
     });
     while ((await mails.deadLetters()).length === 0) await new Promise((go) => setTimeout(go, 10));
     await work("mails.dead", 1, (job) => job.release());
-    assert.equal(await mails.redrive(), 1);
+    assert.equal((await mails.redriveDeadLetters()).moved, 1);
     await work("mails", 1, (job) =>
       job.ack({ publish: [{ queue: "sent", body: job.body, headers: job.headers }] }));
     await work("sent", 1, () => tracer.startSpan("query").end());

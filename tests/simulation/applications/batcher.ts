@@ -93,7 +93,7 @@ class Batcher {
     const { random, workload } = application;
     const { settings, cluster: { queueChecker } } = workload;
     const name = `${application.lifeName}-completion-${this.#count++}`;
-    const batch = await this.#client.createBatch({
+    const batch = await this.#client.batches.create({
       completion: { queue, body: `${name} `, priority: random.pick([0, 0, 5]) },
       unique,
       onFailure: random.pick(["continue", "continue", "cancel"] as const),
@@ -123,13 +123,13 @@ class Batcher {
     if (random.chance(0.1)) return await this.cancel(batch.id);
     if (random.chance(0.5)) return;
     const timeoutMs = Math.round(random.magnitude(100, 5_000));
-    await this.#observe(() => this.#client.waitForBatch(batch.id, { timeoutMs }));
+    await this.#observe(() => this.#client.batches.wait(batch.id, { timeoutMs }));
   }
 
   async list(queue: string): Promise<BatchStatus[]> {
     const { batches } = this.#application.workload.cluster.queueChecker;
     const finished = batches.finished();
-    const statuses = await this.#client.batches(queue);
+    const statuses = await this.#client.batches.list(queue);
     for (const status of statuses) batches.observed(status, finished);
     return statuses;
   }
@@ -137,7 +137,7 @@ class Batcher {
   async cancel(id: string): Promise<void> {
     const { world, workload } = this.#application;
     workload.cluster.queueChecker.batches.canceling(id);
-    const { state } = await this.#observe(() => this.#client.cancelBatch(id));
+    const { state } = await this.#observe(() => this.#client.batches.cancel(id));
     if (state !== "open" && state !== "sealed") return;
     world.violated("a canceled batch has finished", `${id} is ${state}`);
   }

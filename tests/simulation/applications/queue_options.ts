@@ -53,7 +53,7 @@ export async function createRouteTargets(client: Client): Promise<void> {
   for (const name of ROUTE_TARGETS) {
     await client.createQueue(name, { discardDeadLetters: true, acceptExisting: true });
   }
-  await client.createTopic(DEAD_LETTER_TOPIC);
+  await client.topics.create(DEAD_LETTER_TOPIC);
   await client.topic(DEAD_LETTER_TOPIC).subscribe("rerouted");
   await client.topic(DEAD_LETTER_TOPIC).subscribe("rerouted-by-key", { routingKey: "by-key" });
 }

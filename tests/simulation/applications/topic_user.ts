@@ -31,8 +31,8 @@ async function setUp(client: Client): Promise<void> {
   await client.createQueue("all-events", { maxMessages: 100, acceptExisting: true });
   await client.createQueue("orders", { partitions: 2, acceptExisting: true });
   await client.createQueue("other-events", { acceptExisting: true });
-  await client.createTopic(TOPIC);
-  await client.createTopic("inner", { fallback: "other-events" });
+  await client.topics.create(TOPIC);
+  await client.topics.create("inner", { fallback: "other-events" });
   const [outer, inner] = [client.topic(TOPIC), client.topic("inner")];
   await outer.subscribe("all-events");
   await outer.subscribe("orders", { pattern: "order.#" });
@@ -106,10 +106,10 @@ export async function manageTopics(application: Application, client: Client): Pr
     unsubscribe: () => source().unsubscribe(extra(), filter()),
     deleteQueue: () => client.deleteQueue(extra()),
     async addTopic() {
-      await client.createTopic("passing", { autoDelete: true });
+      await client.topics.create("passing", { autoDelete: true });
       await client.topic(TOPIC).subscribe(topicTarget("passing"), filter());
     },
-    deleteTopic: () => client.deleteTopic("passing"),
+    deleteTopic: () => client.topics.delete("passing"),
     purge: () => client.queue(random.pick(permanent)).purge(),
     move: () => client.queue(random.pick(permanent)).move(),
     async grow() {

@@ -415,9 +415,9 @@ async function addShards(application: Application, client: Client): Promise<void
   while (!application.closed) {
     await application.sleep(random.magnitude(10, 5_000));
     try {
-      const { length } = (await client.metadata()).shards;
+      const { length } = (await client.cluster.metadata()).shards;
       if (length >= shardsLater) return;
-      await client.editCluster({ shards: random.integer(length + 1, shardsLater) });
+      await client.cluster.edit({ shards: random.integer(length + 1, shardsLater) });
       world.counters.add("client: more shards");
     } catch (error) {
       if (!(error instanceof FlowMQError)) throw error;

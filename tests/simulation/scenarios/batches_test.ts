@@ -17,7 +17,7 @@ async function start(seed: number) {
     await stage.wait(client.createQueue(queue, { partitions: 2, resultTtlMs: 3_600_000 }));
   }
   const batch = await stage.wait(
-    client.createBatch({ completion: { queue: "done", body: "end" } }),
+    client.batches.create({ completion: { queue: "done", body: "end" } }),
   );
   return { stage, client, machine, batch };
 }
@@ -43,7 +43,7 @@ Deno.test("a batch with children completes exactly once through failovers and a 
     }, { maxJobs: 40 }),
     client.queue("children").work(() => {}, { maxJobs: 40 }),
     client.queue("done").work(async (job) => {
-      const { state, total, succeeded } = await client.batch(job.batchId!);
+      const { state, total, succeeded } = await client.batches.status(job.batchId!);
       seen.push([state, total, succeeded]);
     }, { maxJobs: 1 }),
   ];
@@ -81,7 +81,7 @@ Deno.test("a cancellation reaches all members although its caller is gone and al
   ));
   await stage.pass(100);
   const caller = await stage.connect(stage.cluster.nodes, { name: "caller" });
-  assertEquals((await stage.wait(caller.client.cancelBatch(batch.id))).state, "canceled");
+  assertEquals((await stage.wait(caller.client.batches.cancel(batch.id))).state, "canceled");
   stage.cut([caller.machine], stage.cluster.nodes.map(({ machine }) => machine));
   for (const node of stage.cluster.nodes) node.kill();
   for (const node of stage.cluster.nodes) node.start();
@@ -102,7 +102,7 @@ Deno.test("seal() refuses to guess after an add whose outcome is unknown", async
   assertEquals(error.code, ErrorCode.batchInDoubt);
   await adding;
   stage.cluster.network.healAll();
-  assertEquals((await stage.wait(client.batch(batch.id))).state, "open");
+  assertEquals((await stage.wait(client.batches.status(batch.id))).state, "open");
   await stage.end();
 });
 
@@ -117,14 +117,15 @@ Deno.test("members whose verdict is late cost no job of a newer batch or another
     await stage.wait(client.queue(queue).move({ shards: [shard] }));
   }
   const mails = client.queue("mails");
-  const keys = [{ unique: "live" }, { unique: "window", uniqueForMs: 600_000 }, {
-    unique: "burst",
-    debounceMs: 5_000,
-  }];
+  const keys = [
+    { unique: "live" },
+    { unique: "window", uniqueForMs: 600_000 },
+    { unique: "burst", debounceMs: 5_000 },
+  ];
   let count = 0;
   const create = (unique?: string) =>
     stage.wait(
-      client.createBatch({ completion: { queue: "ends", body: `end-${count++} ` }, unique }),
+      client.batches.create({ completion: { queue: "ends", body: `end-${count++} ` }, unique }),
     );
   const add = (name: string, batchTicket?: string) =>
     stage.wait(
@@ -138,7 +139,7 @@ Deno.test("members whose verdict is late cost no job of a newer batch or another
 
   // Both leaders keep their majority, but no verdict gets from one to the other.
   stage.cut([leaderOf(1).machine], [leaderOf(2).machine]);
-  await stage.wait(client.cancelBatch(canceled.id));
+  await stage.wait(client.batches.cancel(canceled.id));
   const newer = await create("import");
   await add("newer", newer.ticket);
   await add("other");
@@ -153,7 +154,7 @@ Deno.test("members whose verdict is late cost no job of a newer batch or another
   await stage.wait(mails.work((job) => void ran.push(job.text()), { drain: true }));
   const expected = ["newer", "other"].flatMap((name) => keys.map((key) => `${name}-${key.unique}`));
   assertEquals(ran.sort(), expected.sort());
-  const { state, succeeded } = await stage.wait(client.waitForBatch(newer.id));
+  const { state, succeeded } = await stage.wait(client.batches.wait(newer.id));
   assertEquals([state, succeeded], ["completed", keys.length]);
   await stage.wait(client.queue("ends").work(() => {}, { maxJobs: 2 }));
   await stage.end();

@@ -111,7 +111,7 @@ Deno.test("no time is skipped when the leader fails just as the cluster clock fo
   for (const node of cluster.nodes) node.machine.wallOffsetMs += 3_600_000;
   cluster.timeChecker.setByMs = 3_600_000;
   const isWrong = async ({ machine: { name } }: (typeof followers)[number]) => {
-    const { clockAheadMs = 0 } = await stage.wait(client.nodeStatus(`${name}:7400`));
+    const { clockAheadMs = 0 } = await stage.wait(client.cluster.nodeStatus(`${name}:7400`));
     return clockAheadMs > 1_000;
   };
   while (await isWrong(followers[0]!) && await isWrong(followers[1]!)) await stage.pass(10);

@@ -239,7 +239,7 @@ Deno.test("an id survives repeated dead-lettering, redrives and added partitions
     }
     await stage.wait(client.editQueue("jobs", { partitions }));
     await stage.pass(2_000);
-    assertEquals(await stage.wait(client.queue("jobs").redrive()), 7);
+    assertEquals((await stage.wait(client.queue("jobs").redriveDeadLetters())).moved, 7);
   }
   const statuses = await stage.wait(Promise.all(ids.map((id) => client.job(id))));
   assertEquals(new Set(statuses.map(({ state }) => state)), new Set(["waiting"]));
@@ -281,12 +281,12 @@ Deno.test("a dead letter of a deleted queue does not take over the id of a new j
   await stage.wait(client.createQueue("jobs", settings));
   const newId = await fail("new");
   assertEquals([id, newId], ["jobs/0/0", "jobs/0/1"]);
-  assertEquals(await stage.wait(client.queue("jobs").redrive()), 2);
+  assertEquals((await stage.wait(client.queue("jobs").redriveDeadLetters())).moved, 2);
   const received = await stage.wait(worker.queue("jobs").receive({ max: 2 }));
-  assertEquals(received.map((one) => [one.text(), one.jobId]), [["old", "jobs/0/2"], [
-    "new",
-    newId,
-  ]]);
+  assertEquals(received.map((one) => [one.text(), one.jobId]), [
+    ["old", "jobs/0/2"],
+    ["new", newId],
+  ]);
   assertEquals((await stage.wait(client.job(newId))).messageId, "jobs/0/3");
   await stage.end();
 });

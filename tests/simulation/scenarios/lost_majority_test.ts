@@ -93,7 +93,7 @@ Deno.test("a survivor that was still fetching shards is refused, instead of fail
   late.kill();
   const before = backUp(late);
   late.start();
-  await stage.wait(client.editCluster({ shards: 3 }));
+  await stage.wait(client.cluster.edit({ shards: 3 }));
   rollBack(late, before);
   late.start();
   const survivor = (): Survivor => inspectSurvivor(late.disk, "data");
@@ -109,9 +109,9 @@ Deno.test("recovery cancels an addition of shards that no survivor has data of",
   const { cluster } = stage;
   const { client } = await stage.connect(cluster.nodes, { name: "operator" });
   await stage.wait(client.createQueue("queue"));
-  await stage.wait(client.editCluster({ shards: 1 }));
+  await stage.wait(client.cluster.edit({ shards: 1 }));
   const { leader } = stage;
-  void client.editCluster({ shards: 3 }).catch(() => {});
+  void client.cluster.edit({ shards: 3 }).catch(() => {});
   await stage.until(() => leader.meta!.shards === 3);
   for (const node of cluster.nodes) node.destroy();
   const recovered = await recoverClone(stage, leader, "10.1.0.1");

@@ -18,7 +18,7 @@ async function startStage(seed: number) {
   await stage.wait(client.createQueue("queue"));
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   // The nodes exchange their feature levels.
-  await stage.wait(client.editCluster({ shards: 1 }));
+  await stage.wait(client.cluster.edit({ shards: 1 }));
   return { stage, client };
 }
 
@@ -33,7 +33,7 @@ Deno.test("a node whose disk is replaced while it bootstraps shards does not boo
   const [wiped, other] = stage.followers;
   // With the other node down, the new shards need the wiped node to start.
   other!.kill();
-  const adding = client.editCluster({ shards: 2 });
+  const adding = client.cluster.edit({ shards: 2 });
   await stage.until(() => replicaOf(wiped!, 1) === wiped!.id);
   wiped!.replaceDisk();
   wiped!.start();
@@ -51,7 +51,7 @@ Deno.test("a disk rolled back to a time with fewer shards bootstraps none", asyn
   const { stage, client } = await startStage(2);
   const [rolledBack] = stage.followers;
   const backup = backUp(rolledBack!);
-  await stage.wait(client.editCluster({ shards: 3 }));
+  await stage.wait(client.cluster.edit({ shards: 3 }));
   await stage.until(() => stage.cluster.converged);
   assertEquals(replicaIds(rolledBack!, [1, 2]), [rolledBack!.id, rolledBack!.id]);
   // Restart all nodes, so that none remembers what the others have announced.
@@ -66,7 +66,7 @@ Deno.test("a disk rolled back to a time with fewer shards bootstraps none", asyn
 Deno.test("new shards start despite a power cut while all nodes bootstrap them", async () => {
   const { stage, client } = await startStage(3);
   const { nodes } = stage.cluster;
-  const adding = client.editCluster({ shards: 3 });
+  const adding = client.cluster.edit({ shards: 3 });
   // The shard is created but not yet recorded.
   await stage.until(() => nodes.some(({ disk }) => disk.exists("data/shard-1")));
   for (const node of nodes) node.losePower();
@@ -84,7 +84,7 @@ Deno.test("a node with a replaced disk discovers the shard count regardless of i
   const stage = new ScenarioHarness(4, { shards: 2 });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "operator" });
-  await stage.wait(client.editCluster({ shards: 4 }));
+  await stage.wait(client.cluster.edit({ shards: 4 }));
   const [wiped] = stage.followers;
   wiped!.replaceDisk();
   wiped!.start(5);

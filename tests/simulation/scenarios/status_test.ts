@@ -23,7 +23,7 @@ async function setUp(seed: number, options: ScenarioOptions = {}) {
   await stage.start();
   const health = async (first: SimulatedNode): Promise<ClusterHealth> => {
     const { client } = await stage.connect([first], { name: "status" });
-    const { nodes } = await stage.wait(client.metadata());
+    const { nodes } = await stage.wait(client.cluster.metadata());
     const views = await stage.wait(viewNodes(client, nodes, [`${first.machine.name}:7400`]));
     await stage.wait(client.close());
     return healthOf(views);

@@ -117,7 +117,7 @@ Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to
   const stage = await start(4);
   const { client } = await stage.connect(stage.cluster.nodes, {});
   const topic = client.topic("news");
-  await stage.wait(client.createTopic("news"));
+  await stage.wait(client.topics.create("news"));
   await stage.wait(client.createQueue("slow", { maxMessages: 1 }));
   await stage.wait(topic.subscribe("slow"));
   const first = await stage.wait(client.queue("slow").publish("first"));

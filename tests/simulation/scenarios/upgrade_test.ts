@@ -54,13 +54,13 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
     other!.kill();
     await stage.until(() => stage.cluster.leaders.some((node) => node !== other));
     await stage.pass(1_000);
-    const early = assertRejects(() => client.finishUpgrade({ timeoutMs: 1_000 }));
+    const early = assertRejects(() => client.cluster.finishUpgrade({ timeoutMs: 1_000 }));
     assertMatch(String(((await stage.wait(early)) as Error).cause), /Node \d is unreachable/);
     other!.start();
     await stage.pass(3_000);
     assertEquals(levels(), [FEATURE_LEVEL - 1]);
 
-    await stage.wait(client.finishUpgrade());
+    await stage.wait(client.cluster.finishUpgrade());
     // Finalization is persisted, so the next leader and the node that deferred it both honor it.
     await changeLeader(stage);
     await stage.until(isAt(FEATURE_LEVEL));
@@ -69,7 +69,7 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
     holder.start();
     await stage.pass(3_000);
     await stage.until(isAt(FEATURE_LEVEL));
-    await stage.wait(client.finishUpgrade());
+    await stage.wait(client.cluster.finishUpgrade());
     await stage.end();
     await stage.wait(client.close());
   }
@@ -85,7 +85,7 @@ Deno.test("while a node is down, shards rise to the level that another has reach
 
     holder.start();
     await stage.pass(3_000);
-    const finished = client.finishUpgrade();
+    const finished = client.cluster.finishUpgrade();
     await stage.until(() => levels().includes(FEATURE_LEVEL));
     // It has not announced the new level, so only shard 0 has it.
     holder.kill();
@@ -115,7 +115,7 @@ Deno.test("settles are grouped only after the upgrade is finalized", async () =>
     return stage.world.counters.get("queue: settles in groups");
   };
   assertEquals(await ackTogether(), 0);
-  await stage.wait(client.finishUpgrade());
+  await stage.wait(client.cluster.finishUpgrade());
   await stage.until(isAt(FEATURE_LEVEL));
   assert(await ackTogether() > 0);
   await stage.wait(client.close());
