@@ -31,7 +31,6 @@ export {
   withNewerThan,
 } from "./common/job_id.ts";
 export { type Extent, mayLimit } from "./common/option_names.ts";
-export { ignoredTags } from "./common/reserved_tags.ts";
 export { randomHex } from "./common/secure_random.ts";
 export type { ConsumerChange, ConsumerShare } from "./consume/attachment.ts";
 export { DeliveryBuffer } from "./consume/delivery_buffer.ts";

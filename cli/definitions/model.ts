@@ -64,7 +64,7 @@ export interface TopicDefinition extends Located, Exemptions {
   /** Without the prefix `topic:`. */
   readonly name: string;
   readonly options: Omit<TopicOptions, "changeTags">;
-  /** For an AMQP exchange: its fields, without the prefix of their reserved tags. */
+  /** For an AMQP exchange: its type, flags and arguments. */
   readonly amqpDeclaration?: Tags;
 }
 

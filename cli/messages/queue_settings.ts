@@ -15,7 +15,6 @@ import {
   QUEUE_SETTINGS,
   queueSettings,
 } from "../../format/settings.ts";
-import { withoutReservedTags } from "../../format/rules/reserved_tags.ts";
 import type { QueueSettings } from "../../mod.ts";
 import { isFeeds, parseFeeds, writeFeeds } from "../../lib/text/feeds.ts";
 import { writeRate } from "../../lib/text/rates.ts";
@@ -179,11 +178,7 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   tags: {
     flag: "tag",
     syntax: "queue ls --tag filters by them.",
-    // Reserved tags come last, because they alone can fill the line.
-    show(tags) {
-      const labels = withoutReservedTags("queue", { tags }).tags;
-      return `tags ${oneLine(writeTags({ ...labels, ...tags }), 80)}`;
-    },
+    show: (tags) => `tags ${oneLine(writeTags(tags), 80)}`,
   },
 };
 

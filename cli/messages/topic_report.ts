@@ -5,15 +5,13 @@
  */
 
 import type { Subscription, TopicInfo } from "../../mod.ts";
-import { withoutReservedTags } from "../../format/rules/reserved_tags.ts";
 import { describeFilter } from "../../lib/text/subscriptions.ts";
 import { writeTags } from "../../lib/text/tags.ts";
 import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
 export function describeOptions(topic: TopicInfo): string {
-  const { fallback, autoDelete, maxPendingBytes, amqpDeclaration } = topic;
-  const { tags } = amqpDeclaration === undefined ? topic : withoutReservedTags("topic", topic);
+  const { fallback, autoDelete, maxPendingBytes, amqpDeclaration, tags } = topic;
   return [
     ...amqpDeclaration === undefined ? [] : [`AMQP ${oneLine(writeTags(amqpDeclaration), 80)}`],
     fallback === undefined ? "drops unmatched messages" : `fallback ${fallback}`,

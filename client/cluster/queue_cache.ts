@@ -30,7 +30,6 @@ import type { Tags } from "../../format/tags.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
 import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
-import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { QueueTable, QueueTables } from "./queue_tables.ts";
 import type { Shards } from "./shards.ts";
@@ -47,9 +46,9 @@ const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNa
 
 /** Options of a request that sets settings. */
 export interface SettingsOptions extends WaitOptions {
-  /** Set by the SQS and AMQP ports: the reserved tags are their settings. */
+  /** Set by the SQS port: reserved names in `changeTags` edit single attributes. */
   readonly portTags?: boolean;
-  /** The settings that such a port has filled in for a new queue. A policy may replace them. */
+  /** The settings that a port has filled in for a new queue. A policy may replace them. */
   readonly implied?: readonly string[];
 }
 
@@ -192,11 +191,8 @@ export class QueueCache {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
       const { portTags, implied, ...wait } = options;
-      const sent = portTags ? { ...request, portTags, ...(implied && { implied }) } : request;
+      const sent = { ...request, ...(portTags && { portTags }), ...(implied && { implied }) };
       const { queue, created } = await this.#shards.request(what, sent, wait);
-      if (!portTags && "settings" in request) {
-        warnOfReservedTags("queue", request.settings, queue.settings.tags);
-      }
       if (created && topicNameOf(queue.name) !== undefined) warnOfTopicName(queue.name);
       return queue;
     } catch (error) {

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import type { TagChanges, Tags } from "../../format/tags.ts";
 import {
   type Subscription,
@@ -196,7 +195,6 @@ export async function putTopic(
       { code: ErrorCode.unknownRequest, maybeApplied: true },
     );
   }
-  warnOfReservedTags("topic", request.options, reply.topic.tags);
   return reply.topic;
 }
 

@@ -1,28 +1,19 @@
 /**
- * The tags in which the SQS and AMQP ports keep their settings below feature level 4. No other
- * module knows their names.
+ * The names that stand for single fields of the settings `sqsAttributes` and `amqpDeclaration`
+ * among tags. No other module knows them.
  *
- * From level 4 on, the values are in the settings `sqsAttributes` and `amqpDeclaration`, and no
- * queue or topic stores a reserved tag. A stored one therefore always predates the upgrade, so
- * readers and restores need not know the level.
+ * Below feature level 4, those fields are stored as tags. The level raise and a restore move them
+ * into the settings, and from then on no queue or topic stores such a tag.
  *
- * Neither do writers. A port cannot know the level at which its request will be applied, so it
- * always sends tags, with `portTags`. Older nodes ignore that flag and store the tags, and level 4
- * turns them into settings.
- *
- * For clients, the tags remain as a view of those settings: see `withTagView` and `throughTagView`.
+ * A command with `portTags` writes the fields under the same names. That is the only way to edit
+ * one field atomically, and to set the declaration of a topic.
  *
  * @module
  */
 
 import { hasFeature } from "../feature_level.ts";
-import {
-  type GivenSettings,
-  isSameSetting,
-  type PortSettingName,
-  type QueueSettings,
-} from "../settings.ts";
-import { changedTags, type TagChanges, tagChangesProblem, type Tags } from "../tags.ts";
+import type { GivenSettings, PortSettingName, QueueSettings } from "../settings.ts";
+import { changedTags, type TagChanges, type Tags } from "../tags.ts";
 
 const SQS_ATTRIBUTES = [
   "ContentBasedDeduplication",
@@ -61,7 +52,6 @@ const EXCHANGE_FIELDS = [
   "auto_delete",
   "internal",
   "alternate-exchange",
-  // Written only from level 4 on.
   "binding_type",
   "deleted",
   "delayed",
@@ -93,78 +83,25 @@ const RESERVED = {
   topic: new Map(tagsFor("amqpDeclaration", EXCHANGE_FIELDS)),
 };
 
-/** State of the AMQP port that a copy of a topic must not inherit. */
-const OUTSIDE_VIEW: ReadonlySet<string> = new Set<ExchangeField>(["binding_type", "deleted"]);
-
-/** Adds the port settings to the tags, for a response. */
-export function withTagView<Entry extends Declared & { readonly sqsAttributes?: Tags }>(
-  kind: EntryKind,
-  entry: Entry,
-): Entry {
-  let tags: Record<string, string> | undefined;
-  for (const [name, { setting, field }] of RESERVED[kind]) {
-    const value = entry[setting]?.[field];
-    if (value !== undefined && !OUTSIDE_VIEW.has(field)) (tags ??= { ...entry.tags })[name] = value;
-  }
-  return tags === undefined ? entry : { ...entry, tags };
-}
-
-/**
- * Translates a client's reserved tags. Returns the settings and the flag to send them with, or
- * `undefined` if it has no such tags, or invalid ones.
- *
- * Copied settings have each value twice, and the setting overrides `tags`. Choosing the one that
- * differs from the stored value would make a retried edit undo itself.
- *
- * Removals are ignored: a program may remove every tag that it does not recognize, and a FIFO queue
- * without its attributes drops messages as duplicates.
- */
-export function throughTagView<Given extends GivenSettings>(
-  kind: EntryKind,
-  given: Given,
-  { level, isCreation }: { readonly level: number; readonly isCreation: boolean },
-): { readonly given: Given; readonly portTags: boolean } | undefined {
-  const { tags = {}, changeTags = {} } = given;
-  if (tagChangesProblem(tags) ?? tagChangesProblem(changeTags)) return undefined;
-  const reserved = reservedNamesIn(kind, given);
-  if (reserved.length === 0 || reserved.some((name) => tags[name] === null)) return undefined;
-  if (!hasFeature(level, "portSettings")) return { given, portTags: true };
-  const labeled = withoutReservedTags(kind, given);
-  // As changes, the values do not count toward the size limit of tags.
-  const changes = { ...labeled.changeTags };
-  for (const name of reserved) {
-    const { setting, field } = RESERVED[kind].get(name)!;
-    // Settings that were read below level 4 have empty port settings beside their tags.
-    const isOverridden = given[setting] !== undefined &&
-      !(isCreation && isSameSetting(given[setting], {}));
-    const value = name in changeTags ? changeTags[name] : isOverridden ? undefined : tags[name];
-    if (value === undefined || value === null || OUTSIDE_VIEW.has(field)) continue;
-    changes[name] = value;
-  }
-  const portTags = reserved.some((name) => name in changes);
-  return { given: { ...labeled, changeTags: changes }, portTags };
-}
-
-/** Reads an SQS attribute, at any feature level. */
+/** Reads an SQS attribute. */
 export function sqsAttribute(
-  { tags, sqsAttributes }: Pick<QueueSettings, "tags" | "sqsAttributes">,
+  { sqsAttributes }: Pick<QueueSettings, "sqsAttributes">,
   name: SqsAttributeName,
 ): string | undefined {
-  return sqsAttributes[name] ?? tags[PREFIXES.sqsAttributes + name];
+  return sqsAttributes[name];
 }
 
 /** A topic, or the settings of a queue. */
 export interface Declared {
-  readonly tags: Tags;
   readonly amqpDeclaration?: Tags;
 }
 
-/** Reads a field of an AMQP declaration, at any feature level. */
+/** Reads a field of an AMQP declaration. */
 export function amqpField(
-  { tags, amqpDeclaration }: Declared,
+  { amqpDeclaration }: Declared,
   name: QueueField | ExchangeField,
 ): string | undefined {
-  return amqpDeclaration?.[name] ?? tags[PREFIXES.amqpDeclaration + name];
+  return amqpDeclaration?.[name];
 }
 
 /** The tags, or tag changes, that write fields of a setting in a request with `portTags`. */
@@ -185,6 +122,30 @@ export function isHiddenFromSqs(tag: string): boolean {
 /** The reserved names among the tags and the tag changes. */
 export function reservedNamesIn(kind: EntryKind, { tags, changeTags }: GivenSettings): string[] {
   return Object.keys({ ...tags, ...changeTags }).filter((name) => RESERVED[kind].has(name));
+}
+
+/**
+ * Reports a reserved tag whose value would be lost, because the state machine drops such tags
+ * without `portTags`. A tag that only repeats the value of its setting loses nothing.
+ *
+ * @param current The settings of the queue or topic, if it exists.
+ */
+export function reservedTagProblem(
+  kind: EntryKind,
+  given: GivenSettings,
+  current: QueueSettings | undefined,
+): string | undefined {
+  const values: TagChanges = { ...given.tags, ...given.changeTags };
+  for (const name of reservedNamesIn(kind, given)) {
+    const { setting, field } = RESERVED[kind].get(name)!;
+    const value = values[name];
+    if (value === null || value === (given[setting] ?? current?.[setting])?.[field]) continue;
+    const fix = kind === "queue"
+      ? `set "${field}" in ${setting}`
+      : "declare the exchange over AMQP";
+    return `The tag name "${name}" is reserved. Choose another name, or ${fix}`;
+  }
+  return undefined;
 }
 
 /**
@@ -232,20 +193,4 @@ export function requestedSettings<Given extends GivenSettings>(
 /** Moves the reserved tags of a stored entry into its port settings. */
 export function migratedSettings(kind: EntryKind, settings: QueueSettings): QueueSettings {
   return withoutReservedTags(kind, settings, true);
-}
-
-/**
- * Below level 4: rewrites a replacement of all tags as changes that leave the reserved ones alone.
- * Older replicas apply those in the same way.
- */
-export function keepingReservedTags<Given extends Pick<GivenSettings, "tags" | "changeTags">>(
-  kind: EntryKind,
-  given: Given,
-  current: Tags,
-): Omit<Given, "tags"> {
-  const { tags, changeTags, ...others } = given;
-  const labels = Object.keys(current).filter((name) => !RESERVED[kind].has(name));
-  if (tags === undefined || labels.length === Object.keys(current).length) return given;
-  const removed = Object.fromEntries(labels.map((name) => [name, null]));
-  return { ...others, changeTags: { ...removed, ...tags, ...changeTags } } as Omit<Given, "tags">;
 }

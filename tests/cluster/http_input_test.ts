@@ -324,15 +324,8 @@ Deno.test("a client that leaves a long poll or an upload is not logged as an err
   assertEquals(errors, []);
 });
 
-Deno.test("overridden reserved tags get a warning, and a cancellation rejects a body", async () => {
+Deno.test("a cancellation rejects a body", async () => {
   await using node = await HttpNode.start();
-  // The client warns once per tag and isolate, and port_settings_test.ts expects other tags.
-  const tags = { "sqs:FifoThroughputLimit": "perQueue" };
-  for (const route of ["PUT /v1/queues/jobs", "PATCH /v1/queues/jobs"]) {
-    const response = await node.ask(route, { body: { tags, sqsAttributes: { Policy: "{}" } } });
-    await response.body?.cancel();
-    assertStringIncludes(response.headers.get("flowmq-warning")!, "field-ignored");
-  }
   await node.json("POST /v1/queues/jobs/messages", { body: "x" });
   const body = { dryRun: true };
   const { status } = await node.json("POST /v1/queues/jobs/messages/0/0:cancel", { body });

@@ -12,7 +12,6 @@ import { coreOf } from "../../client/internal.ts";
 import { serveHttp } from "../../server/ports/http/mod.ts";
 import type { Client } from "../../mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import { until } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { sqs } from "./sqs_client.ts";
 
@@ -31,11 +30,6 @@ export async function withPorts(
   await using amqp = await AmqpCluster.start(1, settings);
   const { cluster } = amqp;
   await using client = await cluster.connect();
-  const level = settings.heldLevel ?? 4;
-  await until(
-    `the catalog is at level ${level}`,
-    () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= level,
-  );
   const http = serveHttp(cluster.nodes.get(1)!, cluster.portRuntime, {
     listen: { hostname: "127.0.0.1", port: 0 },
     log: silentLogger,
@@ -90,7 +84,7 @@ async function withChannel(
   }
 }
 
-/** Creates queues and exchanges with every attribute and argument that was once a tag. */
+/** Creates queues and exchanges with every attribute and argument that a port setting stores. */
 export async function declareAll({ http, amqp }: Ports): Promise<void> {
   const Attributes = { FifoQueue: "true", SqsManagedSseEnabled: "false" };
   await sqs(http, "CreateQueue", { QueueName: "failed.fifo", Attributes });

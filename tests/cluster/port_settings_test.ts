@@ -2,6 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { flowmq } from "../../cli/_testing.ts";
 import { MemoryTerminal } from "../../cli/terminal/_memory_terminal.ts";
+import { coreOf, topicRequest } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import type { AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
@@ -37,68 +38,44 @@ Deno.test("exported definitions keep SQS attributes, AMQP declarations and bindi
   });
 });
 
-Deno.test("below level 4, replacing tags keeps the reserved ones, and the upgrade moves them", () =>
-  withPorts({ holdsUpgrade: true, heldLevel: 3 }, async (client, ports) => {
-    await declareAll(ports);
-    await replaceTags(client, ports);
-    // Older nodes read these.
-    const { settings } = await client.queue("orders.fifo").info();
-    assertEquals([settings.tags["sqs:DeduplicationScope"], settings.tags["owner"]], [
-      "messageGroup",
-      undefined,
-    ]);
-    assertEquals(settings.sqsAttributes, {});
-    assertEquals((await client.topic("events").info()).tags["amqp.type"], "fanout");
-    await assertAsDeclared(ports);
-    await client.cluster.finishUpgrade();
-    assertEquals(await tagNames(client), ["team"]);
-    assertEquals((await client.topic("events").info()).amqpDeclaration, {
-      durable: "true",
-      type: "fanout",
-    });
-    await assertAsDeclared(ports);
-  }));
-
-Deno.test("the client warns of reserved tags that are removed, overridden or internal", () =>
+Deno.test("a reserved tag is rejected, unless it repeats its setting or is a removal", () =>
   withPorts({}, async (client, ports) => {
     await declareAll(ports);
-    const warnings: string[] = [];
-    const { warn } = console;
-    console.warn = (text) => void warnings.push(text);
-    try {
-      const { settings } = await client.queue("orders.fifo").info();
-      await client.editQueue("orders.fifo", {
-        ...settings,
-        tags: { ...settings.tags, "sqs:DeduplicationScope": "queue" },
-        changeTags: { "sqs:Policy": null, "sqs:note": "a" },
-      });
-      await client.topics.edit("events", { tags: { "amqp.deleted": "true", "amqp.note": "b" } });
-      // A program for 0.4.0 may repeat this at each start.
-      const tags = { "amqp.durable": "true" };
-      for (let i = 0; i < 2; i++) await client.createQueue("native", { tags });
-    } finally {
-      console.warn = warn;
-    }
-    const names = warnings.map((text) => /ignores the tag (\S+),/.exec(text)?.[1]);
-    assertEquals(names, ["sqs:DeduplicationScope", "sqs:Policy", "amqp.deleted"]);
-    assertEquals(await tagNames(client), ["amqp.note", "owner", "sqs:note"]);
-    assertEquals((await client.queue("native").info()).settings.amqpDeclaration, {
-      durable: "true",
+    const scope = "sqs:DeduplicationScope";
+    const attempts = [
+      () => client.createQueue("new", { tags: { "amqp.durable": "true" } }),
+      () => client.editQueue("orders.fifo", { tags: { [scope]: "queue" } }),
+      () => client.editQueue("orders.fifo", { changeTags: { [scope]: "queue" } }),
+      () => client.topics.edit("events", { tags: { "amqp.deleted": "true" } }),
+    ];
+    for (const attempt of attempts) await assertRejects(attempt, Error, "is reserved");
+    await client.editQueue("orders.fifo", {
+      changeTags: { [scope]: "messageGroup", "sqs:Policy": null, "sqs:note": "a" },
     });
+    await client.topics.edit("events", { tags: { "amqp.type": "fanout", "amqp.note": "b" } });
+    assertEquals((await client.queue("orders.fifo").info()).settings.tags, {
+      owner: "shop",
+      "sqs:note": "a",
+    });
+    assertEquals((await client.topic("events").info()).tags, { "amqp.note": "b" });
     await assertAsDeclared(ports);
   }));
 
-Deno.test("reserved tags count toward the size limit of their setting, not that of tags", () =>
+Deno.test("with portTags, reserved tags set fields, within the size limit of their setting", () =>
   withPorts({}, async (client) => {
-    const long = "語".repeat(32_000);
-    await client.createQueue("full", { tags: { note: long }, sqsAttributes: { Policy: long } });
-    const { tags } = (await client.queues())[0]!.settings;
-    assertEquals(Object.keys(tags), ["note", "sqs:Policy"]);
-    await client.editQueue("full", { tags });
-    assertEquals((await client.createQueue("copy", { tags })).settings.tags, tags);
-    const changeTags = { "amqp.durable": long + long };
-    await assertRejects(() => client.editQueue("full", { changeTags }), Error, "at most 32768");
-    await assertRejects(() => client.topics.ensure("t", { changeTags }), Error, "at most 32768");
+    const core = coreOf(client);
+    const tags = { "sqs:Policy": "{}", "amqp.durable": "true", team: "mail" };
+    const { settings } = await core.queues.create("jobs", { tags }, false, { portTags: true });
+    assertEquals(
+      [settings.tags, settings.sqsAttributes, settings.amqpDeclaration],
+      [{ team: "mail" }, { Policy: "{}" }, { durable: "true" }],
+    );
+    const changes = { changeTags: { "amqp.durable": "x".repeat(33_000) } };
+    const edit = () => core.queues.edit("jobs", { settings: changes }, { portTags: true });
+    await assertRejects(edit, Error, "at most 32768");
+    const topic = { topic: "t", options: changes, ifExists: "update", portTags: true } as const;
+    const create = () => topicRequest(core, "create", { kind: "createTopic", ...topic }, {});
+    await assertRejects(create, Error, "at most 32768");
   }));
 
 /** Publishes a message. Returns how many messages a queue has then. */
@@ -169,9 +146,12 @@ Deno.test("an exchange can be declared with another type while its earlier copie
     await channel.deleteExchange("dlx");
     await channel.assertExchange("dlx", "direct");
     const { amqpDeclaration, autoDelete, pendingCopies } = await client.topic("dlx").info();
-    assertEquals({ amqpDeclaration, autoDelete, pendingCopies }, {
-      amqpDeclaration: { durable: "true", type: "direct" },
-      autoDelete: false,
-      pendingCopies: WAITING,
-    });
+    assertEquals(
+      { amqpDeclaration, autoDelete, pendingCopies },
+      {
+        amqpDeclaration: { durable: "true", type: "direct" },
+        autoDelete: false,
+        pendingCopies: WAITING,
+      },
+    );
   }));

@@ -48,10 +48,10 @@ Deno.test("the client can be imported by URL, without an import map", async () =
       cwd: directory,
       env: { NO_COLOR: "1" },
     }).output();
-    assertEquals({ success, stderr: success ? "" : new TextDecoder().decode(stderr) }, {
-      success: true,
-      stderr: "",
-    });
+    assertEquals(
+      { success, stderr: success ? "" : new TextDecoder().decode(stderr) },
+      { success: true, stderr: "" },
+    );
     assertEquals(JSON.parse(new TextDecoder().decode(stdout)), {
       offset: 0,
       body: "hello",
@@ -61,7 +61,7 @@ Deno.test("the client can be imported by URL, without an import map", async () =
       ackedLater: true,
     });
     const outside = [...checkout.requested].filter((path) =>
-      !/^\/(mod\.ts|client\/|lib\/(?:wire\/|text\/|health\/(?:quorum|corruption|transit|memory|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file)))|format\/(?:\w+|rules\/(?:reserved_tags|foreign_ids))\.ts|raft\/state\/types\.ts)/
+      !/^\/(mod\.ts|client\/|lib\/(?:wire\/|text\/|health\/(?:quorum|corruption|transit|memory|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file)))|format\/(?:\w+|rules\/foreign_ids)\.ts|raft\/state\/types\.ts)/
         .test(path)
     );
     assertEquals(

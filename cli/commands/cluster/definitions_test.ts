@@ -135,10 +135,10 @@ Deno.test("a file that the cluster would reject changes nothing", () =>
     for (const [text, expected] of Object.entries(cases)) {
       const { code, stderr } = await definitions(call, "apply", `queues:\n- name: fine\n${text}\n`);
       assertMatch(stderr[0]!, expected);
-      assertEquals([code, stderr[1]], [
-        ExitCode.refused,
-        "flowmq: 1 error in stdin; nothing was changed",
-      ]);
+      assertEquals(
+        [code, stderr[1]],
+        [ExitCode.refused, "flowmq: 1 error in stdin; nothing was changed"],
+      );
     }
     assertEquals((await definitions(call, "diff", "queues: 1")).code, ExitCode.usage);
     assertEquals((await call("definitions export")).stdout, before);
@@ -163,9 +163,7 @@ Deno.test("an omitted setting is reset, and a change that can lose messages has 
     await using client = await connect(server);
     assertEquals((await client.queue("a").info()).settings.partitions, 2);
     const { fallback, amqpDeclaration, tags } = await client.topic("t").info();
-    assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {
-      "amqp.type": "fanout",
-    }]);
+    assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {}]);
   }));
 
 Deno.test("a change that drops overflowing, failing or dead-lettered messages has a warning", () =>
@@ -676,9 +674,10 @@ Deno.test("an export omits what ends with its consumers", () =>
     const { queues, topics, subscriptions } = JSON.parse(
       (await call("definitions export --json")).stdout,
     );
-    assertEquals([queues, topics.map(({ name }: { name: string }) => name), subscriptions], [[], [
-      "t-false",
-    ], []]);
+    assertEquals(
+      [queues, topics.map(({ name }: { name: string }) => name), subscriptions],
+      [[], ["t-false"], []],
+    );
   }));
 
 Deno.test("a repeated import lifts a removed policy, and keeps changed virtual hosts apart", () =>
@@ -695,13 +694,10 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     const first = {
       ...file,
       vhosts: [{ name: "a" }, { name: "a/eu" }],
-      permissions: [{ ...file.permissions[0], vhost: "a/eu" }, {
-        user: "app",
-        vhost: "a",
-        configure: "",
-        write: "",
-        read: "^jobs$",
-      }],
+      permissions: [
+        { ...file.permissions[0], vhost: "a/eu" },
+        { user: "app", vhost: "a", configure: "", write: "", read: "^jobs$" },
+      ],
       policies: [{ vhost: "a", name: "cap", pattern: "^jobs$", definition: { "max-length": 5 } }],
     };
     await apply(call, JSON.stringify(first), ` --token ${token}`);

@@ -38,11 +38,11 @@ export function tableOf(object: JsonObject, depth = 0): FieldTable {
 }
 
 /**
- * The tags that store the declaration of a queue that is neither exclusive nor auto-delete.
+ * The `amqpDeclaration` of a queue that is neither exclusive nor auto-delete.
  *
  * @throws {AmqpError} If an argument is invalid.
  */
-export function queueTagsOf(durable: boolean, queueArguments: JsonObject): Tags {
+export function queueDeclarationOf(durable: boolean, queueArguments: JsonObject): Tags {
   return declarationOf({
     kind: "queue.declare",
     queue: "",

@@ -18,7 +18,7 @@ import type { QueueSettings } from "../../../format/settings.ts";
 import { overlaps } from "../../../format/rules/glob.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import { IMPORTED_POLICY_PREFIX, type PolicyDefinition } from "../model.ts";
-import { queueTagsOf, rejectionOf } from "./declarations.ts";
+import { queueDeclarationOf, rejectionOf } from "./declarations.ts";
 import type { RabbitPolicy } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
 import { type Globs, globsOf, includes } from "./globs.ts";
@@ -119,7 +119,7 @@ export function policiesForLaterQueues(
     }
     return defaults;
   });
-  const neutral = settingsOf(queueTagsOf(true, {}), namespace);
+  const neutral = settingsOf(queueDeclarationOf(true, {}), namespace);
   return regions.flatMap(({ glob, winners }, at) => {
     const inherited = values
       .filter((_, other) =>
@@ -182,10 +182,10 @@ function obstacleOf(
 
 /** The settings that the arguments of a region's policies choose. */
 function defaultsOf({ winners }: Region, namespace: Namespace): Defaults {
-  const tags = queueTagsOf(true, argumentsOf(...winners));
-  const settings = settingsOf(tags, namespace);
-  const stillImplied = impliedSettings(tags);
-  const chosen = impliedSettings(queueTagsOf(true, {}))
+  const declaration = queueDeclarationOf(true, argumentsOf(...winners));
+  const settings = settingsOf(declaration, namespace);
+  const stillImplied = impliedSettings(declaration);
+  const chosen = impliedSettings(queueDeclarationOf(true, {}))
     .filter((setting) => !stillImplied.includes(setting)) as (keyof QueueSettings)[];
   return Object.fromEntries(chosen.map((setting) => [setting, settings[setting]]));
 }

@@ -10,14 +10,11 @@ import {
   builtInDeclaration,
   declarationOf,
   type ExchangeDeclaration,
-  tagsOf,
+  fieldsOf,
 } from "../../../server/ports/amqp/topology/exchange_declaration.ts";
 import { isKnownArgument } from "../../../server/ports/amqp/topology/queue_declaration.ts";
 import { impliedSettings, settingsOf } from "../../../server/ports/amqp/topology/queue_settings.ts";
-import type { GivenSettings } from "../../../format/settings.ts";
-import type { Tags } from "../../../format/tags.ts";
 import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../format/topic.ts";
-import { type EntryKind, withoutReservedTags } from "../../../format/rules/reserved_tags.ts";
 import { isLocalForward } from "../../../format/rules/dead_letter_route.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import type {
@@ -27,7 +24,7 @@ import type {
   SubscriptionDefinition,
   TopicDefinition,
 } from "../model.ts";
-import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
+import { queueDeclarationOf, rejectionOf, tableOf } from "./declarations.ts";
 import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
 import { type Findings, type JsonObject, quoted } from "./fields.ts";
 import type { Namespace, ResourceKind } from "./namespace.ts";
@@ -47,10 +44,6 @@ export interface ListedQueue {
   readonly isTemporary?: boolean;
   /** Whether it can have messages that are neither ready nor unacked. */
   readonly mayHoldBack?: boolean;
-}
-
-function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
-  return withoutReservedTags<GivenSettings>(kind, { tags }, true).amqpDeclaration!;
 }
 
 export class Topology {
@@ -111,9 +104,9 @@ export class Topology {
       );
     }
     this.#add("queue", queue, () => {
-      const declared = queueTagsOf(durable, { ...queue.arguments, "x-queue-type": type });
-      const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
-      const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
+      const declared = queueDeclarationOf(durable, { ...queue.arguments, "x-queue-type": type });
+      const effective = queueDeclarationOf(durable, { ...resolved, "x-queue-type": type });
+      const settings = settingsOf(effective, this.#namespace);
       const native = this.#namespace.toNative(name);
       this.queues.push({
         path,
@@ -122,7 +115,7 @@ export class Topology {
         settings: {
           ...settings,
           removeUnusedMs: 0,
-          amqpDeclaration: storedDeclaration("queue", declared),
+          amqpDeclaration: declared,
         },
         // RabbitMQ's policies are already resolved, so their translations must not apply again.
         implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
@@ -289,7 +282,7 @@ export class Topology {
         ...(fallback && { fallback }),
         autoDelete: declaration.auto_delete,
       },
-      amqpDeclaration: storedDeclaration("topic", tagsOf(declaration)),
+      amqpDeclaration: fieldsOf(declaration),
     });
   }
 

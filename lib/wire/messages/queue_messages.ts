@@ -193,7 +193,7 @@ export const partitionStorage: Reader<PartitionStorage> = record({
   historyBytes: uintOr0,
 });
 
-/** Set by the SQS and AMQP ports: the reserved tags are their settings (`reserved_tags.ts`). */
+/** Whether reserved tags set fields of `sqsAttributes` and `amqpDeclaration`. */
 const portTags = { "portTags?": boolean } as const;
 
 /** The names of the settings that a port has filled in, and that a policy may replace. */

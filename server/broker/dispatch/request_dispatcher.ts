@@ -19,7 +19,6 @@ import {
   rejectRequest,
   rejectWithReply,
 } from "../clients/responses.ts";
-import { withPortTags } from "../clients/tag_edits.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
   featureLevelMessage,
@@ -61,7 +60,7 @@ export class RequestDispatcher {
     if (!shard.machine.quarantine.isEmpty && rejectQuarantined(link, frame, shard, request)) return;
     if (serveFrame !== undefined) return serveFrame(link, frame, shard, this.#host);
     const call = this.#admit(link, frame, shard, request);
-    if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
+    if (call !== undefined) REQUESTS[request.kind].serve!(call, request);
   }
 
   /**
@@ -111,11 +110,11 @@ export class RequestDispatcher {
     if (request.kind === "publish") counters.publishRejected(denial.name);
     if (request.kind === "createTopic" && authorizer.canSee(link, topicTarget(request.topic))) {
       const call = this.#admit(link, frame, shard, { kind: "findTopic", topic: request.topic });
-      return call && serveUnchangedTopic(call, withPortTags(call, request), denial);
+      return call && serveUnchangedTopic(call, request, denial);
     }
     if (isForQueue(request) && authorizer.canSee(link, request.name)) {
       const call = this.#admit(link, frame, shard, { kind: "findQueue", name: request.name });
-      return call && serveUnchangedQueue(call, withPortTags(call, request), denial);
+      return call && serveUnchangedQueue(call, request, denial);
     }
     // Confirm leadership first, because a new leader may have newer permissions.
     shard.read((current) => {

@@ -12,7 +12,6 @@ import {
   type QueueInfo,
   type QueueSettings,
 } from "../../queue/mod.ts";
-import { withTagView } from "../../../format/rules/reserved_tags.ts";
 import { legacyLimits, utf8Length } from "../../../lib/wire/mod.ts";
 
 /** One page of queues, sorted by name. */
@@ -36,11 +35,6 @@ const QUEUE_BYTES = 100;
 const SETTING_BYTES = 32;
 const PARTITION_BYTES = 32;
 
-/** A catalog entry as clients see it. */
-export function reportedQueue(queue: QueueInfo): QueueInfo {
-  return { ...queue, settings: withTagView(queue.topic ? "topic" : "queue", queue.settings) };
-}
-
 /** Estimates the encoded size of settings. */
 function bytesOf(settings: Partial<QueueSettings>): number {
   let bytes = 0;
@@ -57,8 +51,7 @@ function bytesOf(settings: Partial<QueueSettings>): number {
  * @param all Every queue, sorted by name.
  * @param after Missing if the client does not support pagination.
  * @param canSee Whether a queue is visible to the client.
- * @param withTopics Lists the catalog as it is stored, without the tag view. The `definitions`
- *   commands, including those of 0.5.0, compare it with files.
+ * @param withTopics Whether to list the catalog entries of topics too.
  */
 export function queuePage(
   all: readonly QueueInfo[],
@@ -73,9 +66,8 @@ export function queuePage(
     const queue = all[at]!;
     if (queue.name === after || isReplyQueue(queue.name) || !canSee(queue.name)) continue;
     if (queue.topic !== undefined && !withTopics) continue;
-    const { settings: shown } = withTopics ? queue : reportedQueue(queue);
     // A client that paginates fills in the default settings itself, so they are omitted.
-    const settings = after === undefined ? shown : nonDefaultSettings(shown);
+    const settings = after === undefined ? queue.settings : nonDefaultSettings(queue.settings);
     bytes += QUEUE_BYTES + utf8Length(queue.name) + PARTITION_BYTES * queue.partitions.length +
       bytesOf(settings);
     if (bytes > bytesMax && queues.length > 0) return { queues, next: queues.at(-1)!.name };

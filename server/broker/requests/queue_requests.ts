@@ -12,18 +12,21 @@ import {
   type QueueInfo,
   type QueueSettings,
   queueSettings,
-  queueSettingsProblem,
 } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
-import { protectReservedTags } from "../clients/tag_edits.ts";
-import { queuePage, reportedQueue } from "../inspection/queue_page.ts";
+import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { featureLevelMessage, placementOf, type ShardCall } from "./shard_call.ts";
-import { chosenSettings, recordUse } from "./unchanged_queue.ts";
+import {
+  chosenSettings,
+  recordUse,
+  settingsProblem,
+  type SettingsRequest,
+} from "./unchanged_queue.ts";
 
 export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests, PartitionKind>> = {
   createQueue: { permission: ["queue", "manage"], isAudited: true, serve: createQueue },
@@ -59,7 +62,7 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
   const isFirstUse = acceptExisting && Object.keys(request.settings).length === 0 ||
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
-  if (rejectInvalidSettings(call, request.settings)) return;
+  if (rejectInvalidSettings(call, request)) return;
   const { implied: _, ...command } = request;
   proposeCreation(call, { ...command, settings: queueSettings(request.settings) }, request);
 }
@@ -69,7 +72,7 @@ function createTemporaryQueue(
   request: RequestOf<"createTemporaryQueue">,
 ): void {
   const { name, settings: given, sessionId: owner, portTags } = request;
-  if (rejectInvalidSettings(call, given)) return;
+  if (rejectInvalidSettings(call, request)) return;
   proposeCreation(call, {
     kind: "createQueue",
     name,
@@ -105,15 +108,13 @@ function proposeCreation(
 
 /** Responds when all partitions have the new settings. */
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
-  if (rejectInvalidSettings(call, request.settings)) return;
+  if (rejectInvalidSettings(call, request)) return;
   const { name } = request;
   const current = call.shard.machine.catalog?.find(name)?.settings;
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
-  protectReservedTags(call, { kind: "queue", name }, request.settings, (settings) => {
-    call.propose({ ...request, settings, ...placementOf(call) }, () => {
-      const respond = call.ifStillLeading(() => respondWithQueue(call, name, false));
-      call.shard.reconcilers.catalog!.whenUpToDate(name, respond);
-    });
+  call.propose({ ...request, ...placementOf(call) }, () => {
+    const respond = call.ifStillLeading(() => respondWithQueue(call, name, false));
+    call.shard.reconcilers.catalog!.whenUpToDate(name, respond);
   });
 }
 
@@ -166,8 +167,9 @@ function asReported(call: ShardCall, queue: QueueInfo): QueueInfo {
 }
 
 /** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */
-function rejectInvalidSettings(call: ShardCall, settings: Partial<QueueSettings>): boolean {
-  const problem = queueSettingsProblem(settings);
+function rejectInvalidSettings(call: ShardCall, request: SettingsRequest): boolean {
+  const { settings } = request;
+  const problem = settingsProblem(call, request);
   if (problem !== undefined) {
     call.reject("settingsInvalid", problem);
     return true;
@@ -219,7 +221,7 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
   );
   call.respond({
     kind: "queueReply",
-    queue: { ...reportedQueue(asReported(call, queue)), partitions },
+    queue: { ...asReported(call, queue), partitions },
     created,
     ...(isOwnerDisconnected && { isOwnerDisconnected }),
   });

@@ -12,7 +12,7 @@ import {
   queueSettingsProblem,
   type TopicInfo,
 } from "../../queue/mod.ts";
-import { withoutReservedTags, withTagView } from "../../../format/rules/reserved_tags.ts";
+import { reservedTagProblem, withoutReservedTags } from "../../../format/rules/reserved_tags.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import {
   isDeletedExchange,
@@ -25,7 +25,6 @@ import { hasFeature } from "../../../format/feature_level.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
-import { protectReservedTags } from "../clients/tag_edits.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
@@ -88,11 +87,17 @@ function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
     portTags,
     current,
   );
-  const problem = queueSettingsProblem({ amqpDeclaration });
+  const problem = queueSettingsProblem({ amqpDeclaration }) ?? tagNameProblem(call, request);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  if (request.ifExists !== "update") return putTopic(call, request);
-  const target = { kind: "topic", name: topicTarget(topic) } as const;
-  protectReservedTags(call, target, options, (options) => putTopic(call, { ...request, options }));
+  putTopic(call, request);
+}
+
+function tagNameProblem(
+  { shard }: ShardCall,
+  { topic, options, portTags }: RequestOf<"createTopic">,
+): string | undefined {
+  if (portTags) return undefined;
+  return reservedTagProblem("topic", options, shard.machine.catalog!.topics.find(topic)?.settings);
 }
 
 function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
@@ -118,7 +123,7 @@ export function serveUnchangedTopic(
   request: RequestOf<"createTopic">,
   denial: Denial,
 ): void {
-  const problem = topicOptionsProblem(request.options);
+  const problem = topicOptionsProblem(request.options) ?? tagNameProblem(call, request);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
   call.read(() => {
     const info = call.shard.machine.catalog!.topics.find(request.topic);
@@ -136,7 +141,7 @@ export function serveUnchangedTopic(
 
 function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
   readTopic(call, topic, (entry) => {
-    const info = reportedTopic(call, entry);
+    const info = call.shard.machine.topicInfo(entry);
     const blocked = blockedQueues(call, info);
     const full = call.shard.reconcilers.copyLimits.rejection(entry.partitions[0]!.id);
     const report = {
@@ -202,7 +207,7 @@ function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopics">): v
       if (characters >= PAGE_CHARACTERS || topics.length >= PAGE_ITEMS) {
         return call.respond({ kind: "topicList", topics, next: topics.at(-1)!.name });
       }
-      topics.push(reportedTopic(call, info));
+      topics.push(call.shard.machine.topicInfo(info));
       characters += JSON.stringify(topics.at(-1)).length;
     }
     call.respond({ kind: "topicList", topics });
@@ -262,17 +267,13 @@ function readTopic(call: ShardCall, topic: string, serve: (info: QueueInfo) => v
   });
 }
 
-function reportedTopic(call: ShardCall, entry: QueueInfo): TopicInfo {
-  return withTagView("topic", call.shard.machine.topicInfo(entry));
-}
-
 function respondWithTopic(
   call: ShardCall,
   info: QueueInfo,
   created: boolean,
   changed = false,
 ): void {
-  const topic = reportedTopic(call, info);
+  const topic = call.shard.machine.topicInfo(info);
   call.respond({ kind: "topicReply", topic, created, ...(changed && { changed }) });
 }
 

@@ -6,7 +6,6 @@
 
 import { routingKeyProblem } from "../../../format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
-import { withTagView } from "../../../format/rules/reserved_tags.ts";
 import { routeThrough, type TopicGraph } from "../../queue/routing/topic_graph.ts";
 import type { ReplyOf, RequestOf } from "../../../lib/wire/mod.ts";
 import { DEAD_END, isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";
@@ -104,6 +103,6 @@ export function routeMessages(
     if (steps >= STEPS_MAX || clock.monotonic() >= endMs) break;
   }
   const declared = Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration };
-  const topic = withTagView("topic", { id, revision, tags, ...declared });
+  const topic = { id, revision, tags, ...declared };
   call.respond({ kind: "routeReply", topic, usesHeaders, queues, routes });
 }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { requestedSettings } from "../../../format/rules/reserved_tags.ts";
+import { requestedSettings, reservedTagProblem } from "../../../format/rules/reserved_tags.ts";
 import {
   isReplyQueue,
   queueSettings,
@@ -17,11 +17,23 @@ import {
 } from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../../lib/wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
-import { reportedQueue } from "../inspection/queue_page.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** A request that declares a queue's settings. */
 export type QueueRequest = RequestOf<"createQueue" | "editQueue">;
+
+/** A request that has queue settings. */
+export type SettingsRequest = QueueRequest | RequestOf<"createTemporaryQueue">;
+
+/** Validates the settings of a request. Returns an error message, or `undefined` if they are valid. */
+export function settingsProblem(
+  { shard }: ShardCall,
+  { name, settings, portTags }: SettingsRequest,
+): string | undefined {
+  const problem = queueSettingsProblem(settings);
+  if (problem !== undefined || portTags) return problem;
+  return reservedTagProblem("queue", settings, shard.machine.catalog?.find(name)?.settings);
+}
 
 export function isForQueue(request: ClientRequest): request is QueueRequest {
   return request.kind === "createQueue" ||
@@ -62,13 +74,13 @@ const USING_VERBS = ["publish", "consume", "manage"] as const;
  * @param denial The error to return if the request would change anything.
  */
 export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, denial: Denial): void {
-  const { name, settings } = request;
+  const { name } = request;
   const isCreation = request.kind === "createQueue";
   const deny = () => call.reject(denial.name, denial.message);
   const { catalog: reconciler } = call.shard.reconcilers;
   // Only shard 0 has the catalog.
   if (reconciler === undefined) return deny();
-  const problem = queueSettingsProblem(settings);
+  const problem = settingsProblem(call, request);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
   const compare = (): void => {
     const { catalog, level } = call.shard.machine;
@@ -85,7 +97,7 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
       ? undefined
       : settingsConflict(queue, wanted);
     if (difference === undefined) {
-      call.respond({ kind: "queueReply", queue: reportedQueue(queue), created: false });
+      call.respond({ kind: "queueReply", queue, created: false });
     } else if (isCreation) call.reject("queueExists", difference);
     else deny();
   };

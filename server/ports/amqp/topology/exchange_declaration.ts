@@ -4,7 +4,7 @@
  * @module
  */
 
-import { amqpField, asPortTags, type Declared } from "../../../../format/rules/reserved_tags.ts";
+import { amqpField, type Declared } from "../../../../format/rules/reserved_tags.ts";
 import type { Tags } from "../../../../format/tags.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -44,7 +44,7 @@ export function isBuiltIn(exchange: string): boolean {
 
 export function builtInDeclaration(exchange: string): ExchangeDeclaration | undefined {
   const type = BUILT_IN.get(exchange);
-  return type && declarationIn({ tags: {}, amqpDeclaration: { type, durable: "true" } });
+  return type && declarationIn({ amqpDeclaration: { type, durable: "true" } });
 }
 
 /**
@@ -94,11 +94,10 @@ export function declarationOf(
   };
 }
 
-/** The tags that store a declaration, in a request with `portTags`. */
-export function tagsOf(declaration: ExchangeDeclaration): Tags {
+/** The `amqpDeclaration` that stores a declaration. */
+export function fieldsOf(declaration: ExchangeDeclaration): Tags {
   const set = [...FIELDS, "delayed" as const].filter((field) => declaration[field]);
-  const fields = Object.fromEntries(set.map((field) => [field, String(declaration[field])]));
-  return asPortTags("amqpDeclaration", fields);
+  return Object.fromEntries(set.map((field) => [field, String(declaration[field])]));
 }
 
 /** The declaration of a topic; `undefined` if the topic was created natively. */

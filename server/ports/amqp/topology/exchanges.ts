@@ -13,7 +13,7 @@ import {
 } from "../../../../client/internal.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../../../client/mod.ts";
 import { sleep } from "../../../../lib/runtime/waiting.ts";
-import { amqpField } from "../../../../format/rules/reserved_tags.ts";
+import { amqpField, asPortTags } from "../../../../format/rules/reserved_tags.ts";
 import { type SubscriptionFilter, subscriptionKey, topicTarget } from "../../../../format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";
@@ -27,10 +27,10 @@ import {
   DELAYED_TYPE,
   type ExchangeDeclaration,
   type ExchangeType,
+  fieldsOf,
   isBuiltIn,
   isDeleted,
   noExchange,
-  tagsOf,
   TYPES,
 } from "./exchange_declaration.ts";
 import { findQueue, queueNameOf } from "./queue_lookup.ts";
@@ -380,7 +380,7 @@ async function createTopic(
   const options = {
     ...(alternate === undefined ? {} : { fallback: topicTarget(virtualHost.toNative(alternate)) }),
     autoDelete: declaration.auto_delete,
-    tags: tagsOf(declaration),
+    tags: asPortTags("amqpDeclaration", fieldsOf(declaration)),
   };
   const topic = virtualHost.toNative(exchange);
   const request = {

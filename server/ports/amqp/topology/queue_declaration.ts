@@ -8,7 +8,7 @@
  * @module
  */
 
-import { amqpField, asPortTags, type Declared } from "../../../../format/rules/reserved_tags.ts";
+import { amqpField, type Declared } from "../../../../format/rules/reserved_tags.ts";
 import type { Tags } from "../../../../format/tags.ts";
 import type { FieldValue, MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -78,8 +78,7 @@ export function declaredArgument(settings: Declared, name: DeclaredName): string
 }
 
 /**
- * Validates a declaration, and returns the tags that store it in a request with `portTags`. Unknown
- * arguments are ignored.
+ * Validates a declaration, and returns its `amqpDeclaration`. Unknown arguments are ignored.
  *
  * @param what The queue, as errors describe it.
  */
@@ -101,7 +100,7 @@ export function declarationOf(method: MethodOf<"queue.declare">, what: string): 
   if (method.arguments.has(key) && !method.arguments.has("x-dead-letter-exchange")) {
     throw invalid(key, "routing_key_but_no_dlx_defined");
   }
-  return asPortTags("amqpDeclaration", fields);
+  return fields;
 }
 
 /**
@@ -110,14 +109,14 @@ export function declarationOf(method: MethodOf<"queue.declare">, what: string): 
  */
 export function checkEquivalence(
   current: Declared,
-  tags: Tags,
+  declaration: Tags,
   isExclusive: boolean,
   what: string,
 ): void {
   if (!isDeclaredByAmqp(current)) return;
   const show = (value: string | undefined) => value === undefined ? "none" : `'${value}'`;
   for (const name of COMPARED) {
-    const [received, stored] = [declaredArgument({ tags }, name), declaredArgument(current, name)];
+    const [received, stored] = [declaration[name], declaredArgument(current, name)];
     if (received === stored || (isExclusive && name === "durable")) continue;
     throw new AmqpError(
       "PRECONDITION_FAILED",

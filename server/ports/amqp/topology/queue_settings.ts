@@ -8,14 +8,14 @@ import { QUEUE_SETTINGS, type QueueSettings } from "../../../../format/settings.
 import type { Tags } from "../../../../format/tags.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 import { deadLetterSettings, nativePriority } from "../messages/mod.ts";
-import { declaredArgument, type DeclaredName } from "./queue_declaration.ts";
+import type { DeclaredName } from "./queue_declaration.ts";
 
 /** RabbitMQ 4 delivers two messages with a priority above 4 for each other one. */
 const QUORUM_PRIORITIES = { maxPriority: 5, starvationLimit: 2 };
 
-/** @param tags A validated declaration. */
-export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueSettings> {
-  const text = (name: DeclaredName) => declaredArgument({ tags }, name);
+/** @param declaration A validated declaration. */
+export function settingsOf(declaration: Tags, virtualHost: VirtualHost): Partial<QueueSettings> {
+  const text = (name: DeclaredName) => declaration[name];
   const number = (name: DeclaredName, absent: number) => Number(text(name) ?? absent);
   // A limit beyond the setting's range cannot be reached, or not for a year.
   const limit = (value: number, { max }: { readonly max: number }, none: number) =>
@@ -26,7 +26,7 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
   // messages.
   const overflow = text("x-overflow") ?? (hasLength ? "drop-head" : undefined);
   return {
-    tags,
+    amqpDeclaration: declaration,
     autoDelete: text("auto_delete") === "true",
     removeUnusedMs: limit(number("x-expires", 0), removeUnusedMs, 0),
     backoffFirstMs: 0,
@@ -66,8 +66,8 @@ const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredNam
 /**
  * The settings that {@linkcode settingsOf} fills in although the declaration does not mention them.
  */
-export function impliedSettings(tags: Tags): string[] {
-  const isAbsent = (name: DeclaredName) => declaredArgument({ tags }, name) === undefined;
+export function impliedSettings(declaration: Tags): string[] {
+  const isAbsent = (name: DeclaredName) => declaration[name] === undefined;
   const implied = Object.entries(ARGUMENTS)
     .filter(([, names]) => names.every(isAbsent))
     .map(([setting]) => setting);

@@ -121,15 +121,15 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
       `queue name '${name}' contains reserved prefix '${reserved}*'`,
     );
   }
-  const tags = declarationOf(method, what);
+  const declaration = declarationOf(method, what);
   return untilDecided(channel, name, async () => {
     // The lookup comes first, because it needs neither a commit nor the permission `manage`.
     const queue = method.queue === ""
       ? undefined
       : await lookUpQueue(channel, name, { use: true, needs: "manage" });
-    if (queue === undefined) return await create(channel, name, tags, method.exclusive);
+    if (queue === undefined) return await create(channel, name, declaration, method.exclusive);
     if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
-    checkEquivalence(queue.settings, tags, method.exclusive, what);
+    checkEquivalence(queue.settings, declaration, method.exclusive, what);
     return await redeclare(channel, name, queue);
   });
 }
@@ -177,13 +177,13 @@ async function untilDecided(
 async function create(
   channel: ChannelContext,
   name: string,
-  tags: Tags,
+  declaration: Tags,
   isExclusive: boolean,
 ): Promise<Counts | undefined> {
   const { virtualHost, connection: { core } } = channel;
   const native = virtualHost.toNative(name);
-  const settings = settingsOf(tags, virtualHost);
-  const options = { portTags: true, implied: impliedSettings(tags) };
+  const settings = settingsOf(declaration, virtualHost);
+  const options = { implied: impliedSettings(declaration) };
   try {
     if (isExclusive) await createTemporaryQueue(core, native, settings, options);
     else await core.queues.create(native, settings, false, options);

@@ -23,14 +23,13 @@ import {
   withTimestamps,
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
-import { warnOfIgnoredTags } from "./warnings.ts";
 
 const tag = "Queues";
 
-const settings = jsonBody({
-  ...partial(shapes.settings),
-  "changeTags?": shapes.changeTags,
-}, { description: shapes.SETTINGS_NOTE });
+const settings = jsonBody(
+  { ...partial(shapes.settings), "changeTags?": shapes.changeTags },
+  { description: shapes.SETTINGS_NOTE },
+);
 
 const TREND_GAPS_NOTE = "Minutes before a shard's most recent leader change are omitted.";
 
@@ -82,13 +81,13 @@ export const queueOperations = [
     tag,
     summary: "Create a queue",
     description: "Idempotent: succeeds if the queue already exists with the same settings.",
-    json: jsonBody({ name: text, ...partial(shapes.settings) }, {
-      description: shapes.SETTINGS_NOTE,
-    }),
+    json: jsonBody(
+      { name: text, ...partial(shapes.settings) },
+      { description: shapes.SETTINGS_NOTE },
+    ),
     answers: { 201: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, body: { name, ...settings }, wait, warn }) {
-      const created = await client.createQueue(name, { ...settings, ...wait });
-      warnOfIgnoredTags(warn, settings, created.settings.tags);
+    async handle({ client, body: { name, ...settings }, wait }) {
+      await client.createQueue(name, { ...settings, ...wait });
       return json(queueJson(await client.queue(name).info(wait)), 201);
     },
   }),
@@ -113,9 +112,8 @@ export const queueOperations = [
     json: settings,
     isBodyOptional: true,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, path, body, wait, warn }) {
-      const { settings } = await client.ensureQueue(path.queue, { ...body, ...wait });
-      warnOfIgnoredTags(warn, body, settings.tags);
+    async handle({ client, path, body, wait }) {
+      await client.ensureQueue(path.queue, { ...body, ...wait });
       return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),
@@ -127,9 +125,8 @@ export const queueOperations = [
     summary: "Update the settings of an existing queue",
     json: settings,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, path, body, wait, warn }) {
-      const { settings } = await client.editQueue(path.queue, { ...body, ...wait });
-      warnOfIgnoredTags(warn, body, settings.tags);
+    async handle({ client, path, body, wait }) {
+      await client.editQueue(path.queue, { ...body, ...wait });
       return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),

@@ -17,9 +17,7 @@ import {
   type WaitOptions,
 } from "../../../../client/mod.ts";
 import { ROUTING_KEY_HEADER, topicNameOf } from "../../../../format/topic.ts";
-import { coreOf, ignoredTags } from "../../../../client/internal.ts";
-import type { GivenSettings } from "../../../../format/settings.ts";
-import type { Tags } from "../../../../format/tags.ts";
+import { coreOf } from "../../../../client/internal.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/reference/http.md. */
@@ -122,19 +120,4 @@ export async function warnIfUnmatched(
     ? "a message without a routing key"
     : `routing key ${JSON.stringify(routingKey)}`;
   warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
-}
-
-export function warnOfIgnoredTags(
-  warn: Warn,
-  given: Pick<GivenSettings, "tags" | "changeTags">,
-  stored: Tags,
-): void {
-  const names = ignoredTags("queue", given, stored);
-  if (names.length === 0) return;
-  warn(
-    "field-ignored",
-    `The reserved tags ${
-      names.join(", ")
-    } are ignored. Change or remove the values in sqsAttributes or amqpDeclaration`,
-  );
 }

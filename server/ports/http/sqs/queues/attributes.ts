@@ -5,11 +5,8 @@
  */
 
 import type { QueueInfo, QueueReport, QueueSettings } from "../../../../../client/mod.ts";
-import {
-  asPortTags,
-  sqsAttribute,
-  type SqsAttributeName,
-} from "../../../../../format/rules/reserved_tags.ts";
+import { sqsAttribute, type SqsAttributeName } from "../../../../../format/rules/reserved_tags.ts";
+import { changedTags, type Tags } from "../../../../../format/tags.ts";
 import { SqsError } from "../protocol/errors.ts";
 import {
   badAttribute,
@@ -273,20 +270,16 @@ const STANDARD: Partial<QueueSettings> = {
 
 const FIFO: Partial<QueueSettings> = { ...STANDARD, fairKeys: false, order: "key" };
 
-/**
- * The settings of a new queue, from its validated tags and attributes. Send them with `portTags`.
- */
+/** The settings of a new queue, from its validated tags and attributes. */
 export function settingsOfNew(
   isFifo: boolean,
   attributes: Attributes,
-  userTags: Readonly<Record<string, string>>,
+  tags: Tags,
   nowMs: number,
 ): Partial<QueueSettings> {
   const { settings, stored } = changeOf(attributes, nowMs);
-  const created = { ...stored, CreatedTimestamp: timestamp(nowMs) };
-  const all = { ...userTags, ...asPortTags("sqsAttributes", created) };
-  const texts = Object.entries(all).filter((one): one is [string, string] => one[1] !== null);
-  return { ...(isFifo ? FIFO : STANDARD), ...settings, tags: Object.fromEntries(texts) };
+  const sqsAttributes = changedTags({ CreatedTimestamp: timestamp(nowMs) }, stored);
+  return { ...(isFifo ? FIFO : STANDARD), ...settings, tags, sqsAttributes };
 }
 
 /** The settings of a new queue that are SQS's defaults, which a policy may replace. */

@@ -74,13 +74,11 @@ Deno.test("a FIFO queue needs both a FIFO name and ordering", () => {
   assertEquals(isIt("orders", "key"), false);
 });
 
-Deno.test("a misspelled DeduplicationScope gets a warning, as a setting or a tag", () => {
+Deno.test("a misspelled DeduplicationScope gets a warning", () => {
   for (const scope of ["queue", "messageGroup", "messagegroup"]) {
     const sqsAttributes = { DeduplicationScope: scope };
-    for (const given of [{ sqsAttributes }, { tags: { "sqs:DeduplicationScope": scope } }]) {
-      const settings = queueSettings({ order: "key", partitions: 1, ...given });
-      const warning = deduplicationWarning({ name: "a.fifo", settings }) ?? "";
-      assertMatch(warning, scope === "messagegroup" ? /invalid .* "messagegroup"/ : /^$/);
-    }
+    const settings = queueSettings({ order: "key", partitions: 1, sqsAttributes });
+    const warning = deduplicationWarning({ name: "a.fifo", settings }) ?? "";
+    assertMatch(warning, scope === "messagegroup" ? /invalid .* "messagegroup"/ : /^$/);
   }
 });

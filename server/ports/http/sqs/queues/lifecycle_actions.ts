@@ -61,15 +61,14 @@ export const lifecycleActions = {
           ...retroactiveSettings(call, isForFifo),
         };
         const { queues } = coreOf(call.client);
-        const options = { ...call.wait, portTags: true };
         const implied = impliedSettings(isForFifo, attributes);
         if (existing === undefined) {
-          await queues.create(name, settings, false, { ...options, implied });
+          await queues.create(name, settings, false, { ...call.wait, implied });
         } else {
           // As for a new queue, the values of policies replace SQS's defaults.
           const edits = Object.entries(settings)
             .filter(([one]) => !implied.includes(one) || !supplied.includes(one));
-          await queues.edit(name, { settings: Object.fromEntries(edits) }, options);
+          await queues.edit(name, { settings: Object.fromEntries(edits) }, call.wait);
         }
         invalidateCaches(call, name);
         return { QueueUrl: call.urlOf(name) };
