@@ -19,12 +19,12 @@ import {
   type HelpStyle,
   sectionHelp,
 } from "./flags/help.ts";
-import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
 import {
-  mayBeMisspelled,
-  misspelledVariables,
+  misspelledVariableWarnings,
+  rejectStrayVariables,
+  strayVariables,
   unexpandedVariableWarnings,
-  variableName,
+  variablesOf,
 } from "./flags/variables.ts";
 import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
@@ -120,20 +120,17 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   const { command, rest } = target;
   if (isHelpRequest(rest, command)) return await showHelp(command.name.split(" "), terminal);
   const environment = (name: string) => terminal.environment(name);
-  const misspelled = command.hidden === true
-    ? []
-    : await findMisspelledVariables(command, terminal);
+  const stray = await findStrayVariables(command, terminal);
   const configFile = command.settings && await import("./flags/config_file.ts");
   let args: Arguments<Flags> | undefined;
   try {
     args = parseArguments(rest, command, environment, configFile?.loadSettings);
   } finally {
-    misspelled.forEach(([name, meant]) => {
-      warn(terminal, args?.flags ?? {}, `unknown variable ${name}: did you mean ${meant}?`);
-    });
+    misspelledVariableWarnings(stray, command.flags)
+      .forEach((text) => warn(terminal, args?.flags ?? {}, text));
   }
+  rejectStrayVariables(stray, command, args.given, environment);
   const warnings = [
-    ...checkIgnoredVariables(command, args.given, environment, misspelled),
     ...unexpandedVariableWarnings({ ...command.settings, ...command.flags }, args.given),
     ...repeatedFlagWarnings(command.flags, args.given),
   ];
@@ -162,21 +159,13 @@ function isHelpRequest(rest: readonly string[], command: Command): boolean {
   );
 }
 
-/** Finds misspelled variables, which would otherwise silently leave the default in effect. */
-async function findMisspelledVariables(
-  command: Command,
-  terminal: Terminal,
-): Promise<[name: string, meant: string][]> {
-  const names = terminal.variableNames().filter((name) => mayBeMisspelled(name, command.flags));
+/** Finds the variables that seem to be meant for a command, but that no command reads. */
+async function findStrayVariables(command: Command, terminal: Terminal): Promise<string[]> {
+  const names = strayVariables(terminal.variableNames(), command.flags);
   // Listing the known variables loads every command.
   if (names.length === 0) return [];
-  const among = (commands: readonly Command[]) => {
-    const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
-    return misspelledVariables(names, [...[...flags].map(variableName), "FLOWMQ_STACK"]);
-  };
-  // A node needs the other commands only to rule out that a suspect is one of their variables.
-  if (command.name === "serve" && among([command]).length === 0) return [];
-  return among((await loadCommands()).commands);
+  const known = (await loadCommands()).commands.flatMap(({ flags }) => variablesOf(flags));
+  return names.filter((name) => !known.includes(name));
 }
 
 /** Writes a warning to stderr, as a log line if the command logs JSON. */

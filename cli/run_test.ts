@@ -13,7 +13,7 @@ Deno.test("a standalone command is the listed one, and hides no command of a gro
   }
 });
 
-Deno.test("version and pub run without the command list, unless a variable is unknown", async () => {
+Deno.test("version and pub run without the command list, unless a variable is misspelled", async () => {
   await using cluster = await TestCluster.start();
   const importMap = await Deno.makeTempFile({ suffix: ".json" });
   using _ = { [Symbol.dispose]: () => Deno.removeSync(importMap) };
@@ -30,9 +30,9 @@ Deno.test("version and pub run without the command list, unless a variable is un
     return { code, stderr: new TextDecoder().decode(stderr) };
   };
   for (const words of [["version"], ["--version"], ["pub", "jobs", "x"]]) {
-    const { code, stderr } = await run(words);
+    const { code, stderr } = await run(words, { FLOWMQ_DATA: "/data", FLOWMQ_HOME: "/opt" });
     assertEquals(code, 0, stderr);
   }
-  const { stderr } = await run(["version"], { FLOWMQ_LISTN: "x" });
+  const { stderr } = await run(["pub", "jobs", "x"], { FLOWMQ_SERVR: "x" });
   assert(stderr.includes("loaded the command list"), stderr);
 });

@@ -123,10 +123,11 @@ export const benchFlags = {
     default: 1,
   }),
   ...clusterFlags,
-  tls: switchFlag({
+  tls: {
+    ...clusterFlags.tls,
     help: "Encrypt all connections. Without --server, alternate between a cluster with TLS " +
       "and authentication and one without.",
-  }),
+  },
 };
 
 export type BenchFlagValues = FlagValues<typeof benchFlags>;

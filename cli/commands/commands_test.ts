@@ -2,7 +2,6 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { flagForm } from "../flags/arguments.ts";
 import { generalHelp } from "../flags/help.ts";
-import { variableOf } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/_memory_terminal.ts";
 import { freePort } from "../local_cluster/ports.ts";
@@ -66,7 +65,7 @@ Deno.test("every command's help explains its arguments and flags, and has an exa
       assert(help.length > 0 && words.includes(` ${name} ${help}`), `${command.name}: ${name}`);
     }
     for (const [key, flag] of Object.entries(command.flags)) {
-      const variable = variableOf(command.name, key);
+      const { variable } = flag;
       const explained = new RegExp(
         RegExp.escape(`${flagForm(key, flag)} ${flag.help}`) +
           (variable === undefined ? "(?! \\[[^\\]]*FLOWMQ_)" : ` \\[[^\\]]*${variable}\\]`),
@@ -232,12 +231,10 @@ Deno.test("flowmq pub --whole and flowmq sub --json preserve any bytes, the key 
       "deliveryCount",
       "publishedAt",
     ]);
-    assertEquals([second.queue, second.offset, second.body, second.key], [
-      "files",
-      1,
-      "text",
-      null,
-    ]);
+    assertEquals(
+      [second.queue, second.offset, second.body, second.key],
+      ["files", 1, "text", null],
+    );
     assertEquals(second.publishedAt, new Date(second.publishedAt).toISOString());
   });
 });
@@ -396,10 +393,13 @@ Deno.test("flowmq msg rm removes a message, and is idempotent", async () => {
     assertEquals(id, "mail/0/0");
     assertEquals((await call(`msg rm ${id}`)).stdout, "removed mail/0/0\n");
     const again = await call(`msg rm ${id}`);
-    assertEquals([again.code, again.stdout], [
-      ExitCode.ok,
-      "mail/0/0 is no longer in the queue: it was acked, dead-lettered, expired, dropped or removed\n",
-    ]);
+    assertEquals(
+      [again.code, again.stdout],
+      [
+        ExitCode.ok,
+        "mail/0/0 is no longer in the queue: it was acked, dead-lettered, expired, dropped or removed\n",
+      ],
+    );
     const json = await call(`msg rm ${id} --json`);
     assertEquals(JSON.parse(json.stdout), { id, removal: "gone" });
     const never = await call("msg rm mail/0/7");
@@ -468,10 +468,10 @@ Deno.test("flowmq pub reports a stdin read error and the number of confirmed mes
     };
     const why = "cannot read stdin: is a directory (os error 21)";
     const lines = await call("pub mail", unreadable("a\n"));
-    assertEquals([lines.code, lines.stderr], [
-      ExitCode.failed,
-      [`flowmq: 1 message confirmed; ${why}`],
-    ]);
+    assertEquals(
+      [lines.code, lines.stderr],
+      [ExitCode.failed, [`flowmq: 1 message confirmed; ${why}`]],
+    );
     const whole = await call("pub mail --whole", unreadable());
     assertEquals(whole.stderr, [`flowmq: 0 messages confirmed; ${why}`]);
   });
@@ -664,10 +664,10 @@ Deno.test("flowmq queue peek prints the same as flowmq sub, without consuming", 
     await call("pub mail --key a", "one\ntwo");
     await call("pub mail --whole", Uint8Array.of(255, 10, 7));
     const peeked = await call("queue peek mail");
-    assertEquals([peeked.code, peeked.stdout], [
-      ExitCode.ok,
-      (await call("queue peek mail")).stdout,
-    ]);
+    assertEquals(
+      [peeked.code, peeked.stdout],
+      [ExitCode.ok, (await call("queue peek mail")).stdout],
+    );
     assertMatch(peeked.stdout, /^one\ntwo\n/);
     assertEquals((await call("queue peek mail --count 1 --offset 1")).stdout, "two\n");
     assertEquals((await call("queue peek mail --state leased")).stdout, "");
@@ -803,12 +803,10 @@ Deno.test("flowmq cluster status reports the status of the nodes", async () => {
     assertMatch(stdout, /1 of 1 node up, tolerates no node failures/);
     assertMatch(stdout, /^1 +127\.0\.0\.1:\d+ +up .* leader /m);
     const node = JSON.parse((await call("cluster status --json")).stdout);
-    assertEquals([node.node, node.up, node.shards[0].role, node.shards[0].lag], [
-      1,
-      true,
-      "leader",
-      0,
-    ]);
+    assertEquals(
+      [node.node, node.up, node.shards[0].role, node.shards[0].lag],
+      [1, true, "leader", 0],
+    );
   });
 });
 

@@ -6,7 +6,7 @@
 
 import { type ExplicitValue, resolveFlagValues } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
-import { configFlag, jsonFlag } from "../flags/common_arguments.ts";
+import { configFlags, jsonFlag } from "../flags/common_arguments.ts";
 import { type ConfigFile, type ConfigProblem, readConfig } from "../flags/config_file.ts";
 import { unexpandedVariableWarnings } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -48,7 +48,7 @@ export const configCheck = defineCommand({
     "not start a node, and reads no environment variable except FLOWMQ_CONFIG.",
   ],
   positionals: [{ name: "FILE", help: "The config file. Defaults to --config.", optional: true }],
-  flags: { config: configFlag, json: jsonFlag },
+  flags: { ...configFlags, json: jsonFlag },
   examples: {
     "flowmq config check flowmq.toml": "Check the file before a commit or a restart.",
   },
@@ -92,7 +92,7 @@ export const configPrint = defineCommand({
     "The output is a valid --config file. Defaults appear as comments, and secrets are " +
     "omitted.",
   ],
-  flags: { ...nodeSettings, config: configFlag, json: jsonFlag },
+  flags: { ...nodeSettings, ...configFlags, json: jsonFlag },
   settings: nodeSettings,
   examples: {
     "flowmq config print > flowmq.toml": "Generate a config file to start from.",

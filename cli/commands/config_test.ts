@@ -1,8 +1,7 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { type ExplicitValue, flagName, parseArguments } from "../flags/arguments.ts";
-import { variableName, variableOf } from "../flags/variables.ts";
-import { commands } from "./mod.ts";
+import { variableName, withVariables } from "../flags/variables.ts";
 import { loadSettings, readConfig } from "../flags/config_file.ts";
 import { settingJson, settingsText } from "../flags/config_text.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -29,7 +28,7 @@ import { freePort } from "../local_cluster/ports.ts";
 import { until } from "../../tests/waiting.ts";
 
 const help = "For the test.";
-const settings = {
+const settings = withVariables({
   label: textFlag({ help, default: "none" }),
   directory: pathFlag({ help }),
   count: integerFlag({ help, minimum: 1, default: 1 }),
@@ -47,7 +46,7 @@ const settings = {
   header: headersFlag({ help }),
   token: textFlag({ help, isSecret: true }),
   pin: integerFlag({ help, minimum: 1, maximum: 9_999, isSecret: true }),
-};
+});
 const table = {
   name: "test",
   positionals: [],
@@ -96,14 +95,11 @@ Deno.test("a flag overrides its variable, which overrides the file, which overri
   for (const [key, [inFile, inVariable, asFlag]] of Object.entries(cases)) {
     const name = flagName(key);
     const flag = settings[key as keyof typeof settings];
-    // A variable from an earlier release may apply to some commands only, so pick one that reads
-    // it.
-    const command = commands.find((one) => variableOf(one.name, key) !== undefined)!.name;
     await withFile(`${name.slice(2)} = ${inFile}\n`, (path) => {
       const read = (words: string[], variable = "") => {
         const { flags, given } = parseArguments(
           [...words, "--config", path],
-          { ...table, name: command },
+          table,
           (one) => one === variableName(key) ? variable : undefined,
           loadSettings,
         );
@@ -295,10 +291,10 @@ Deno.test("flowmq config check reports all errors, or that there are none", asyn
     });
   }
   const missing = await flowmq(["config", "check", "/nowhere/flowmq.toml"]);
-  assertEquals([missing.code, missing.stderr], [
-    ExitCode.usage,
-    ["flowmq: cannot read /nowhere/flowmq.toml: no such file or directory"],
-  ]);
+  assertEquals(
+    [missing.code, missing.stderr],
+    [ExitCode.usage, ["flowmq: cannot read /nowhere/flowmq.toml: no such file or directory"]],
+  );
 });
 
 Deno.test("flowmq config print shows the source of each setting, and its output round-trips", async () => {

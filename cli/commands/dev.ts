@@ -13,6 +13,7 @@ import { type DevLayout, readLayout, writeLayout } from "../local_cluster/dev_la
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { addressFlag, type FlagValues, integerFlag, pathFlag, switchFlag } from "../flags/flags.ts";
+import { withVariables } from "../flags/variables.ts";
 import { formatMany, formatTable } from "../terminal/format.ts";
 import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import type { LocalNodeSettings } from "../local_cluster/local_node.ts";
@@ -26,7 +27,7 @@ import { SecureFile } from "../node/secure_folder.ts";
 import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { nodeSettings } from "./serve.ts";
 
-const flags = {
+const nodeFlags = withVariables({
   nodes: integerFlag({
     help: "Number of nodes. An even number tolerates no more failures than one node fewer.",
     minimum: 1,
@@ -64,8 +65,9 @@ const flags = {
     help: "A flowmq serve config file to try out. Its sizes, limits and log settings apply " +
       "to every node. Its addresses, directories and cluster members are ignored.",
   }),
-  json: jsonFlag,
-};
+});
+
+const flags = { ...nodeFlags, json: jsonFlag };
 
 /** Settings that this command controls for each node, and ignores in `--config`. */
 const managedSettings: readonly string[] = [

@@ -56,7 +56,6 @@ export const logSkip = defineCommand({
     }),
     json: jsonFlag,
   },
-  safeguards: ["dropPartition", "quarantine"],
   examples: {
     "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --dry-run":
       "Show what skipping the entry would lose.",

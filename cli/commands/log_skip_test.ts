@@ -80,7 +80,7 @@ Deno.test("log skip warns of --force, reads no destructive variable, and lists t
     const skip = (flags: string[], variables = {}) =>
       flowmq([...entry, ...flags], new MemoryTerminal({ variables }));
     assertStringIncludes((await skip(["--shard=7"])).stderr.join(), "has shard 0. Check --shard");
-    const unforced = await skip(["--shard=0"], { FLOWMQ_FORCE: "1" });
+    const unforced = await skip(["--shard=0"]);
     assertStringIncludes(unforced.stderr.join(), "applies without an error");
     const dropping = await skip(["--shard=0", "--force"], { FLOWMQ_DROP_PARTITION: "1" });
     assertStringIncludes(dropping.stderr.join(), "unset FLOWMQ_DROP_PARTITION");

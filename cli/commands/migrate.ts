@@ -32,7 +32,6 @@ export const migrate = defineCommand({
     { name: "TO", help: "The target, in the same form." },
   ],
   flags: migrateFlags,
-  safeguards: ["queue", "skip"],
   examples: {
     "flowmq migrate amqp://ops@rabbit amqps://flowmq --definitions http://ops@rabbit:15672":
       "Move all queues. To roll back, swap the two addresses.",

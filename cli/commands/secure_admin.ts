@@ -13,6 +13,7 @@ import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { durationFlag, pathFlag } from "../flags/flags.ts";
+import { withVariables } from "../flags/variables.ts";
 import { exists } from "../terminal/paths.ts";
 import { sleep } from "../terminal/waiting.ts";
 
@@ -32,12 +33,14 @@ export const secureAdmin = defineCommand({
     "flowmq token rm.",
   ],
   flags: {
-    data: pathFlag({
-      valueName: "DIR",
-      help: "The data directory of the node.",
-      default: "./flowmq-data",
+    ...withVariables({
+      data: pathFlag({
+        valueName: "DIR",
+        help: "The data directory of the node.",
+        default: "./flowmq-data",
+      }),
+      timeout: durationFlag({ help: "How long to wait for the node.", default: "15s" }),
     }),
-    timeout: durationFlag({ help: "How long to wait for the node.", default: "15s" }),
     json: jsonFlag,
   },
   examples: {
@@ -73,7 +76,7 @@ export const secureAdmin = defineCommand({
       text: token,
       notes: counts ? [] : [
         "The node has not picked up this token yet. The token becomes valid once the node is " +
-        "running this version of FlowMQ and the cluster has a quorum.",
+        "running and the cluster has a quorum.",
       ],
       textNotes: [
         "If the cluster has users, this is now an admin token. Save it: it is shown only once.",

@@ -18,7 +18,8 @@ import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
-import { configFlag, defaultClientAddress } from "../flags/common_arguments.ts";
+import { configFlags, defaultClientAddress } from "../flags/common_arguments.ts";
+import { withVariables } from "../flags/variables.ts";
 import { logCrashes } from "../node/crashes.ts";
 import { describeError, fileFailure, nameFileOnce } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -50,7 +51,7 @@ import { TraceFile } from "../node/trace_file.ts";
 import { MEMORY_LIMIT_MIN } from "../../server/broker/common/memory_budgets.ts";
 
 /** Node settings, available as flags, as variables and in the `--config` file. */
-export const nodeSettings = {
+export const nodeSettings = withVariables({
   data: pathFlag({
     valueName: "DIR",
     help: "The data directory, created if missing. Only one process can use it at a time.",
@@ -197,9 +198,9 @@ export const nodeSettings = {
   stopWithStdin: switchFlag({
     help: "Stop when stdin closes, so that the node does not outlive the program that started it.",
   }),
-};
+});
 
-const flags = { ...nodeSettings, config: configFlag };
+const flags = { ...nodeSettings, ...configFlags };
 
 /**
  * Returns a signal that aborts on Ctrl-C, on SIGTERM and, with `--stop-with-stdin`, at the end of

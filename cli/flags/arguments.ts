@@ -14,7 +14,6 @@ import { closestWord } from "../../lib/text/edit_distance.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { foreignFlagHint } from "./foreign_flags.ts";
 import type { Flag, Flags, FlagValues } from "./flags.ts";
-import { variableOf } from "./variables.ts";
 
 /** A positional argument, such as a queue name. */
 export interface Positional {
@@ -40,11 +39,6 @@ export interface ArgumentSpec<F extends Flags> {
   readonly flags: F;
   /** The flags that the `--config` file can also set. None by default. */
   readonly settings?: Flags;
-  /**
-   * The keys of flags, its own or a related command's, whose variable the command does not read and
-   * cannot ignore without losing or duplicating data. It fails while such a variable is set.
-   */
-  readonly safeguards?: readonly string[];
 }
 
 /** An explicitly set flag value and its source. */
@@ -246,7 +240,7 @@ export function parseArguments<F extends Flags>(
       });
       continue;
     }
-    const place = variableOf(table.name, key);
+    const place = flag.variable;
     if (place === undefined) continue;
     const text = environment(place);
     if (text === undefined || text === "") continue;

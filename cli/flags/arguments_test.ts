@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { flagName, parseArguments, usageLine } from "./arguments.ts";
-import { variableName } from "./variables.ts";
+import { variableName, withVariables } from "./variables.ts";
 import { UsageError } from "../terminal/failures.ts";
 import {
   addressFlag,
@@ -27,12 +27,14 @@ const table = {
     key: textFlag({ help }),
     header: headersFlag({ short: "H", help }),
     server: serversFlag({ short: "s", help, default: "127.0.0.1:7400" }),
-    timeout: durationFlag({ help, default: "10s", minimumMs: 1 }),
     whole: switchFlag({ help }),
     noWait: switchFlag({ help }),
-    loud: toggleFlag({ help }),
     count: integerFlag({ help, minimum: 1 }),
-    messageBytesMax: sizeFlag({ help, default: "1MiB", minimum: 1, maximum: 1 << 24 }),
+    ...withVariables({
+      timeout: durationFlag({ help, default: "10s", minimumMs: 1 }),
+      loud: toggleFlag({ help }),
+      messageBytesMax: sizeFlag({ help, default: "1MiB", minimum: 1, maximum: 1 << 24 }),
+    }),
     listen: addressFlag({ help, default: "127.0.0.1:7400", allowPortZero: true }),
     cluster: clusterFlag({ help }),
     logFormat: choiceFlag(["text", "json"], { help, default: "text" }),
@@ -125,22 +127,11 @@ Deno.test("parseArguments() accepts a value that starts with a dash after an equ
 });
 
 Deno.test("parseArguments() takes a value from the environment unless a flag is given", () => {
-  const variables: Record<string, string> = {
-    FLOWMQ_MESSAGE_BYTES_MAX: "2KiB",
-    FLOWMQ_WHOLE: "yes",
-    FLOWMQ_KEY: "",
-  };
-  const parseAs = (name: string, ...words: string[]) =>
-    parseArguments(["mail", ...words], { ...table, name }, (one) => variables[one]);
-  const [serve, pub] = [parseAs("serve"), parseAs("pub")];
-  assertEquals(serve.flags.messageBytesMax, 2_048);
-  assertEquals(pub.flags.whole, true);
-  assertEquals(pub.flags.key, undefined);
-  assertEquals([[...serve.given.keys()], [...pub.given.keys()]], [["messageBytesMax"], ["whole"]]);
-  assertEquals(
-    parseAs("serve", "--message-bytes-max=3KiB").flags.messageBytesMax,
-    3_072,
-  );
+  const variables = { FLOWMQ_MESSAGE_BYTES_MAX: "2KiB", FLOWMQ_WHOLE: "yes", FLOWMQ_TIMEOUT: "" };
+  const { flags, given } = parse(["mail"], variables);
+  assertEquals([flags.messageBytesMax, flags.whole, flags.timeout], [2_048, false, 10_000]);
+  assertEquals([...given.keys()], ["messageBytesMax"]);
+  assertEquals(parse(["mail", "--message-bytes-max=3KiB"], variables).flags.messageBytesMax, 3_072);
 });
 
 Deno.test("parseArguments() errors state the problem, the value and the fix", () => {
@@ -202,7 +193,10 @@ Deno.test("flagName() and variableName() use the conventional spellings", () => 
 });
 
 Deno.test("parseArguments() prefers a flag over the variable of an alternative flag", () => {
-  const flags = { token: textFlag({ help }), tokenFile: textFlag({ help, insteadOf: "token" }) };
+  const flags = withVariables({
+    token: textFlag({ help }),
+    tokenFile: textFlag({ help, insteadOf: "token" }),
+  });
   const given = (words: string[], variables: Record<string, string>) => {
     const read = parseArguments(
       words,

@@ -19,12 +19,13 @@ import {
   textFlag,
 } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
+import { withVariables } from "./variables.ts";
 
 /** The default client address of a node. */
 export const defaultClientAddress = "127.0.0.1:7400";
 
 /** Connection flags of every client command. */
-export const clientFlags = {
+export const clientFlags = withVariables({
   server: serversFlag({
     short: "s",
     help: "Node addresses. One is enough; list more in case it is down.",
@@ -48,7 +49,7 @@ export const clientFlags = {
   tlsCa: pathFlag({ help: "Connect with TLS, and trust the CA certificate in this file." }),
   tlsCert: pathFlag({ help: "Client certificate for mutual TLS." }),
   tlsKey: pathFlag({ help: "Private key for --tls-cert." }),
-};
+});
 
 /** Splits a command's flags into its own flags and the shared connection flags. */
 export function flagGroups(flags: Flags): Record<"own" | "shared", [key: string, flag: Flag][]> {
@@ -57,10 +58,12 @@ export function flagGroups(flags: Flags): Record<"own" | "shared", [key: string,
   return { own: all.filter((one) => !isShared(one)), shared: all.filter(isShared) };
 }
 
-export const configFlag = pathFlag({
-  help:
-    "TOML config file. Its keys are the flags of flowmq serve, without the leading dashes. Flags " +
-    "and environment variables override it.",
+export const configFlags = withVariables({
+  config: pathFlag({
+    help:
+      "TOML config file. Its keys are the flags of flowmq serve, without the leading dashes. Flags " +
+      "and environment variables override it.",
+  }),
 });
 
 export const jsonFlag = switchFlag({ help: "Print JSON instead of text, one object per line." });

@@ -1,7 +1,7 @@
 /**
  * The flag types. A flag is data: help text, a default and a parser. Its name comes from its key in
  * the command's declaration: `messageBytesMax` is `--message-bytes-max` on the command line, and
- * `FLOWMQ_MESSAGE_BYTES_MAX` in the environment if `variables.ts` gives it a variable.
+ * `FLOWMQ_MESSAGE_BYTES_MAX` in the environment if `withVariables()` gives it a variable.
  *
  * @module
  */
@@ -48,6 +48,8 @@ interface FlagBase<T> extends FlagInfo {
   readonly default: T;
   /** The default as shown in help. Empty to show none. */
   readonly defaultText: string;
+  /** The environment variable that also sets the flag. Only `withVariables()` assigns it. */
+  readonly variable?: string;
 }
 
 /** A boolean flag that takes no value. */

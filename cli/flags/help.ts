@@ -11,7 +11,6 @@ import { exitCodeMeanings } from "../terminal/exit_codes.ts";
 import type { Flag } from "./flags.ts";
 import { pad, visibleLength, wrap } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
-import { variableOf } from "./variables.ts";
 
 export interface HelpStyle {
   readonly columns: number;
@@ -66,11 +65,11 @@ function flagTerm(key: string, flag: Flag): string {
   return short + flagForm(key, flag);
 }
 
-function flagText(flag: Flag, variable: string | undefined): string {
+function flagText(flag: Flag): string {
   const notes = [
     ...(flag.defaultText === "" ? [] : [`default ${flag.defaultText}`]),
     ...(flag.kind === "list" ? ["may be repeated"] : []),
-    ...(variable === undefined ? [] : [variable]),
+    ...(flag.variable === undefined ? [] : [flag.variable]),
   ];
   return notes.length === 0 ? flag.help : `${flag.help} [${notes.join("; ")}]`;
 }
@@ -95,9 +94,7 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
   const sections = Map.groupBy(own, ([, { section }]) => section ?? "Flags");
   for (const [title, flags] of [...sections, ["Connection flags", shared] as const]) {
     if (flags.length === 0) continue;
-    const rows = flags.map(([key, flag]) =>
-      [flagTerm(key, flag), flagText(flag, variableOf(command.name, key))] as const
-    );
+    const rows = flags.map(([key, flag]) => [flagTerm(key, flag), flagText(flag)] as const);
     lines.push("", bold(title), ...definitionList(rows, width));
   }
   lines.push("", bold("Examples"));
@@ -158,8 +155,8 @@ export function sectionHelp(sections: readonly HelpSection[], style: HelpStyle):
       "",
     ]),
     ...wrap(
-      "Run flowmq COMMAND --help for details. A flag can also be set by an environment variable " +
-        "if its help names one.",
+      "Run flowmq COMMAND --help for details. Environment variables can set the flags of " +
+        "connections and nodes.",
       width,
     ),
   ];

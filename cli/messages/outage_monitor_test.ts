@@ -116,7 +116,7 @@ Deno.test("flowmq pub --timeout keeps publishing a pipe through an outage, and r
   assertEquals([code, stdout.trim().split("\n").length], [ExitCode.ok, 2]);
 });
 
-Deno.test("FLOWMQ_TIMEOUT ends flowmq sub in an outage, as in 0.2.0", async () => {
+Deno.test("FLOWMQ_TIMEOUT ends flowmq sub in an outage", async () => {
   await using cluster = await startNode();
   const server = cluster.server();
   await flowmq(["pub", "q", "x", "-s", server]);

@@ -6,6 +6,7 @@
 
 import { clientFlags, jsonFlag } from "../flags/common_arguments.ts";
 import { durationFlag, type FlagValues, switchFlag, textFlag, textsFlag } from "../flags/flags.ts";
+import { withVariables } from "../flags/variables.ts";
 import { rabbitMqFlags } from "../definitions/rabbitmq/access.ts";
 
 const { secureDir, token, tokenFile, tlsCa, tlsCert, tlsKey } = clientFlags;
@@ -29,11 +30,13 @@ export const migrateFlags = {
   follow: switchFlag({ help: "Keep moving the new messages of these queues until Ctrl-C." }),
   dryRun: switchFlag({ help: "Run the checks, but move nothing." }),
   acceptLoss: switchFlag({ help: "Move even if the target could drop or expire messages." }),
-  timeout: durationFlag({
-    help: "How long to wait for a broker, or for a queue that makes no progress.",
-    default: "30s",
-    minimumMs: 1,
-    maximumMs: 86_400_000,
+  ...withVariables({
+    timeout: durationFlag({
+      help: "How long to wait for a broker, or for a queue that makes no progress.",
+      default: "30s",
+      minimumMs: 1,
+      maximumMs: 86_400_000,
+    }),
   }),
   ...rabbitMqFlags,
   secureDir,

@@ -7,7 +7,7 @@
 import type { ExplicitValue } from "../flags/arguments.ts";
 import { choiceFlag, type FlagValues, pathFlag, textFlag, textsFlag } from "../flags/flags.ts";
 import { parseHeader } from "../flags/flag_values.ts";
-import { variableName } from "../flags/variables.ts";
+import { variableName, withVariables } from "../flags/variables.ts";
 import { readCertificates } from "../node/pem_files.ts";
 import { readSecret } from "../node/secret_file.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
@@ -15,10 +15,10 @@ import type { Terminal } from "../terminal/terminal.ts";
 import { parseSigningKeys } from "./webhook_signature.ts";
 
 /**
- * The flags that need `--post`. They are parsed only when it is given, so that their variables
- * cannot fail a command that does not use them.
+ * The credentials and CA of the connection to the endpoint. They are parsed only with `--post`, so
+ * that their variables cannot fail a command that does not use them.
  */
-export const endpointFlags = {
+const connectionFlags = withVariables({
   postSecret: textFlag({
     valueName: "SECRET",
     help: "With --post, sign requests with this whsec_… secret, or several separated by commas.",
@@ -37,6 +37,11 @@ export const endpointFlags = {
     help: "With --post, add the headers in this file, one NAME:VALUE per line.",
   }),
   postCa: pathFlag({ help: "With --post, also trust the CA certificates in this file." }),
+});
+
+/** The flags that need `--post`. */
+export const endpointFlags = {
+  ...connectionFlags,
   cooldown: choiceFlag(["key", "queue"], {
     help:
       "With --post, a 429, or a 503 with Retry-After, pauses the message's key or the queue for all workers.",

@@ -70,9 +70,9 @@ const usage: readonly BadInput[] = [
     says: [/--cluster "1=nonsense"/],
   },
   {
-    line: "FLOWMQ_PREFETCH=0 flowmq sub orders",
+    line: "FLOWMQ_TIMEOUT=0s flowmq sub orders",
     code: ExitCode.usage,
-    says: [/FLOWMQ_PREFETCH "0"/],
+    says: [/FLOWMQ_TIMEOUT "0s"/],
   },
 ];
 

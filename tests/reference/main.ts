@@ -24,7 +24,6 @@ import { flagForm, usageLine } from "../../cli/flags/arguments.ts";
 import type { Command } from "../../cli/flags/command.ts";
 import { clientFlags, flagGroups } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
-import { variableOf } from "../../cli/flags/variables.ts";
 import { settingFlags } from "../../cli/messages/queue_settings.ts";
 import { exitCodeMeanings } from "../../cli/terminal/exit_codes.ts";
 import { formatCount, formatMany } from "../../cli/terminal/format.ts";
@@ -102,13 +101,13 @@ function duration(ms: number): string {
   return unit === undefined ? `${formatCount(ms)} ms` : formatMany(ms / unit[1], unit[0]);
 }
 
-function flagTable(command: string, flags: readonly (readonly [string, Flag])[]): string {
+function flagTable(flags: readonly (readonly [string, Flag])[]): string {
   return table(
     ["Flag", "Default", "Variable", "Description"],
     flags.map(([key, flag]) => [
       (flag.short === undefined ? "" : `${code(`-${flag.short}`)}, `) + code(flagForm(key, flag)),
       /\s/.test(flag.defaultText) ? prose(flag.defaultText) : code(flag.defaultText),
-      code(variableOf(command, key)),
+      code(flag.variable),
       prose(flag.help) + (flag.kind === "list" ? " May be repeated." : ""),
     ]),
   );
@@ -134,7 +133,7 @@ function commandSection(command: Command): string[] {
     `${code(usageLine(command))}: ${prose(command.summary)}.` +
     (others.length === 0 ? "" : ` Takes the ${others.join(" and the ")}.`),
     command.positionals.map(({ name, help }) => `- ${code(name)}: ${prose(help)}`).join("\n"),
-    flagTable(command.name, flags),
+    flagTable(flags),
   ];
 }
 
@@ -153,7 +152,7 @@ function commandsPage(): string {
       )
     ),
     "## Connection flags",
-    flagTable("queue ls", Object.entries(clientFlags)),
+    flagTable(Object.entries(clientFlags)),
     ...commandSections.flatMap(({ commands }) => commands).flatMap(commandSection),
   );
 }
@@ -164,7 +163,7 @@ function nodeSettingsPage(): string {
     "These are the flags of `flowmq serve`. In the TOML file of `--config`, a setting has the name of its flag " +
       "without the leading dashes. A flag overrides the environment variable, which overrides the file. " +
       "`flowmq config print` shows the values in effect.",
-    flagTable("serve", Object.entries(nodeSettings)),
+    flagTable(Object.entries(nodeSettings)),
   );
 }
 

@@ -8,11 +8,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { dirname } from "node:path";
 import type { Command } from "../../cli/flags/command.ts";
-import { clusterFlags } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
-import { checkIgnoredVariables } from "../../cli/flags/ignored_variables.ts";
-import { variableName, variableOf } from "../../cli/flags/variables.ts";
-import { UsageError } from "../../cli/terminal/failures.ts";
 import { TYPE_CHECK_FLAGS } from "../../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
@@ -182,82 +178,3 @@ for (const { version, root: releasedRoot } of releases) {
     assertEquals(missing, []);
   });
 }
-
-/** Commands that run beside a node and take one of its settings, with the same meaning. */
-const nodeSettings = new Set(["secure admin: data", "cluster recover: cluster"]);
-
-/** 0.3.0 read these variables, 0.4.0 did not, and ignoring them changes or misdirects messages. */
-const readAgain = new Set([
-  ...["key", "header", "lines", "whole", "noCreate"].map((key) => `request: ${key}`),
-  "import: noCreate",
-]);
-
-const neverVariables = [
-  "dryRun",
-  "undo",
-  "post",
-  "jobTimeout",
-  "dropPartition",
-  "quarantine",
-  "partitionId",
-  "discardCorrupt",
-  "prune",
-  "deleteMessages",
-  "acceptLoss",
-  "withUser",
-  "skip",
-  "passwordFile",
-];
-
-/** Whether a command neither warns nor fails if the variable of a flag is set. */
-function isSilent(command: Command, key: string): boolean {
-  const environment = (name: string) => name === variableName(key) ? "1" : undefined;
-  try {
-    return checkIgnoredVariables(command, new Map(), environment, []).length === 0;
-  } catch (error) {
-    if (error instanceof UsageError) return false;
-    throw error;
-  }
-}
-
-Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
-  const today = await tablesOf(repositoryRoot);
-  const knownCommands = new Set<string>();
-  const knownKeys = new Set<string>();
-  const expected = new Set<string>();
-  const versions = [...releases, { version: "today", root: repositoryRoot }];
-  for (const { version, root } of versions) {
-    const { commands } = await tablesOf(root);
-    const pairs = commands.flatMap(({ name, flags }) => {
-      return Object.keys(flags).map((key) => ({ name, key, pair: `${name}: ${key}` }));
-    });
-    for (const { name, key, pair } of pairs) {
-      const isShared = key in clusterFlags && !knownCommands.has(name);
-      // 0.2.0 extended existing environment variables to more commands, such as FLOWMQ_THREADS to
-      // serve, and deployments rely on that.
-      const isKept = version === "0.2.0" || nodeSettings.has(pair) || readAgain.has(pair);
-      if (neverVariables.includes(key)) continue;
-      if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
-    }
-    const wrong = pairs.filter(({ name, key, pair }) => {
-      // Up to 0.3.0, every flag had a variable, so none of them may be ignored silently.
-      const isWithdrawn = version === "0.3.0" && !expected.has(pair);
-      return (variableOf(name, key) !== undefined) !== expected.has(pair) ||
-        (isWithdrawn && isSilent(today.commands.find((one) => one.name === name)!, key));
-    });
-    assertEquals(
-      wrong.map(({ pair }) => pair),
-      [],
-      `${version} differs from cli/flags/variables.ts`,
-    );
-    if (version === "today") break;
-    for (const { name } of commands) knownCommands.add(name);
-    for (const { key } of pairs) knownKeys.add(key);
-  }
-  // These keys must be listed in `cli/flags/variables.ts`, or a future command with such a flag
-  // would inherit its environment variable.
-  const unlisted = [...knownKeys].filter((key) => {
-    return !(key in clusterFlags) && variableOf("a future command", key) !== undefined;
-  });
-  assertEquals(unlisted, []);
-});

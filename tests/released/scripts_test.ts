@@ -123,11 +123,9 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
     ["pub jobs x --timeout 2d"],
   ],
   "variables": [
-    ["pub jobs", { stdin: "a\nb", variables: { FLOWMQ_KEY: "k", FLOWMQ_JSON: "1" } }],
     ["pub jobs x", {
       variables: { FLOWMQ_SERVR: "elsewhere:1", FLOWMQ_PORT: "tcp://10.0.0.1:7400" },
     }],
-    ["sub jobs --count 3", { variables: { FLOWMQ_JSON: "yes", FLOWMQ_COUNT: "1" } }],
     ["queue ls", { variables: { FLOWMQ_TIMEOUT: "5" } }],
   ],
 };

@@ -15,6 +15,7 @@ import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { clusterFlag, integersFlag, switchFlag, textFlag } from "../../flags/flags.ts";
+import { withVariables } from "../../flags/variables.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
@@ -39,9 +40,10 @@ const flags = {
       "Recover without these permanently lost nodes. Must list every node except the survivors.",
     minimum: 1,
   }),
-  cluster: clusterFlag({
-    help:
-      "As for flowmq serve. Needed only for a fork, or a cluster that never ran FlowMQ 0.3.0 on all nodes.",
+  ...withVariables({
+    cluster: clusterFlag({
+      help: "As for flowmq serve. Needed only for a fork, or if the data has no member list.",
+    }),
   }),
   discardCorrupt: switchFlag({
     help:
@@ -77,7 +79,6 @@ export const clusterRecover = defineCommand({
     repeats: true,
   }],
   flags,
-  safeguards: ["undo"],
   examples: {
     "flowmq cluster recover /var/lib/flowmq": "Show the surviving data and the next steps.",
     "flowmq cluster recover /var/lib/flowmq --lost 2,3": "Recover without nodes 2 and 3.",

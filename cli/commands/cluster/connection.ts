@@ -110,7 +110,6 @@ const producerRm = clusterCommand({
     "ends their deduplication: a removed name starts again at sequence 0. Requires the admin " +
     "permission.",
   ],
-  safeguards: ["user"],
   flags: {
     user: textFlag({
       valueName: "USER",

@@ -55,7 +55,6 @@ const drop = clusterCommand({
     "Save the messages with flowmq export first. The queue keeps its settings and schedules, and " +
     "paused commands stay paused. Requires the admin permission.",
   ],
-  safeguards: ["partitionId"],
   flags: {
     shard,
     partitionId: integerFlag({

@@ -80,7 +80,6 @@ export const restore = clusterCommand({
       help: "Check the backup and the cluster, show the plan, and change nothing.",
     }),
   },
-  safeguards: ["queue"],
   examples: {
     "flowmq restore monday.backup": "Restore everything into a new cluster.",
     "flowmq restore monday.backup --queue orders --as orders-monday --paused":

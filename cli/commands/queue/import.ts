@@ -53,7 +53,6 @@ export const importQueue = clusterCommand({
     }),
     noCreate: switchFlag({ help: "Fail if the queue does not exist instead of creating it." }),
   },
-  safeguards: ["producer"],
   examples: {
     "flowmq import orders orders.jsonl": "Import an exported queue.",
     "flowmq import orders orders.jsonl --producer july":

@@ -218,18 +218,20 @@ Deno.test("a misspelled variable causes a warning, but unrelated variables do no
     FLOWMQ_PROGRAM: "main.ts",
     FLOWMQ_COMPILE_COMMAND: "/opt/compile",
     FLOWMQ_TEST_DATA: "/opt/test-data",
-    FLOWMQ_VERSION: "0.2.0",
+    FLOWMQ_VERSION: "1.2.3",
     FLOWMQ_INSTALL_DIR: "/opt",
     FLOWMQ_DOWNLOADS: "http://localhost",
     FLOWMQ_SERVICE_HOST: "10.0.0.1",
     FLOWMQ_SERVER_PORT: "tcp://10.0.0.1:7400",
     FLOWMQ_PORT_7400_TCP_ADDR: "10.0.0.1",
   };
-  const { code, stderr } = await flowmq(["version"], new MemoryTerminal({ variables }));
-  assertEquals([code, stderr], [
-    ExitCode.ok,
-    ["flowmq: unknown variable FLOWMQ_SERVR: did you mean FLOWMQ_SERVER?"],
-  ]);
+  await withNode(async (call) => {
+    const { code, stderr } = await call("ping", new MemoryTerminal({ variables }));
+    assertEquals(
+      [code, stderr],
+      [ExitCode.ok, ["flowmq: unknown variable FLOWMQ_SERVR: did you mean FLOWMQ_SERVER?"]],
+    );
+  });
 });
 
 Deno.test("flowmq sub explains why a non-empty queue delivers nothing", async () => {

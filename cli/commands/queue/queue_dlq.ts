@@ -220,7 +220,6 @@ const queueDlqPurge = clusterCommand({
   synonyms: ["queue dlq clear", "queue dlq empty"],
   description: ["This cannot be undone, and there is no confirmation prompt."],
   positionals: [sourceArgument],
-  safeguards: ["reason", "limit"],
   examples: {
     "flowmq queue dlq purge mail": "Delete all dead letters of queue mail.",
   },

@@ -468,7 +468,6 @@ export const sub = clusterCommand({
   ],
   positionals: [queueArgument],
   flags,
-  safeguards: ["post"],
   examples: {
     "flowmq sub logs": "Print messages as they arrive.",
     "flowmq sub mails --exec ./send_mail.sh --concurrency 5":

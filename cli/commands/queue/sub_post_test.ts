@@ -337,21 +337,13 @@ Deno.test("flowmq sub --post rejects invalid flags without printing credentials"
   }
 });
 
-Deno.test("inherited variables turn on neither --post nor --job-timeout", () =>
+Deno.test("the variables of an endpoint have no effect without --post", () =>
   withNode(async (call) => {
-    await using endpoint = startEndpoint(ok);
-    const variables = {
-      FLOWMQ_POST: endpoint.url,
-      FLOWMQ_POST_SECRET: "invalid",
-      FLOWMQ_POST_HEADER: "invalid",
-      FLOWMQ_JOB_TIMEOUT: "1ms",
-    };
+    const variables = { FLOWMQ_POST_SECRET: "invalid", FLOWMQ_POST_HEADER: "invalid" };
     await call("pub jobs", "a\nb\n");
     const printing = await call("sub jobs --count 1", new MemoryTerminal({ variables }));
-    const command = ["sub", "jobs", "--count", "1", "--exec", "sleep 0.2; cat"];
-    const executed = await call(command, new MemoryTerminal({ variables }));
-    assertEquals([printing.stdout, executed.stdout, endpoint.requests], ["", "a", []]);
-    assertMatch(printing.stderr[0]!, /FLOWMQ_POST is set.*pass --post/);
+    const executed = await call("sub jobs --count 1 --exec cat", new MemoryTerminal({ variables }));
+    assertEquals([printing.stdout, executed.stdout], ["a\n", "b"]);
   }));
 
 Deno.test("canceling a job or losing its lease aborts its request", () =>

@@ -8,15 +8,16 @@ import { readCertificates } from "../../node/pem_files.ts";
 import { readSecret } from "../../node/secret_file.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { type FlagValues, pathFlag, textFlag } from "../../flags/flags.ts";
+import { withVariables } from "../../flags/variables.ts";
 
-export const rabbitMqFlags = {
+export const rabbitMqFlags = withVariables({
   rabbitmqPassword: textFlag({ help: "The password of RabbitMQ's user.", isSecret: true }),
   rabbitmqPasswordFile: pathFlag({
     help: "Read the password of RabbitMQ's user from this file.",
     insteadOf: "rabbitmqPassword",
   }),
   rabbitmqCa: pathFlag({ help: "Trust the CA certificate in this file for RabbitMQ." }),
-};
+});
 
 export interface RabbitMqAccess {
   /** @throws {UsageError} If no password was given. */
