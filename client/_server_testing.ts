@@ -167,8 +167,9 @@ export class FakeServer {
   isPartitioned = false;
   /** Whether the server accepts connections and bytes but never responds, like a paused process. */
   isPaused = false;
-  /** The `leftMs` of the `leaseNotice` before each delivery. A server before 0.7.0 sends none. */
+  /** The `leftMs` of the `leaseNotice` before each delivery. `undefined` sends none. */
   leaseLeftMs: number | undefined = 86_400_000;
+  version = "test";
   readonly behavior: Behavior;
 
   constructor(network: FakeNetwork, nodeId: number) {
@@ -365,7 +366,7 @@ export class FakeServer {
         return {
           kind: "welcome",
           protocol: 1,
-          version: "test",
+          version: this.version,
           clusterId: this.network.clusterId,
           ...(this.network.uid === undefined ? {} : { uid: this.network.uid }),
           nodeId: this.nodeId,

@@ -9,7 +9,7 @@
 export { FlowMQError, MessageTooLargeError, QueueNotFoundError } from "./common/errors.ts";
 export { parseJobId } from "./common/job_id.ts";
 export { parseMessageId } from "./common/message_id.ts";
-export { isUpgradeDeferred } from "./common/upgrade_error.ts";
+export { isUpgradeDeferred } from "./common/errors.ts";
 export { makeToken } from "./manage/users.ts";
 export { asTopicError } from "./topics/routing_key.ts";
 export { TopicNotFoundError } from "./topics/topic_requests.ts";

@@ -357,7 +357,6 @@ export class Client implements AsyncDisposable {
    * @param options Timeout and abort signal.
    * @returns The user and the permissions.
    * @throws {ConnectionLostError} when no node responds.
-   * @throws {FlowMQError} with code `unknownRequest` when the node is older than 0.3.0.
    */
   async whoAmI(options: WaitOptions = {}): Promise<WhoAmI> {
     return await whoAmI(this.#core, options);
@@ -451,8 +450,7 @@ export class Client implements AsyncDisposable {
    * @param options Timeout and abort signal.
    * @returns Whether this call canceled the job, and in which state.
    * @throws {TypeError} when the string is not a job id.
-   * @throws {FlowMQError} with code `messageNotFound` when the job was never published. The call
-   *   also fails while any node is older than 0.4.0.
+   * @throws {FlowMQError} with code `messageNotFound` when the job was never published.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {RequestTimeoutError} when the request times out. The job may have been canceled.
    *
@@ -476,8 +474,7 @@ export class Client implements AsyncDisposable {
    * @returns `promoted`, or the state of a message that was not delayed.
    * @throws {TypeError} when the string is not a message id.
    * @throws {FlowMQError} with code `messageBlocked` when the message would overtake an earlier
-   *   delayed message of its key, `messageNotFound` when it was never published. The call also
-   *   fails while any node is older than 0.4.0.
+   *   delayed message of its key, `messageNotFound` when it was never published.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {RequestTimeoutError} when no response arrives in time; the message may have been
    *   promoted.

@@ -1,4 +1,11 @@
-import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertInstanceOf,
+  assertMatch,
+  assertRejects,
+  assertThrows,
+} from "@std/assert";
 import { ErrorCode, type PartitionStats } from "../lib/wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../lib/runtime/_testing.ts";
 import { TlsError } from "../lib/runtime/tls_failure.ts";
@@ -8,6 +15,7 @@ import { connect } from "./connect.ts";
 import {
   ConnectionLostError,
   FlowMQError,
+  isUpgradeDeferred,
   QueueNotFoundError,
   RequestTimeoutError,
 } from "./common/errors.ts";
@@ -147,6 +155,35 @@ Deno.test("connect() reports why a broker rejected the hello", async () => {
   assert(outcome.error!.message.includes("we speak 2"), outcome.error!.message);
 });
 
+Deno.test("connect() fails at once if the node's version is not supported", async () => {
+  const network = new FakeNetwork(1);
+  network.servers[0]!.version = "0.6.2";
+  const { code, message } = await assertRejects(() => network.connect(), ConnectionLostError);
+  assertEquals(code, ErrorCode.unsupportedProtocol);
+  assertMatch(message, /^The node at 10.0.0.1:7400 runs FlowMQ 0.6.2, but this client needs 0.7.0/);
+  for (const version of ["0.7.0", "0.10.0", "1.0.0"]) {
+    network.servers[0]!.version = version;
+    await (await network.connect()).close();
+  }
+});
+
+Deno.test("a request that needs a higher feature level fails with the node's message", async () => {
+  const { server, client, queue } = await startClient();
+  await queue.publish("first");
+  for (const isDeferred of [false, true]) {
+    const text = "This needs a higher feature level";
+    const rejection = { ...errorReply(ErrorCode.unknownRequest, text), isDeferred };
+    server.behavior.other = ({ request: { kind } }) =>
+      ["moveQueue", "publish", "attachConsumer"].includes(kind) ? rejection : undefined;
+    const calls = [() => queue.move(), () => queue.publish("x"), () => queue.consume().next()];
+    for (const call of calls) {
+      const error = await assertRejects(call, FlowMQError, text);
+      assertEquals([error.code, isUpgradeDeferred(error)], [ErrorCode.unknownRequest, isDeferred]);
+    }
+  }
+  await client.close();
+});
+
 Deno.test("connect() does not retry permanent errors", async () => {
   const full = new FakeNetwork(1);
   full.servers[0]!.behavior.other = ({ request }) =>
@@ -244,10 +281,13 @@ Deno.test("createQueue() is retried while there is no leader, and is not sent tw
   assertEquals(outcome.value?.partitions.length, 3);
   const requests = server!.requestsOf("createQueue");
   assertEquals(requests.length, 4);
-  assertEquals([requests[0]!.settings, requests[0]!.acceptExisting], [{
-    partitions: 3,
-    leaseMs: 5_000,
-  }, false]);
+  assertEquals(
+    [requests[0]!.settings, requests[0]!.acceptExisting],
+    [{
+      partitions: 3,
+      leaseMs: 5_000,
+    }, false],
+  );
   await client.close();
 });
 
@@ -313,10 +353,10 @@ Deno.test("purge() reports how many partitions responded when a shard does not",
   const outcome = outcomeOf(queue.purge({ timeoutMs: 500 }));
   await network.clock.advance(600);
   assertInstanceOf(outcome.error, RequestTimeoutError);
-  assertEquals([outcome.error?.maybeApplied, outcome.error?.message], [
-    true,
-    'Cannot purge queue "orders" within 500 ms (2 of 3 partitions had already responded)',
-  ]);
+  assertEquals(
+    [outcome.error?.maybeApplied, outcome.error?.message],
+    [true, 'Cannot purge queue "orders" within 500 ms (2 of 3 partitions had already responded)'],
+  );
   await client.close();
 });
 
@@ -400,17 +440,15 @@ Deno.test("info() adds up the partitions of all shards", async () => {
     };
   const client = await network.connect();
   const info = await client.queue("orders").info();
-  assertEquals([info.name, info.published, info.acked, info.ready, info.leased], [
-    "orders",
-    30,
-    12,
-    15,
-    3,
+  assertEquals(
+    [info.name, info.published, info.acked, info.ready, info.leased],
+    ["orders", 30, 12, 15, 3],
+  );
+  assertEquals(info.partitions.map(({ partition, shard }) => [partition, shard]), [
+    [0, 0],
+    [1, 1],
+    [2, 0],
   ]);
-  assertEquals(info.partitions.map(({ partition, shard }) => [partition, shard]), [[0, 0], [1, 1], [
-    2,
-    0,
-  ]]);
   await client.close();
 });
 
@@ -583,22 +621,6 @@ Deno.test("deleteQueue() keeps the process alive while it lists the shards", asy
     await client.close();
     await deleting;
   }
-});
-
-Deno.test("an older node's rejection of a newer setting mentions the upgrade", async () => {
-  const { server, client } = await startClient();
-  const mentionsUpgrade = async (text: string) => {
-    server.behavior.createQueue = () => errorReply(ErrorCode.settingsInvalid, text);
-    const error = await assertRejects(() => client.createQueue("jobs"), FlowMQError, text);
-    assertEquals(error.code, ErrorCode.settingsInvalid);
-    return error.message.endsWith("on all nodes");
-  };
-  const chain = "is for dead letters: nothing dies there that another queue could take";
-  assert(await mentionsUpgrade('A queue has no setting "rateBurst"'));
-  assert(await mentionsUpgrade(`Queue "jobs" ${chain}`));
-  assert(!await mentionsUpgrade('A queue has no setting "color"'));
-  assert(!await mentionsUpgrade(`Queue "jobs.dead" ${chain}`));
-  await client.close();
 });
 
 Deno.test("the rejection of an unknown setting suggests a known one", async () => {

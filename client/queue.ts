@@ -241,7 +241,6 @@ export class Queue<
    *   may have received the request.
    * @throws {RequestFailedError} when a worker rejects the request, or its retries are exhausted.
    * @throws {JobCanceledError} when the request's job is canceled.
-   * @throws {FlowMQError} with code `unknownRequest` while a node is older than 0.3.0.
    * @throws The same errors as {@linkcode publish}, when the request cannot be published.
    *
    * @example Usage
@@ -355,7 +354,7 @@ export class Queue<
    * @returns Messages from one partition, or an empty array if none is available within `waitMs`.
    * @throws {RangeError} when an option is out of range.
    * @throws {QueueNotFoundError} when the queue does not exist.
-   * @throws {RequestTimeoutError} when the request times out, or a node is older than 0.3.0.
+   * @throws {RequestTimeoutError} when the request times out.
    *
    * @example Usage
    * ```ts ignore

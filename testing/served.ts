@@ -23,7 +23,7 @@ function checkClientCopies(): void {
         "and run the command again with --reload";
     throw new Error(
       `The test broker has version ${version}, but ${clientUrl} has ` +
-        `${linked === undefined ? "an earlier version" : `version ${linked.version}`}. ${fix}`,
+        `${linked === undefined ? "another version" : `version ${linked.version}`}. ${fix}`,
     );
   }
   const other = [...clientCopies.loaded.values()].find((copy) => copy !== linked);

@@ -600,9 +600,9 @@ export class Cluster {
   }
 
   /**
-   * Whether a node may belong to a recreated cluster that has no uid yet. It gets one within
-   * moments, unless it has older nodes, so the wait is limited. While another node is connected,
-   * the cluster still exists, and this node has only not caught up.
+   * Whether a node may belong to a recreated cluster that has no uid yet. It gets one as soon as
+   * it has a quorum, which may never happen, so the wait is limited. While another node is
+   * connected, the cluster still exists, and this node has only not caught up.
    */
   #mustWaitForUid(uid: string | undefined): boolean {
     if (uid !== "" || this.#uid === "" || this.#connections.size > 0) {
@@ -693,7 +693,7 @@ function advertisedAddressOf(
 function permanentErrorIn(error: unknown): FlowMQError | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     if (isForbidden(cause)) return cause;
-    if (hasCode(cause, ErrorCode.limitReached)) {
+    if (hasCode(cause, ErrorCode.limitReached, ErrorCode.unsupportedProtocol)) {
       return new ConnectionLostError(cause.message, { code: cause.code, cause: error });
     }
     // Return the outer error, which includes the cause's message. For `NotCapable`, that message

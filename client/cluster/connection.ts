@@ -35,7 +35,7 @@ import { isError } from "../../lib/runtime/realms.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { untilAborted } from "../../lib/runtime/waiting.ts";
 import { Deadline } from "../common/deadline.ts";
-import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
+import { ConnectionLostError, errorOfReply, FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
 
@@ -129,6 +129,16 @@ class StepWindow {
   }
 }
 
+/** The client has no fallbacks for the requests and guarantees that these versions lack. */
+function checkVersion(version: string, addressText: string): void {
+  if (!/^0\.[0-6]\./.test(version)) return;
+  throw new FlowMQError(
+    `The node at ${addressText} runs FlowMQ ${version}, but this client needs 0.7.0 or later. ` +
+      "Upgrade the cluster, or use the client that the node serves at /client.js",
+    { code: ErrorCode.unsupportedProtocol },
+  );
+}
+
 /** A connection that has completed the hello handshake. */
 export class Connection {
   /** The address that was dialed. */
@@ -154,7 +164,7 @@ export class Connection {
    */
   #silentSinceMs: number;
   #pingedAtMs: number;
-  /** A new cluster gets its uid within moments, but one with older nodes may never have one. */
+  /** A new cluster gets its uid within moments, but only if it has a quorum. */
   #uidPingsLeft = UID_PINGS_MAX;
   /** Set from a ping until any bytes arrive. */
   #isPinging = false;
@@ -225,6 +235,7 @@ export class Connection {
       }, 0);
       connection.#welcome = await untilAborted(welcome, attempt.signal);
       eventLoop.recordResponse(addressText, clock.monotonic() - startMs);
+      checkVersion(connection.#welcome.version, addressText);
       return connection;
     } catch (error) {
       connection?.close(error);

@@ -4,8 +4,6 @@
  * @module
  */
 
-import { FEATURES, LEVEL_VERSIONS } from "../../format/feature_level.ts";
-import type { Setting } from "../../format/setting_kinds.ts";
 import type { GivenSettings } from "../../format/settings.ts";
 import {
   ErrorCode,
@@ -56,19 +54,6 @@ export interface SettingsOptions extends WaitOptions {
 type QueueRequest = TypedRequest<
   "findQueue" | "createQueue" | "createTemporaryQueue" | "editQueue" | "moveQueue" | "cancelMove"
 >;
-
-/**
- * The feature level that an older node lacks if it rejects a newer setting, or a dead-letter
- * queue that has its own dead-letter queue. Those messages do not say that an upgrade is needed.
- */
-function missingLevelOf(message: string): number | undefined {
-  if (/(?<!\.dead)" is for dead letters: nothing dies there/.test(message)) {
-    return FEATURES.deadLetterChains;
-  }
-  const settings: Record<string, Setting<unknown>> = QUEUE_SETTINGS;
-  const setting = settings[unknownSettingIn(message) ?? ""];
-  return setting?.levelOf?.(setting.default);
-}
 
 function unknownSettingIn(message: string): string | undefined {
   return /A queue has no setting "(\w+)"$/.exec(message)?.[1];
@@ -196,18 +181,10 @@ export class QueueCache {
       if (created && topicNameOf(queue.name) !== undefined) warnOfTopicName(queue.name);
       return queue;
     } catch (error) {
-      if (!hasCode(error, ErrorCode.settingsInvalid)) throw error;
-      const level = missingLevelOf(error.message);
-      if (level === undefined) {
+      if (hasCode(error, ErrorCode.settingsInvalid)) {
         error.message += settingSuggestion(error.message);
-        throw error;
       }
-      throw new FlowMQError(
-        `${error.message}. The cluster runs an older version: this needs FlowMQ ${
-          LEVEL_VERSIONS[level]
-        } on all nodes`,
-        { code: error.code, maybeApplied: error.maybeApplied, cause: error },
-      );
+      throw error;
     }
   }
 
@@ -290,7 +267,7 @@ export class QueueCache {
     return this.#store(await this.request("change", request, options));
   }
 
-  /** Lists queues in pages, sorted by name. An older broker returns a single page. */
+  /** Lists queues in pages, sorted by name. */
   async *pages(
     options: ListQueuesOptions,
     scope: ListScope = {},

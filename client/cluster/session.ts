@@ -38,13 +38,7 @@ import type { Connection } from "./connection.ts";
 import { EventLoop } from "./event_loop.ts";
 import type { ElapsedClock } from "../common/elapsed_clock.ts";
 import { Deadline } from "../common/deadline.ts";
-import {
-  asFlowMQError,
-  FlowMQError,
-  hasCode,
-  isForbidden,
-  NotLeaderError,
-} from "../common/errors.ts";
+import { asFlowMQError, FlowMQError, isForbidden, NotLeaderError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 
 /** A producer or a consumer of one partition. */
@@ -304,10 +298,7 @@ export class Session {
     if (!connection || connection === this.#probingOn) return;
     this.#probingOn = connection;
     const answered = () => this.noteContact(this.shard, sentMs);
-    connection.request({ kind: "pingLeader" }, this.shard, answered).catch((error) => {
-      // An older node rejects `pingLeader`, but the rejection proves the contact too.
-      if (hasCode(error, ErrorCode.unknownRequest)) answered();
-    }).finally(() => {
+    connection.request({ kind: "pingLeader" }, this.shard, answered).catch(() => {}).finally(() => {
       if (this.#probingOn === connection) this.#probingOn = undefined;
       // A session that has begun to reattach keeps the handlers waiting, because another block
       // would delay the reattach.

@@ -12,7 +12,6 @@ import {
   type ReplyTo,
   type RequestKind,
   type TypedRequest,
-  versionFor,
 } from "../../lib/wire/mod.ts";
 import { Backoff, sleep, untilAborted } from "../../lib/runtime/waiting.ts";
 import { checkRequest } from "../common/check_request.ts";
@@ -27,7 +26,6 @@ import {
   RequestTimeoutError,
   withMaybeApplied,
 } from "../common/errors.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
 import type { KeepAlive } from "./keep_alive.ts";
 import { checkOptionNames, rejectDryRun } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -140,7 +138,7 @@ export class Shards {
           if (signal.aborted) throw error;
           lastError = asFlowMQError(error);
           if (!isRetryable(lastError.code)) {
-            throw specificErrorOf(what, request, withMaybeApplied(lastError, maybeApplied));
+            throw specificErrorOf(request, withMaybeApplied(lastError, maybeApplied));
           }
           if (isChange && lastError.maybeApplied) {
             maybeApplied = true;
@@ -175,16 +173,13 @@ export class Shards {
   }
 }
 
-/** Converts a rejection into a specific error class, or adds advice to its message. */
-function specificErrorOf(what: string, request: ClientRequest, error: FlowMQError): FlowMQError {
+/** Converts a rejection into a specific error class. */
+function specificErrorOf(request: ClientRequest, error: FlowMQError): FlowMQError {
   const { code, maybeApplied } = error;
   if (code === ErrorCode.queueNotFound && "name" in request) {
     return new QueueNotFoundError(request.name, { maybeApplied, cause: error });
   }
-  if (code !== ErrorCode.unknownRequest) return error;
-  // `evictStalled` needs a newer version than `createTopic` itself does.
-  const evicts = request.kind === "createTopic" && request.options.evictStalled;
-  return upgradeError(what, evicts ? "0.7.0" : versionFor(request.kind), error);
+  return error;
 }
 
 /**

@@ -29,7 +29,7 @@ export class FlowMQError extends Error {
   readonly maybeApplied: boolean;
   /**
    * The resource whose limit refused the request, such as `memory` or `disk`, which share the code
-   * `diskFull`. Later versions may add values. Nodes report it since 0.6.0.
+   * `diskFull`. Later versions may add values.
    */
   declare readonly resource?: Resource;
 
@@ -243,18 +243,19 @@ export function errorOfReply(reply: ErrorReply): FlowMQError {
     return new NotLeaderError(reply.message, reply.leader ?? 0);
   }
   if (reply.bytesMax !== undefined) return new QueueSizeLimitError(reply.message, reply.bytesMax);
-  // Nodes before 0.5.0 report a deferred upgrade only in the message.
-  const {
-    isDeferred = reply.code === ErrorCode.unknownRequest &&
-      reply.message.includes("(--hold-upgrade)"),
-  } = reply;
-  const type = isDeferred ? UpgradeDeferredError : FlowMQError;
+  const type = reply.isDeferred ? UpgradeDeferredError : FlowMQError;
   const { code, maybeApplied, resource } = reply;
   return new type(reply.message, { code, maybeApplied, resource });
 }
 
 /** A request needs a feature level that a node defers. Its `name` is that of the base class. */
-export class UpgradeDeferredError extends FlowMQError {}
+class UpgradeDeferredError extends FlowMQError {}
+
+/** Whether a deferred upgrade caused an error. */
+export function isUpgradeDeferred(error: unknown): boolean {
+  return error instanceof UpgradeDeferredError ||
+    hasCode(error, ErrorCode.unknownRequest) && isUpgradeDeferred(error.cause);
+}
 
 /**
  * Returns a `FlowMQError` unchanged, and wraps any other thrown value in a `ConnectionLostError`.

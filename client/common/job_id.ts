@@ -104,7 +104,7 @@ function withoutQueue(jobId: string): string {
   return job !== undefined && "customId" in job ? job.customId : jobId;
 }
 
-/** Earlier versions ignored `jobId` with a warning, so an invalid one must not fail the publish. */
+/** An invalid `jobId` does not fail the publish, because the job can still run without it. */
 function validCustomId(jobId: string | number): string | undefined {
   const problem = jobIdProblem(jobId);
   if (problem === undefined) return withoutQueue(String(jobId));

@@ -131,8 +131,8 @@ export const clientLimits = {
   /** A connection that is never silent is also pinged, because the response reveals new nodes. */
   busyPingIntervalMs: 10_000,
   /**
-   * The client refetches the cluster map at this age even when idle, because addresses may change,
-   * and older nodes do not list their peers. Refreshing more often would wake a quiesced cluster.
+   * The client refetches the cluster map at this age even when idle, because addresses may change.
+   * Refreshing more often would wake a quiesced cluster.
    */
   mapAgeMsMax: 300_000,
   /** If a node does not return the map within this time, the client also asks another node. */

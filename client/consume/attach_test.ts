@@ -1,4 +1,4 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { concat } from "@std/bytes";
 import { encodeReply, ErrorCode } from "../../lib/wire/mod.ts";
 import { type Outcome, outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
@@ -106,10 +106,10 @@ Deno.test("batches behind an attach are in doubt if the connection breaks before
   assertEquals(bodiesAt(server), ["one", "two", "three"]);
   server.stop();
   await network.clock.advance(600);
-  assertEquals([doubtful.error?.code, doubtful.error?.maybeApplied], [
-    ErrorCode.requestTimeout,
-    true,
-  ]);
+  assertEquals(
+    [doubtful.error?.code, doubtful.error?.maybeApplied],
+    [ErrorCode.requestTimeout, true],
+  );
   await client.close();
 });
 
@@ -148,10 +148,10 @@ Deno.test("batches behind an unanswered attach stay in doubt when the next attac
   server.behavior.openSession = () => "silence";
   server.dropConnections();
   await network.clock.advance(100);
-  assertEquals([outcome.error?.code, outcome.error?.maybeApplied], [
-    ErrorCode.sessionNotFound,
-    true,
-  ]);
+  assertEquals(
+    [outcome.error?.code, outcome.error?.maybeApplied],
+    [ErrorCode.sessionNotFound, true],
+  );
   await client.close();
 });
 
@@ -245,16 +245,5 @@ Deno.test("consumers attach when the session is attached, and not before", async
   await runMicrotasks();
   assertEquals(server.requestsOf("attachConsumer").length, 2);
   await consumer.close();
-  await client.close();
-});
-
-Deno.test("an exclusive consumer on an older node fails with the upgrade hint", async () => {
-  const { server, client, queue } = await startClient();
-  server.behavior.other = ({ request }) =>
-    request.kind === "controlConsumer"
-      ? errorReply(ErrorCode.unknownRequest, "Type 17 is no request here")
-      : undefined;
-  const hint = "consume exclusively until all nodes run FlowMQ 0.4.0";
-  await assertRejects(() => queue.consume({ exclusive: true }).next(), Error, hint);
   await client.close();
 });

@@ -22,7 +22,6 @@ import {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
 import type { LeasedOffsets } from "./leased_offsets.ts";
@@ -238,7 +237,7 @@ export class Attachment {
     this.#flushedOn = undefined;
     const { prefetch, stopped } = this.#share;
     const { held, jobs } = this.#owner.leases;
-    // Older nodes know only `attachConsumer`.
+    // Only `controlConsumer` can pause or stop a consumer, or make it exclusive.
     const isPaused = prefetch === 0 || this.prefetchLimit === 0;
     const isPlain = !isPaused && stopped === undefined && this.#options.exclusive !== true;
     const { session } = this;
@@ -263,12 +262,7 @@ export class Attachment {
       await this.#flush(connection, shard);
       this.#flushedOn = connection;
     } catch (thrown) {
-      let error = asFlowMQError(thrown);
-      if (error.code === ErrorCode.unknownRequest && !isPlain) {
-        const what = this.#options.exclusive === true ? "consume exclusively" : "pause a consumer";
-        error = upgradeError(what, "0.4.0", error);
-      }
-      this.#attachFailed(connection, error);
+      this.#attachFailed(connection, asFlowMQError(thrown));
     }
   }
 
@@ -280,8 +274,8 @@ export class Attachment {
       prefetch: this.#owner.state === "lingering" ? 1 : Math.min(this.prefetch, this.prefetchLimit),
       drain: this.#owner.state === "open" && this.#options.drain,
       leaseNotices: true,
-      // Send the lease duration even if it is the queue's. An older cluster cannot report a change
-      // of that setting, so it must keep the duration for which the client times its extensions.
+      // Send the lease duration even if it is the queue's. The leader sends a notice at once if the
+      // setting differs from the duration for which the client times its extensions.
       ...(leaseMs === undefined
         ? renewer.extendForMs > 0 && { leaseMs: renewer.leaseMs, followsQueue: true }
         : { leaseMs }),

@@ -388,7 +388,7 @@ export class Consumer<Value = unknown>
 
   /**
    * Changes the prefetch. The consumer keeps the messages that it has, and gets no more until it is
-   * below the new limit. 0 pauses it, which requires FlowMQ 0.4.0 on all nodes.
+   * below the new limit. 0 pauses it.
    *
    * @param prefetch The maximum number of unsettled messages, across all partitions.
    * @throws {RangeError} when `prefetch` is not an integer from 0 to 65,536.

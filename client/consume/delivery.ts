@@ -468,7 +468,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * It throws only for an invalid `checkpoint`. If the lease has expired, the attempt has already
    * failed: the delay is ignored, the message is retried as after any expired lease, and the result
-   * has a `failure`. While any node is older than 0.3.0, a release counts as a failure.
+   * has a `failure`.
    *
    * @param options The redelivery delay, the reason, and a checkpoint.
    * @returns The log position of the release, or its `failure`.

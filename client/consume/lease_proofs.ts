@@ -28,12 +28,6 @@ const EARLY_SHARE = 3 / 4;
 /** How many entries of settled messages `#renewals` may always keep, so that pruning stays rare. */
 const RENEWALS_SLACK = 64;
 
-/** The time that an unbroken series of extensions covers. */
-interface Renewal {
-  readonly fromMs: number;
-  readonly untilMs: number;
-}
-
 export class LeaseProofs {
   readonly #clock: ElapsedClock;
   readonly #held: LeasedOffsets;
@@ -46,13 +40,8 @@ export class LeaseProofs {
   #shortenedMs = 0;
   /** The lease time that is left for the next deliveries, from a `leaseNotice`. */
   #leftMs = Infinity;
-  /**
-   * Whether a confirmed extension proves that the lease is running. The first `leaseNotice` sets
-   * it: older clusters send none, and also confirm the extension of a settled message.
-   */
-  #hasLeaseNotices = false;
-  /** By offset. */
-  #renewals: Map<number, Renewal> | undefined;
+  /** By offset: until when the last confirmed extension proves the lease. */
+  #renewals: Map<number, number> | undefined;
 
   constructor(clock: ElapsedClock, held: LeasedOffsets, leaseMs: number, sessionTimeoutMs: number) {
     this.#clock = clock;
@@ -70,25 +59,11 @@ export class LeaseProofs {
     return this.durationMs / PROBES_PER_LEASE;
   }
 
-  /**
-   * The longest time between two extensions, apart from the lease duration. With an older cluster,
-   * an extension proves nothing once the previous proof has ended, as it does at the session
-   * timeout.
-   */
-  get gapMsMax(): number {
-    return this.#hasLeaseNotices ? Infinity : this.#sessionTimeoutMs;
-  }
-
-  get hasLeaseNotices(): boolean {
-    return this.#hasLeaseNotices;
-  }
-
   get #nowMs(): number {
     return this.#clock.now() + this.#shortenedMs;
   }
 
   noticed({ leaseMs = this.#leaseMs, leftMs }: PushOf<"leaseNotice">): void {
-    this.#hasLeaseNotices = true;
     this.#shortenedMs += Math.max(0, this.#leaseMs - leaseMs);
     this.#leaseMs = leaseMs;
     this.#leftMs = Math.min(this.#leftMs, leftMs);
@@ -115,32 +90,24 @@ export class LeaseProofs {
   /** Records a confirmed extension that was sent at `sentMs`. */
   extended(offset: number, sentMs: number): void {
     const renewals = this.#renewals ??= new Map();
-    const nowMs = this.#nowMs;
-    const last = renewals.get(offset);
-    const fromMs = last !== undefined && nowMs < last.untilMs ? last.fromMs : nowMs;
-    renewals.set(offset, { fromMs, untilMs: this.#endOf(sentMs, this.#leaseMs) });
+    renewals.set(offset, this.#endOf(sentMs, this.#leaseMs));
     if (renewals.size <= 2 * this.#held.size + RENEWALS_SLACK) return;
     for (const one of renewals.keys()) if (this.#held.get(one) === undefined) renewals.delete(one);
   }
 
   /**
-   * Checks whether the lease of a message is certain to be running now.
+   * Whether the lease of a message is certain to be running now. If not, an extension finds out.
    *
    * @param untilMs The result of `delivered()` for the message.
-   * @returns `unknown` if an extension is needed to find out, and `unknowable` if an older cluster
-   *   has confirmed an extension after a gap, which proves nothing.
    */
-  check(offset: number, untilMs: number): "running" | "unknown" | "unknowable" {
+  isRunning(offset: number, untilMs: number): boolean {
     const nowMs = this.#nowMs;
-    if (nowMs < untilMs) return "running";
-    const renewal = this.#renewals?.get(offset);
-    if (renewal === undefined || nowMs >= renewal.untilMs) return "unknown";
-    return this.#hasLeaseNotices || renewal.fromMs < untilMs ? "running" : "unknowable";
+    return nowMs < untilMs || nowMs < (this.#renewals?.get(offset) ?? -Infinity);
   }
 
   /** Whether a confirmed extension was sent within the last `ms`. */
   wasExtendedWithin(offset: number, ms: number): boolean {
-    const untilMs = this.#renewals?.get(offset)?.untilMs ?? -Infinity;
+    const untilMs = this.#renewals?.get(offset) ?? -Infinity;
     return untilMs >= this.#endOf(this.#clock.now() - ms, this.#leaseMs);
   }
 
@@ -165,7 +132,6 @@ interface WindowOwner {
   readonly held: LeasedOffsets;
   readonly proofs: LeaseProofs;
   readonly hasDeferred: boolean;
-  readonly isClosed: boolean;
 }
 
 /**
@@ -191,12 +157,10 @@ export class CongestionWindow {
     const { proofs } = this.#leases;
     const arrival = proofs.arrival(this.#attachment.session.contactMs, provenUntilMs);
     if (arrival !== "late") return void (this.#cuts = 0);
-    // An older cluster may be unable to pause a consumer.
-    const limit = proofs.hasLeaseNotices ? 0 : 1;
-    if (this.#attachment.prefetchLimit === limit) return;
+    if (this.#attachment.prefetchLimit === 0) return;
     this.#cuts++;
     this.#step = 1;
-    void this.#resize(limit);
+    void this.#resize(0);
   }
 
   sweep(): void {
@@ -251,13 +215,9 @@ export class CongestionWindow {
     );
   }
 
-  /**
-   * Sets the prefetch limit. It reattaches only with an older cluster, because an attach also
-   * resends the deliveries that are in transit.
-   */
+  /** Sets the prefetch limit without an attach, which would resend the deliveries in transit. */
   async #resize(limit: number): Promise<void> {
     this.#attachment.prefetchLimit = limit;
-    if (this.#leases.proofs.hasLeaseNotices) await this.#attachment.control({}, true);
-    else if (!this.#leases.isClosed) this.#attachment.reattach();
+    await this.#attachment.control({}, true);
   }
 }

@@ -2,12 +2,10 @@ import { assertEquals, assertInstanceOf } from "@std/assert";
 import {
   DeliverBuilder,
   encodePush,
-  ErrorCode,
   frameHeaderBytes,
   SettleOperation,
 } from "../../lib/wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
-import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import type { ConnectOptions } from "../common/options.ts";
@@ -222,19 +220,12 @@ Deno.test("a lease is checked again after a slow validation, which is not repeat
 });
 
 Deno.test("a worker that was idle for many short leases starts a job without a round trip", async () => {
-  for (const isOlderNode of [false, true]) {
-    await using rig = await start();
-    if (isOlderNode) {
-      rig.server.leaseLeftMs = undefined;
-      rig.server.behavior.other = ({ request }) =>
-        request.kind === "pingLeader" ? errorReply(ErrorCode.unknownRequest, "unknown") : undefined;
-    }
-    outcomeOf(rig.queue.work(() => {}, { leaseMs: 300 }));
-    await rig.clock.advance(3_099);
-    rig.deliver(1);
-    await runMicrotasks();
-    assertEquals(rig.settles(), [[ack, 1]]);
-  }
+  await using rig = await start();
+  outcomeOf(rig.queue.work(() => {}, { leaseMs: 300 }));
+  await rig.clock.advance(3_099);
+  rig.deliver(1);
+  await runMicrotasks();
+  assertEquals(rig.settles(), [[ack, 1]]);
 });
 
 Deno.test("the pongs of a node that relays prove nothing about the leader's deliveries", async () => {
@@ -293,21 +284,6 @@ Deno.test("a long lease is in doubt once the session may have timed out", async 
   rig.block(5_000);
   await rig.clock.advance(100);
   assertEquals(offsets, []);
-});
-
-Deno.test("a lease in doubt is released on an older node, which confirms any extension", async () => {
-  await using rig = await start();
-  rig.server.leaseLeftMs = undefined;
-  const consumer = rig.queue.consume({ leaseMs: 3_000 });
-  await runMicrotasks();
-  rig.deliver(1, 2);
-  // Extensions that were confirmed in time do prove the lease.
-  await rig.clock.advance(10_000);
-  assertEquals((await consumer.next()).value?.offset, 1);
-  rig.block(3_000);
-  const offsets = await collect(consumer);
-  await rig.clock.advance(100);
-  assertEquals([offsets, rig.settles().filter(([one]) => one !== extend)], [[], [[release, 2]]]);
 });
 
 Deno.test("a lease in doubt delays neither other partitions nor ends a drain", async () => {
@@ -409,9 +385,8 @@ Deno.test("messages that are checked again after validation keep their order", a
   assertEquals(offsets, [1, 2, 3]);
 });
 
-Deno.test("a prefetched message with a long lease outlasts the session timeout on an older node", async () => {
+Deno.test("a prefetched message with a long lease outlasts the session timeout", async () => {
   await using rig = await start({ sessionTimeoutMs: 5_000 });
-  rig.server.leaseLeftMs = undefined;
   const consumer = rig.queue.consume({ leaseMs: 300_000 });
   await runMicrotasks();
   rig.deliver(1);

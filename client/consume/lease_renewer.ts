@@ -37,9 +37,9 @@ export class LeaseRenewer {
     this.extendForMs = extendForMs;
   }
 
-  /** Runs a round if one is due, and returns the offsets to extend; see `LeaseProofs.gapMsMax`. */
-  due(nowMs: number, held: LeasedOffsets, gapMsMax: number): number[] {
-    const intervalMs = Math.min(this.leaseMs, gapMsMax) / 3;
+  /** Runs a round if one is due, and returns the offsets to extend. */
+  due(nowMs: number, held: LeasedOffsets): number[] {
+    const intervalMs = this.leaseMs / 3;
     if (nowMs < this.#lastMs + intervalMs || held.size === 0) return [];
     this.#lastMs = nowMs;
     const aged = new Map<number, LeaseAge>();
@@ -60,8 +60,8 @@ export class LeaseRenewer {
    * Returns the offsets to extend after the event loop was blocked. Unlike `due()`, it includes new
    * messages, because the next round may be late too, and it does not advance their ages.
    */
-  dueAfterBlock(nowMs: number, held: LeasedOffsets, gapMsMax: number): number[] {
-    const intervalMs = Math.min(this.leaseMs, gapMsMax) / 3;
+  dueAfterBlock(nowMs: number, held: LeasedOffsets): number[] {
+    const intervalMs = this.leaseMs / 3;
     if (nowMs < this.#lastBlockedMs + intervalMs || held.size === 0) return [];
     this.#lastBlockedMs = nowMs;
     return Array.from(held, ([offset]) => offset)

@@ -40,7 +40,6 @@ import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import { clientLimits } from "../common/options.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
@@ -235,16 +234,12 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   /** See `Delivery.claim()`. */
   claim(delivery: Delivery, provenUntilMs: number): Claim {
-    const proof = this.proofs.check(delivery.offset, provenUntilMs);
-    if (proof === "running" && this.#deferred === undefined) {
+    const isProven = this.proofs.isRunning(delivery.offset, provenUntilMs);
+    if (isProven && this.#deferred === undefined) {
       if (this.#eventLoop.mayStart(this.#events)) return "granted";
       this.#eventLoop.inTurn(this.#events, this.#restore);
     }
-    if (proof === "unknowable") {
-      this.giveUp(delivery);
-      return "lost";
-    }
-    if (proof === "unknown") this.#verify(delivery);
+    if (!isProven) this.#verify(delivery);
     // A delivery whose lease is proven is deferred too, because it must not overtake an earlier
     // one.
     (this.#deferred ??= []).push(delivery);
@@ -261,7 +256,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
 
   /** See `Delivery.verify()`. */
   verify(delivery: Delivery, provenUntilMs: number): boolean {
-    const isInDoubt = this.proofs.check(delivery.offset, provenUntilMs) === "unknown";
+    const isInDoubt = !this.proofs.isRunning(delivery.offset, provenUntilMs);
     if (isInDoubt) this.#verify(delivery);
     return !isInDoubt;
   }
@@ -574,8 +569,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
         if (error.code === ErrorCode.overloaded || error.code === ErrorCode.diskFull) {
           warnOnce("checkpoint waits", `retries a checkpoint: ${error.message}.`);
         } else if (needsAttach(error)) session.reattach(connection!, error);
-        else if (error.code !== ErrorCode.unknownRequest) throw asQueueError(delivery.queue, error);
-        else throw upgradeError("save a checkpoint", "0.6.0", error);
+        else throw asQueueError(delivery.queue, error);
       }
       await this.pause(CHECKPOINT_RETRY_MS);
     }
@@ -601,9 +595,9 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     // Without a connection, extensions would only queue up and arrive too late.
     if (this.#attachment.session.connection === undefined) return;
     const { renewer } = this.#options;
-    let due = renewer.due(nowMs, this.held, this.proofs.gapMsMax);
+    let due = renewer.due(nowMs, this.held);
     if (this.#eventLoop.wasBlocked) {
-      const early = renewer.dueAfterBlock(nowMs, this.held, this.proofs.gapMsMax)
+      const early = renewer.dueAfterBlock(nowMs, this.held)
         .filter((offset) => !this.proofs.wasExtendedWithin(offset, clientLimits.sweepIntervalMs));
       due = [...new Set([...due, ...early])];
     }

@@ -156,7 +156,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
     try {
       return json === undefined ? undefined : parse(json);
     } catch {
-      // A client before 0.6.0 can publish any value in these headers.
+      // A publisher can set these headers to any value.
       return undefined;
     }
   }

@@ -1,5 +1,5 @@
 import { assertEquals, assertInstanceOf } from "@std/assert";
-import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
+import { SettleOperation } from "../../lib/wire/mod.ts";
 import { captureWarnings } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";
@@ -44,29 +44,4 @@ Deno.test("release() requeues a message with a delay and a reason, and never thr
   d.nackOnLoopExit();
   await client.close();
   assertEquals((await a.release()).failure === undefined, false, "the client is closed");
-});
-
-Deno.test("with an older node, a release becomes a nack with the same delay", async () => {
-  const { network, server, client, consumer, ids } = await startConsumer();
-  server.deliver(ids[0]!, 100, [0, 1].map((offset) => ({ offset, body: "x" })));
-  const told = { code: ErrorCode.unknownRequest, name: "", message: "", maybeApplied: false };
-  const { settle } = server.behavior;
-  loseLeases(server, []);
-  const { settle: answer } = server.behavior;
-  server.behavior.settle = (received) =>
-    received.command.operation === SettleOperation.return
-      ? { kind: "error", ...told }
-      : answer!(received);
-  const released = [
-    (await consumer.next()).value!.release({ delayMs: 300 }),
-    (await consumer.next()).value!.release(),
-  ];
-  await network.clock.advance(1_000);
-  assertEquals((await Promise.all(released)).map(({ failure }) => failure), [undefined, undefined]);
-  assertEquals(wordsOf(server.settles.slice(2)), [
-    [SettleOperation.nack, [0], 300, undefined],
-    [SettleOperation.nack, [1], 0, undefined],
-  ]);
-  server.behavior.settle = settle!;
-  await client.close();
 });

@@ -116,8 +116,6 @@ export class SettleBatch extends SettleList {
   sentMs = -Infinity;
   /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
   isDeferred = false;
-  /** Set when releases must be sent as nacks, because some nodes do not support releases. */
-  isReleaseAsNack = false;
   /** The last overload or disk-full error. */
   rejection: FlowMQError | undefined;
   /** One promise for the whole batch is much cheaper than one for each message. */

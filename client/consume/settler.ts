@@ -15,13 +15,8 @@ import {
   encodeSettleFrame,
   ErrorCode,
   type Frame,
-  hasHighPriority,
-  publishedWith,
   ReplyType,
   RequestType,
-  settleAndPublishExtended,
-  settleByReturn,
-  type SettleCommand,
   type Settled,
   SettleOperation,
   SettleStatus,
@@ -256,9 +251,6 @@ export class Settler {
       batch.rejection = error;
     } else if (needsAttach(error)) {
       this.#session.reattach(connection, error);
-    } else if (isReleaseUnsupported(batch, error)) {
-      batch.isReleaseAsNack = true;
-      if (isAttached) batch.isDeferred = true;
     } else if (error.code === ErrorCode.consumerNotFound) {
       if (isAttached && this.#batches.includes(batch)) this.#events.consumerLost(error);
     } else if (this.#remove(batch)) {
@@ -294,15 +286,18 @@ export class Settler {
     const correlationId = connection.expect(attempt, shard);
     const head = { sessionId: this.#session.id, consumerId: batch.consumerId, partitionId };
     if (batch.publishGroup === undefined) {
-      const frame = frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId);
+      const frame = encodeSettleFrame(
+        RequestType.settle,
+        shard,
+        correlationId,
+        batch.command(head),
+      );
       if (batch.operation === SettleOperation.extend) return connection.send(frame);
       return connection.sendStep(frame, correlationId);
     }
     const command = batch.encodeWithPublish(head, this.#session.settles.answeredBelow);
-    const type = hasHighPriority(publishedWith(command))
-      ? settleAndPublishExtended
-      : RequestType.settleAndPublish;
-    connection.sendStep(encodeFrame(type, shard, correlationId, command), correlationId);
+    const frame = encodeFrame(RequestType.settleAndPublish, shard, correlationId, command);
+    connection.sendStep(frame, correlationId);
   }
 
   #remove(batch: SettleBatch): boolean {
@@ -322,31 +317,4 @@ export class Settler {
 /** Whether a batch contains several acks with `publish`. */
 function isShared({ publishGroup, count }: SettleBatch): boolean {
   return publishGroup !== undefined && count > 1;
-}
-
-/** Whether a batch was rejected because some node does not support releases. */
-function isReleaseUnsupported(
-  { operation, isReleaseAsNack }: SettleBatch,
-  { code }: FlowMQError,
-): boolean {
-  return code === ErrorCode.unknownRequest && operation === SettleOperation.return &&
-    !isReleaseAsNack;
-}
-
-/**
- * Encodes a settle. For older nodes, a release becomes a nack with the same delay, which counts as
- * a failure.
- */
-function frameOf(
-  command: SettleCommand,
-  isReleaseAsNack: boolean,
-  shard: number,
-  correlationId: number,
-): Uint8Array {
-  if (command.operation !== SettleOperation.return) {
-    return encodeSettleFrame(RequestType.settle, shard, correlationId, command);
-  }
-  if (!isReleaseAsNack) return encodeSettleFrame(settleByReturn, shard, correlationId, command);
-  const nack = { delayMs: 0, ...command, operation: SettleOperation.nack };
-  return encodeSettleFrame(RequestType.settle, shard, correlationId, nack);
 }

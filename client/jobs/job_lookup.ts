@@ -145,14 +145,8 @@ async function mayBeInTransit(
   options: WaitOptions,
 ): Promise<boolean> {
   const request = { kind: "findJobInTransit", queue: job.queue, customId: job.customId } as const;
-  try {
-    const what = `find job ${formatJobId(job)}`;
-    return (await core.shards.request(what, request, options)).mayBeInTransit;
-  } catch (error) {
-    // Nodes before 0.6.0 cannot tell.
-    if (hasCode(error, ErrorCode.unknownRequest)) return false;
-    throw error;
-  }
+  const what = `find job ${formatJobId(job)}`;
+  return (await core.shards.request(what, request, options)).mayBeInTransit;
 }
 
 /** A redrive may have put the job into any partition of the queue. */

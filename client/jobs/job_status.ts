@@ -28,7 +28,7 @@ import { type LocatedJob, locateJob, noRecords, notFound } from "./job_lookup.ts
 export interface JobStatus<Result = unknown> {
   /** The job's id, such as `thumbnails/0/17` or `thumbnails/jobs/photo-7`. */
   readonly id: string;
-  /** `QUEUE/jobs/ID`, if its publisher chose a `jobId`. Nodes before 0.6.0 do not report it. */
+  /** `QUEUE/jobs/ID`, if its publisher chose a `jobId`. */
   readonly jobId?: string;
   /** The state of the job. */
   readonly state: JobState;
@@ -62,7 +62,7 @@ export interface JobStatus<Result = unknown> {
   readonly finishedAtMs?: number;
   /**
    * For an unfinished job: its last checkpoint. This field and the next two need the option
-   * `details` and the permission `consume`. Nodes before 0.7.0 do not report them.
+   * `details` and the permission `consume`.
    */
   readonly checkpoint?: unknown;
   /** For a waiting job: the job with its key, the rate limit or the cooldown that blocks it. */

@@ -4,7 +4,7 @@ import { outcomeOf } from "../../lib/runtime/_testing.ts";
 import type { UserRecord } from "../../format/users.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { errorReply } from "../_server_testing.ts";
-import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";
+import { FakeNetwork, startClient } from "../_testing.ts";
 import { connect } from "../connect.ts";
 import { FlowMQError } from "../common/errors.ts";
 
@@ -136,7 +136,7 @@ Deno.test("the client generates a token, and sends only its hash", async () => {
   await client.close();
 });
 
-Deno.test("an SQS key is a token whose secret is sent to the cluster, once all nodes support that", async () => {
+Deno.test("an SQS key is a token whose secret is sent to the cluster", async () => {
   const { server, client } = await startClient();
   const accessKeyId = "FMQ0A1B2C3D4E5F67890";
   server.behavior.other = ({ request }) => {
@@ -152,16 +152,10 @@ Deno.test("an SQS key is a token whose secret is sent to the cluster, once all n
     secret: key.token,
     createdAtMs: 0,
   });
-  server.behavior.other = () => errorReply(ErrorCode.unknownRequest, "Type 73 is no request here");
-  await assertRejects(
-    () => client.users.addToken("shop", { sqs: true }),
-    FlowMQError,
-    "until all nodes run FlowMQ 0.3.0",
-  );
   await client.close();
 });
 
-Deno.test("a call about a user that lacks its argument warns and changes nothing, as in 0.2.0", async () => {
+Deno.test("a call about a user that lacks its argument throws, and sends nothing", async () => {
   const { server, client: { users }, client } = await startClient();
   const user = { name: "shop", allow: ["publish"], tokens: [] };
   server.behavior.other = ({ request }) =>
@@ -170,12 +164,9 @@ Deno.test("a call about a user that lacks its argument warns and changes nothing
   for (const endsAt of [null as never, NaN, 1_900_000_000, new Date("soon")]) {
     await assertRejects(() => users.addToken("shop", { endsAt }), RangeError, `${endsAt}`);
   }
+  await assertRejects(() => users.removeToken("shop", missing), TypeError, "must be a string");
+  await assertRejects(() => users.edit("shop", missing as never), TypeError, "without permissions");
   assertEquals(server.requestsOf("setUser"), []);
-  const warnings = await captureWarnings(async () => {
-    await users.removeToken("shop", missing);
-    await users.edit("shop", missing as never);
-  });
-  assertMatch(warnings.join("\n"), /revokes NO token of user shop.*\n.*leaves user shop unchanged/);
   await client.close();
 });
 

@@ -7,12 +7,7 @@
 import type { ListedNode, MemberList } from "../../format/member_list.ts";
 import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages.ts";
 import { COMMAND_BOUNDS } from "../../format/limits.ts";
-import {
-  argumentTypeError,
-  type ClusterMetadata,
-  ErrorCode,
-  type NodeStatus,
-} from "../../lib/wire/mod.ts";
+import { argumentTypeError, type ClusterMetadata, type NodeStatus } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   checkOptionNames,
@@ -30,7 +25,6 @@ import {
 } from "./connections.ts";
 import { type MovedPartition, spreadQueues } from "./move_queue.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
-import { ignoreCodes } from "./ignore_codes.ts";
 
 /** A node of the cluster. */
 export interface ClusterNode {
@@ -108,13 +102,12 @@ export class ClusterAdmin {
    * {@linkcode nodeStatus}.
    *
    * @param options Timeout and abort signal.
-   * @returns The nodes, sorted by id. Empty until all nodes run FlowMQ 0.3.0 or later.
+   * @returns The nodes, sorted by id.
    * @throws {RequestTimeoutError} when the request times out.
    */
   async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
     checkOptionNames("list the nodes", options, waitOptionNames);
-    const members = await memberList(this.#core, options)
-      .catch(ignoreCodes(ErrorCode.unknownRequest));
+    const members = await memberList(this.#core, options);
     return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
   }
 
@@ -140,7 +133,7 @@ export class ClusterAdmin {
    * the `monitor` permission: a user who has it on only some queues gets only its own connections.
    *
    * @param options Filters, a limit, and the timeout for each request.
-   * @returns The connections, and the nodes that are down or run a version before 0.5.0.
+   * @returns The connections, and the nodes that are down.
    * @throws {FlowMQError} with code `invalidArgument` when `nodeId` is not a node of the cluster.
    * @throws {ConnectionLostError} when no node responds.
    */
@@ -170,7 +163,6 @@ export class ClusterAdmin {
    * @param options Whose producers to remove, and the timeout for each request.
    * @returns The number of removed producers. It may be too low after a failover.
    * @throws {TypeError} unless exactly one of `user` and `all` is set.
-   * @throws {FlowMQError} with code `unknownRequest` until the cluster is upgraded to 0.6.0.
    */
   async removeProducers(options: RemoveProducersOptions): Promise<number> {
     const what = "remove producers";
@@ -197,8 +189,7 @@ export class ClusterAdmin {
    * @param options The target number of shards, timeout and abort signal.
    * @returns Resolves when the new shards are available. Does nothing if the cluster already has
    *   that many.
-   * @throws {FlowMQError} with code `invalidArgument` when the cluster already has more shards,
-   *   `unknownRequest` when a node is too old to support this.
+   * @throws {FlowMQError} with code `invalidArgument` when the cluster already has more shards.
    * @throws {RequestTimeoutError} when the shards are not available in time, or a node is
    *   unreachable.
    */
@@ -256,9 +247,7 @@ export class ClusterAdmin {
    *
    * @param options Timeout and abort signal.
    * @returns Resolves when the change is committed.
-   * @throws {FlowMQError} with code `unknownRequest` when the node that handles the request is too
-   *   old.
-   * @throws {RequestTimeoutError} when another node stays unreachable or runs an older version; see
+   * @throws {RequestTimeoutError} when another node stays unreachable or is not upgraded yet; see
    *   `cause`.
    */
   async finishUpgrade(options: WaitOptions = {}): Promise<void> {

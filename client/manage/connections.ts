@@ -59,7 +59,7 @@ const listOptionNames: OptionNames<ListConnectionsOptions> = [
 export interface MissingNode {
   /** The node id. */
   readonly nodeId: number;
-  /** Why, such as that it is unreachable or runs an older version. */
+  /** Why, such as that it is unreachable. */
   readonly reason: string;
 }
 
@@ -167,8 +167,8 @@ async function listNode(
 
 /** Whether an error concerns one node, and not the whole list. */
 function isNodeProblem(error: unknown): boolean {
-  const { connectionLost, noLeader, overloaded, requestTimeout, unknownRequest } = ErrorCode;
-  return hasCode(error, connectionLost, noLeader, overloaded, requestTimeout, unknownRequest);
+  const { connectionLost, noLeader, overloaded, requestTimeout } = ErrorCode;
+  return hasCode(error, connectionLost, noLeader, overloaded, requestTimeout);
 }
 
 /** Never retries, because a second attempt would report a closed connection as not found. */
@@ -185,10 +185,6 @@ export async function closeConnection(
   return (await requestNode(core, what, nodeId, request, options)).connection;
 }
 
-function isTooOld(version: string): boolean {
-  return /^0\.[1-4]\./.test(version);
-}
-
 /** Sends a request about a node to that node if it is connected, or else through another. */
 function requestNode<K extends "listConnections" | "closeConnection">(
   core: ClientCore,
@@ -198,21 +194,9 @@ function requestNode<K extends "listConnections" | "closeConnection">(
   options: WaitOptions,
 ): Promise<ReplyTo<K>> {
   const query = async (signal: AbortSignal): Promise<ReplyTo<K>> => {
-    const upgraded = core.cluster.connections.filter(({ welcome }) => !isTooOld(welcome.version));
-    const connection = upgraded.find(({ welcome }) => welcome.nodeId === nodeId) ?? upgraded[0] ??
+    const connection = core.cluster.connections.find(({ welcome }) => welcome.nodeId === nodeId) ??
       await core.cluster.acquireAny(signal);
-    try {
-      return await connection.request(request, 0);
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-      const { nodeId: via, version } = connection.welcome;
-      const problem = via !== nodeId && isTooOld(version)
-        ? `node ${via} runs FlowMQ ${version}, and cannot forward the request. ` +
-          "Connect to a node that runs 0.5.0 or later"
-        : "the node runs a version older than FlowMQ 0.5.0. Upgrade it";
-      const code = ErrorCode.unknownRequest;
-      throw new FlowMQError(`Cannot ${what}: ${problem}`, { code, cause: error });
-    }
+    return await connection.request(request, 0);
   };
   const { kind } = request as ClientRequest;
   return queryNode(core, what, options, query, { isChange: kind === "closeConnection" });

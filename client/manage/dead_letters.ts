@@ -275,9 +275,9 @@ async function countParked(
   deadQueue: string,
   options: WaitOptions,
 ): Promise<number> {
-  const { queueNotFound, permissionDenied, requestTimeout, unknownRequest } = ErrorCode;
+  const { queueNotFound, permissionDenied, requestTimeout } = ErrorCode;
   const partitions = await queueActivity(core, source, briefly(core, options))
-    .catch(ignoreCodes(queueNotFound, permissionDenied, requestTimeout, unknownRequest)) ?? [];
+    .catch(ignoreCodes(queueNotFound, permissionDenied, requestTimeout)) ?? [];
   return partitions.reduce(
     (sum, { parked }) => sum + (parked?.queue === deadQueue ? parked.count : 0),
     0,

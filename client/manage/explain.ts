@@ -104,7 +104,7 @@ async function explainOne(
   if (isCorrupt) return { ...explainCorruption(before)[0]!, id };
   const report = await findMessage(core, place, options);
   if (report.state === "gone" && report.departure === undefined) {
-    // Older nodes keep no records.
+    // The queue may keep no job records, or the user may not read them.
     const { found } = await locateJob(core, place, options).catch(() => ({ found: undefined }));
     if (found?.state === "failed") {
       const sentence = `${report.id} is no longer in the queue: it failed, and was dead-lettered`;

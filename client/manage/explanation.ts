@@ -101,7 +101,7 @@ export interface Explanation {
   readonly id?: string;
   /** The shard, if its availability or memory is the reason. */
   readonly shard?: number;
-  /** If publishes wait: the resource, its owner and the limit. Nodes report it since 0.6.0. */
+  /** If publishes wait: the resource, its owner and the limit. */
   readonly verdict?: Verdict;
 }
 
@@ -205,21 +205,12 @@ export function explainShortages(
   partitions: readonly (PartitionInspection & { readonly shard: number })[],
 ): Explanation[] {
   const found = new Map<ExplanationReason, Explanation>();
-  for (const { shard, refusal, memoryShortage, diskShortage, isQuarantined } of partitions) {
-    const add = (reason: ExplanationReason, message: string, verdict?: Verdict): void => {
-      const sentence = `Publishes ${isQuarantined ? "fail" : "wait"}. ${message}.`;
-      if (!found.has(reason)) {
-        found.set(reason, { reason, sentence, shard, ...verdict && { verdict } });
-      }
-    };
-    if (refusal) {
-      const { resource, problem, fix } = refusal;
-      const reason = isQuarantined ? "quarantined" : REFUSAL_REASONS[resource] ?? "limitReached";
-      add(reason, `${problem}. ${fix}`, refusal);
-    }
-    // Version 0.5.0 reports only these.
-    if (memoryShortage) add("memoryFull", memoryShortage.message);
-    if (diskShortage) add("diskFull", diskShortage.message);
+  for (const { shard, refusal: verdict, isQuarantined } of partitions) {
+    if (verdict === undefined) continue;
+    const { resource, problem, fix } = verdict;
+    const reason = isQuarantined ? "quarantined" : REFUSAL_REASONS[resource] ?? "limitReached";
+    const sentence = `Publishes ${isQuarantined ? "fail" : "wait"}. ${problem}. ${fix}.`;
+    if (!found.has(reason)) found.set(reason, { reason, sentence, shard, verdict });
   }
   return [...found.values()];
 }
@@ -254,9 +245,8 @@ export function explainShard(
   const errorNotes = connectionErrors.map((one) => `; ${one[0]!.toLowerCase()}${one.slice(1)}`)
     .join("");
   if (marginOf(electorate) < 0) {
-    const learners = replicas.filter(({ id, shard }) =>
-      voters.includes(id) && shard?.role === "learner"
-    ).length;
+    const learners =
+      replicas.filter(({ id, shard }) => voters.includes(id) && shard?.role === "learner").length;
     const sentence =
       `no quorum on shard ${shard}: ${available} of ${voters.length} voters available, ${needed} ` +
       "needed" + (unreachable.length === 0 ? "" : `; ${missing} unreachable`) +
@@ -336,7 +326,7 @@ function explainReady(
   nowMs: number,
 ): Explanation {
   const { id, block } = message;
-  // A leader before 0.4.0 reports no receivers, but a sessionless lease proves that there is one.
+  // `receivers` is an estimate, but a sessionless lease proves that there is one.
   const isReceived = block?.by === "leased" && block.lease.consumer.sessionId === 0;
   const { reason, why } = waitReasonOf(
     isReceived ? { ...partition, receivers: 1, pollingWorkers: 0 } : partition,

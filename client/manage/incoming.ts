@@ -55,10 +55,7 @@ export interface IncomingReport {
 export interface IncomingOptions extends WaitOptions {
   /** The maximum number of messages to return. With 0, they are only counted. @default {100} */
   readonly limit?: number | undefined;
-  /**
-   * Only dead letters from this source queue. Requires nodes at 0.3.0 or later. @default {all
-   * messages}
-   */
+  /** Only dead letters from this source queue. @default {all messages} */
   readonly diedIn?: string | undefined;
 }
 
@@ -67,10 +64,7 @@ const incomingOptionNames: OptionNames<IncomingOptions> = ["limit", "diedIn", ..
 /** A shard that does not respond within this time is skipped, so that the others can be listed. */
 const SHARD_TIMEOUT_MS = 2_000;
 
-/**
- * Lists the messages in transit to a queue, from every shard that responds. Skips nodes that are
- * too old to support the request.
- */
+/** Lists the messages in transit to a queue, from every shard that responds. */
 export async function incomingMessages(
   core: ClientCore,
   queue: string,
@@ -115,14 +109,12 @@ async function incomingFrom(
       }
     } while (page.nextId !== undefined && messages.length < limit);
   } catch (error) {
-    if (hasCode(error, ErrorCode.requestTimeout)) {
-      const obstacle = `Shard ${shard} did not respond within ${options.timeoutMs} ms, so more ` +
-        "messages may be in transit";
-      return { count: page?.total ?? 0, isIncomplete: true, obstacle, messages };
-    }
-    if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+    if (!hasCode(error, ErrorCode.requestTimeout)) throw error;
+    const obstacle = `Shard ${shard} did not respond within ${options.timeoutMs} ms, so more ` +
+      "messages may be in transit";
+    return { count: page?.total ?? 0, isIncomplete: true, obstacle, messages };
   }
-  return { count: page?.total ?? 0, obstacle: page?.obstacle, messages };
+  return { count: page.total, obstacle: page.obstacle, messages };
 }
 
 /**
@@ -142,9 +134,7 @@ export async function purgeIncoming(
     const { count } = await incomingFrom(core, { queue }, shard, 0, briefly(core, options));
     if (count === 0) return 0;
     const request = { kind: "purgeIncoming", queue, ...corrupt && { corrupt } } as const;
-    const reply = await core.shards.request(what, request, options, shard)
-      .catch(ignoreCodes(ErrorCode.unknownRequest));
-    return reply?.count ?? 0;
+    return (await core.shards.request(what, request, options, shard)).count;
   }));
   return counts.reduce((sum, count) => sum + count, 0);
 }
@@ -177,7 +167,7 @@ export async function awaitIncomingDropped(
 
 /**
  * Lists the queues for which messages in transit wait, or only those that block a `source`, or one
- * `target`. Skips shards that do not respond, and nodes that are too old.
+ * `target`. Skips shards that do not respond.
  */
 export async function transitBacklogs(
   core: ClientCore,
@@ -186,10 +176,10 @@ export async function transitBacklogs(
 ): Promise<TransitBacklog[]> {
   const request = { kind: "transit", ...filter } as const;
   const what = "list the messages in transit";
-  const { unknownRequest, requestTimeout, shardHalted } = ErrorCode;
+  const { requestTimeout, shardHalted } = ErrorCode;
   const found = await Promise.all((shards ?? await core.shardIds()).map(async (shard) => {
     const reply = await core.shards.request(what, request, briefly(core, options), shard)
-      .catch(ignoreCodes(unknownRequest, requestTimeout, shardHalted));
+      .catch(ignoreCodes(requestTimeout, shardHalted));
     return reply?.queues ?? [];
   }));
   return mergeBacklogs(found.flat());

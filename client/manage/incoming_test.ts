@@ -1,14 +1,12 @@
 import { assertEquals } from "@std/assert";
 import {
   encodeHeaders,
-  ErrorCode,
   PublishArena,
   PublishBatch,
   type ServerReply,
   withDeadLetterHeaders,
 } from "../../lib/wire/mod.ts";
 import { outcomeOf } from "../../lib/runtime/_testing.ts";
-import { errorReply } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 
 const death = {
@@ -52,12 +50,12 @@ Deno.test("incoming() collects messages in transit from all shards, page by page
   await client.close();
 });
 
-Deno.test("incoming() skips older nodes, and reports an unresponsive shard", async () => {
+Deno.test("incoming() reports an unresponsive shard", async () => {
   const network = new FakeNetwork(1, 2);
   const client = await network.connect();
   network.servers[0]!.behavior.other = ({ request, shard }) => {
     if (request.kind !== "incoming") return undefined;
-    return shard === 1 ? "silence" : errorReply(ErrorCode.unknownRequest, "No request here");
+    return shard === 1 ? "silence" : undefined;
   };
   const outcome = outcomeOf(client.queue("mail.dead").incoming());
   await network.clock.advance(2_100);

@@ -131,7 +131,6 @@ export class LiveReports {
       ...this.#requestStats(id, known, this.#indexes.get(id) ?? 0, options),
       ...this.#requestStats(id, unknown, 0, options),
     ]);
-    // An older node returns no index, and full counts every time.
     this.#indexes.set(id, Math.min(...responses.map(({ index = 0 }) => index)));
     const changed = responses.flatMap(({ partitions }) => partitions);
     // Job records expire without a change of the other counts, so their numbers would be stale.

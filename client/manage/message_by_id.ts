@@ -81,8 +81,8 @@ export type Removal = "removed" | "gone" | "unknown";
 export type Promotion = "promoted" | "ready" | "leased" | "gone" | "unknown";
 
 /**
- * Restricts a request to the queue with this `queueId`, because below feature level 4 a queue that
- * is deleted and recreated reuses its message ids.
+ * Restricts a request to the queue with this `queueId`, so that it cannot affect a queue that was
+ * deleted and recreated since the caller listed it.
  */
 export interface MessagePrecondition {
   readonly queueId?: number | undefined;

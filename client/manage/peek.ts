@@ -77,19 +77,17 @@ export class PeekedMessage extends ReceivedMessage {
   readonly publishedAtMs: number;
   /** The lease holder and expiry, if the message is leased. */
   readonly lease: LeaseReport | undefined;
-  /**
-   * When the current delivery began, if the message is leased. Nodes before 0.6.0 do not report it.
-   */
+  /** When the current delivery began, if the message is leased. */
   readonly startedAtMs: number | undefined;
-  /** The last value of `job.progress()`, if any. Nodes before 0.6.0 do not report it. */
+  /** The last value of `job.progress()`, if any. */
   readonly progress: unknown;
   /** When a delayed message becomes ready, in milliseconds since the epoch. */
   readonly dueAtMs: number | undefined;
-  /** When its TTL expires, in milliseconds since the epoch. Nodes before 0.4.0 do not report it. */
+  /** When its TTL expires, in milliseconds since the epoch. */
   readonly expiresAtMs: number | undefined;
   /**
    * For a message with a deduplication key (`unique`): whether the key is still in effect, and for
-   * how long. Nodes before 0.3.0 do not report it.
+   * how long.
    */
   readonly uniqueTime: PeekedRecord["uniqueTime"];
   /** Why a ready message is held back by key order or a rate limit, if it is. */

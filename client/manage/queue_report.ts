@@ -78,10 +78,7 @@ export interface QueueReport {
   readonly leased: number;
   /** Messages that are not due yet: published with a delay, or in a retry backoff. */
   readonly delayed: number;
-  /**
-   * The delayed messages that wait for another attempt. This and the next three counts are absent
-   * while a leader runs a version before 0.7.0.
-   */
+  /** The delayed messages that wait for another attempt. */
   readonly retrying?: number;
   /** Nacks, rejections and lost leases. The count restarts at a failover. */
   readonly failedAttempts?: number;
@@ -304,7 +301,7 @@ function sum(
 ): Omit<QueueReport, "name" | "id" | "settings" | "paused" | "growingFrom"> {
   const total = (count: (one: PartitionReport) => number) =>
     partitions.reduce((whole, one) => whole + count(one), 0);
-  // A sum without the partitions of an older leader would be too low.
+  // A sum would be too low while only some partitions keep job records.
   const jobCounts = JOB_COUNTS
     .filter((name) => partitions.length > 0 && partitions.every((one) => one[name] !== undefined))
     .map((name) => [name, total((one) => one[name]!)] as const);

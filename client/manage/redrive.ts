@@ -41,7 +41,6 @@ import { peekDeadLetters } from "./dead_letters.ts";
 import type { MessagePrecondition } from "./message_by_id.ts";
 import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";
-import { redriveByConsuming } from "./redrive_fallback.ts";
 import {
   type RedriveReport,
   RedriveTally,
@@ -124,23 +123,12 @@ export async function redriveDeadLetters(
     if (dead === undefined) return;
     const { id, partitions } = await core.queues.find(location.queue, waitOf(options));
     if (queueId !== undefined && queueId !== id) return;
-    try {
-      for (const { partition, ready, delayed, leased } of dead.partitions) {
-        if (ready + delayed + leased === 0) continue;
-        for (const ids of tally.idBatches()) {
-          if (tally.isDone) return;
-          await redrivePartition(
-            core,
-            location,
-            partitions[partition]!,
-            { ...options, ids },
-            tally,
-          );
-        }
+    for (const { partition, ready, delayed, leased } of dead.partitions) {
+      if (ready + delayed + leased === 0) continue;
+      for (const ids of tally.idBatches()) {
+        if (tally.isDone) return;
+        await redrivePartition(core, location, partitions[partition]!, { ...options, ids }, tally);
       }
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-      await redriveByConsuming(core, location, dead, options, tally);
     }
   });
   const report = tally.report();
@@ -399,8 +387,7 @@ export async function startRedrive(
   const wait = waitOf(options);
   // Check that the target exists, or the redrive would start and fail immediately.
   if (to !== undefined) await core.queues.refresh(to, wait, "publish");
-  // A selection uses its own request kind, because older nodes would ignore it in `startRedrive`
-  // and move everything.
+  // `startRedrive` has no fields for a selection, and the audit log distinguishes the two requests.
   const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
   const kind = isSelective ? "startSelectiveRedrive" : "startRedrive";
   // The client chooses the id, so that a retried request does not start a second redrive.

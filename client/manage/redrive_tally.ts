@@ -96,9 +96,9 @@ export class RedriveTally {
     return Array.from({ length }, (_, i) => ids.slice(i * size, (i + 1) * size));
   }
 
-  /** Marks an id as found. Returns whether it is selected. */
-  find(id: string): boolean {
-    return this.#wanted?.delete(id) ?? true;
+  /** Marks an id as found. */
+  find(id: string): void {
+    this.#wanted?.delete(id);
   }
 
   skip(id: string, cause: SkipCause): void {

@@ -142,10 +142,7 @@ export function checkSchedule(
   const delayMs = wholeMs(options.delayMs);
   const message = {
     ...(key === undefined ? {} : { key }),
-    // CBOR encodes a Map like an object, so schedules have always accepted one.
-    headers: headers instanceof Map
-      ? headers
-      : checkHeaders(withJobId(withoutRequestHeaders(headers), options.jobId)!),
+    headers: checkHeaders(withJobId(withoutRequestHeaders(headers), options.jobId)!),
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),

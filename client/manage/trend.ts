@@ -4,12 +4,11 @@
  * @module
  */
 
-import { ErrorCode, type TrendMinute } from "../../lib/wire/mod.ts";
+import type { TrendMinute } from "../../lib/wire/mod.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { clusterMetadata } from "./nodes.ts";
-import { ignoreCodes } from "./ignore_codes.ts";
 
 /**
  * Returns the statistics of a queue or the whole cluster, for the minutes that all its shard
@@ -39,10 +38,7 @@ async function trendOf(
   options: WaitOptions,
 ): Promise<readonly TrendMinute[]> {
   const request = { kind: "trend", ...(partitions && { partitions }) } as const;
-  const reply = await core.shards.request("get queue statistics", request, options, shard)
-    .catch(ignoreCodes(ErrorCode.unknownRequest));
-  // An older leader records no statistics.
-  return reply?.minutes ?? [];
+  return (await core.shards.request("get queue statistics", request, options, shard)).minutes;
 }
 
 /** Sums the minutes that every shard has recorded. */

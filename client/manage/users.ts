@@ -21,11 +21,9 @@ import {
   type RequestOf,
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { awaitRemoval, FlowMQError, hasCode } from "../common/errors.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
+import { awaitRemoval, FlowMQError } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
-import { warnOnce } from "../common/warnings.ts";
 import { processRandom, randomHex } from "../common/secure_random.ts";
 
 /** Options for a new token. */
@@ -36,8 +34,7 @@ export interface TokenOptions extends WaitOptions {
   readonly endsAt?: Date | number | undefined;
   /**
    * Also makes the token a key for the SQS API. The cluster then stores the token itself, not only
-   * its hash, because it needs it to verify signatures. Requires FlowMQ 0.3.0 or later on all
-   * nodes. @default {false}
+   * its hash, because it needs it to verify signatures. @default {false}
    */
   readonly sqs?: boolean | undefined;
 }
@@ -110,8 +107,7 @@ export class Users {
   }
 
   /**
-   * Changes a user's limits. Lowering one closes nothing. Requires FlowMQ 0.6.0 or later on all
-   * nodes.
+   * Changes a user's limits. Lowering one closes nothing.
    *
    * @param name The user.
    * @param limits The limits to change; 0 removes one.
@@ -136,6 +132,7 @@ export class Users {
    * @param options Timeout and abort signal.
    * @returns The user.
    * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
+   * @throws {TypeError} when `allow` is missing.
    */
   async edit(
     name: string,
@@ -145,9 +142,8 @@ export class Users {
     // Without `allow` the call would silently do nothing, because the cluster leaves omitted fields
     // unchanged.
     if (allow === undefined) {
-      warnOnce(
-        "edit without permissions",
-        `leaves user ${name} unchanged: pass the permissions to users.edit()`,
+      throw argumentTypeError(
+        `Cannot change user ${name} without permissions: pass the complete new list`,
       );
     }
     return await this.#set(name, { allow }, options);
@@ -192,7 +188,6 @@ export class Users {
    * Sets or replaces a user's password, for AMQP logins and the RabbitMQ management routes, as far
    * as the user's `login` permissions allow. The cluster closes the connections that used another
    * one. The password is listed among the user's `tokens`, and {@linkcode removeToken} removes it.
-   * Requires FlowMQ 0.5.0 or later on all nodes.
    *
    * @param name The user.
    * @param passwordHash `sha256:`, `sha512:` or `md5:`, followed by a `password_hash` of RabbitMQ.
@@ -222,17 +217,9 @@ export class Users {
    * @param id The token's `hash`, a prefix of it that is unique for this user, or the token itself.
    * @param options Timeout and abort signal.
    * @throws {FlowMQError} with code `tokenNotFound` when no token matches, or several do.
-   * @throws {TypeError} when `id` is given and is not a string.
+   * @throws {TypeError} when `id` is not a string.
    */
   async removeToken(name: string, id: string, options: WaitOptions = {}): Promise<void> {
-    if (id === undefined) {
-      warnOnce(
-        "removeToken without id",
-        `revokes NO token of user ${name}: pass the token's hash to users.removeToken()`,
-      );
-      await this.#set(name, {}, options);
-      return;
-    }
     if (typeof id !== "string") {
       throw argumentTypeError(
         `Cannot revoke a token of user ${name}: its hash must be a string, but is ${id}`,
@@ -274,10 +261,10 @@ export class Users {
     try {
       if (!sqs) return { user: await this.#set(name, { ...change, addToken }, wait), token };
       const key = { ...addToken, secret: token };
-      return {
-        token,
-        ...await this.#addKey({ name, create: false, ...change, addToken: key }, wait),
-      };
+      const keyChange = { name, create: false, ...change, addToken: key };
+      const user = await this.#request({ kind: "setUserWithKey", ...keyChange }, wait);
+      const { accessKeyId } = user.tokens.find(({ hash }) => hash === key.hash)!;
+      return { user, token, accessKeyId: accessKeyId! };
     } catch (error) {
       if (!isFirst || !(error instanceof FlowMQError)) throw error;
       const { message, code, maybeApplied } = error;
@@ -288,20 +275,6 @@ export class Users {
       }
       settings.token = ownToken;
       throw error;
-    }
-  }
-
-  async #addKey(
-    change: Omit<RequestOf<"setUserWithKey">, "kind"> & UserLimits,
-    options: WaitOptions,
-  ): Promise<Omit<UserWithToken, "token">> {
-    try {
-      const user = await this.#request({ kind: "setUserWithKey", ...change }, options);
-      const { accessKeyId } = user.tokens.find(({ hash }) => hash === change.addToken.hash)!;
-      return { user, accessKeyId: accessKeyId! };
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest) || hasLimits(change)) throw error;
-      throw upgradeError("create an SQS access key", "0.3.0", error);
     }
   }
 
@@ -316,12 +289,7 @@ export class Users {
     const what = `${request.create ? "add" : "change"} user ${request.name}`;
     const { shards } = this.#core;
     if (!hasLimits(request)) return (await shards.request(what, request, options)).user;
-    try {
-      return (await shards.request(what, { ...request, kind: "setUserWithLimits" }, options)).user;
-    } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-      throw upgradeError("limit a user", "0.6.0", error);
-    }
+    return (await shards.request(what, { ...request, kind: "setUserWithLimits" }, options)).user;
   }
 }
 

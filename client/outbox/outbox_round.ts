@@ -11,7 +11,7 @@
 import { argumentTypeError, ErrorCode, partitionOfKey } from "../../lib/wire/mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { FlowMQError, hasCode, MessageTooLargeError } from "../common/errors.ts";
+import { hasCode, MessageTooLargeError } from "../common/errors.ts";
 import { jobIdProblem } from "../common/job_id.ts";
 import { checkMessage } from "../publish/checked_message.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
@@ -142,7 +142,7 @@ export class OutboxRound {
       const { row } = rows[0]!;
       const isInvalid = hasCode(error, ErrorCode.messageTooLarge);
       if (isInvalid) this.invalid.push({ token: row.token, error });
-      else this.#errors.set(row, withRateAdvice(error, this.#host.options.uniqueForMs));
+      else this.#errors.set(row, error);
       return isInvalid;
     }
   }
@@ -162,22 +162,6 @@ export class OutboxRound {
     const { wall, monotonic } = this.#startMs;
     return Math.max(core.runtime.clock.now() - wall, core.nowMs - monotonic);
   }
-}
-
-/**
- * Below feature level 4, a shard has a fixed budget for keys. Its advice is to wait, which does not
- * help at a steady rate.
- */
-function withRateAdvice(error: unknown, uniqueForMs: number): unknown {
-  if (!hasCode(error, ErrorCode.limitReached) || !error.message.includes("deduplication key")) {
-    return error;
-  }
-  return new FlowMQError(
-    "Cannot publish more rows: the shard's deduplication memory is full, because each row " +
-      `occupies it for ${uniqueForMs} ms. For a higher rate, lower the relay's uniqueForMs, or ` +
-      "spread the queue's partitions over more shards",
-    { code: ErrorCode.limitReached, cause: error },
-  );
 }
 
 function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {

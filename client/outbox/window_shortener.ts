@@ -65,7 +65,7 @@ export class WindowShortener {
 
   /**
    * After a failure the windows keep their length, which is safe. Starting the count again also
-   * spaces the attempts on a cluster below feature level 4.
+   * spaces the attempts.
    */
   #shorten(queue: string, partition: Partition, keys: string[]): void {
     const request: Promise<unknown> = this.#send(partition, keys)

@@ -1,9 +1,7 @@
 /** How the client sends messages with a deduplication window, and handles the responses. */
 import { assertEquals, assertRejects } from "@std/assert";
-import { runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { type Duplicate, ErrorCode, type Published, uniqueForMsMax } from "../../lib/wire/mod.ts";
 import { startClient } from "../_testing.ts";
-import { FlowMQError } from "../common/errors.ts";
 import type { MessageProperties } from "./message_properties.ts";
 
 Deno.test("publish() and publishBatch() send the deduplication window", async () => {
@@ -94,35 +92,5 @@ Deno.test("a duplicate gets the first receipt, and a rejected message fails alon
     index: 0,
     duplicate: false,
   });
-  await client.close();
-});
-
-Deno.test("with an older node, messages with a deduplication window fail, and the others are stored in order", async () => {
-  const { network, server, client, queue } = await startClient();
-  await queue.publish("first");
-  const told = { code: ErrorCode.unknownRequest, name: "", message: "", maybeApplied: false };
-  const refusal = { kind: "error", ...told } as const;
-  server.behavior.publish = (received) =>
-    received.command.details?.at(1)?.uniqueForMs === undefined
-      ? server.published(received)
-      : refusal;
-  const before = queue.publish("before");
-  const error = assertRejects(
-    () => queue.publish("timed", { unique: "u", uniqueForMs: 1_000 }),
-    FlowMQError,
-    "until all nodes run FlowMQ 0.3.0",
-  );
-  const after = queue.publish("after");
-  await runMicrotasks();
-  const behind = queue.publish("behind");
-  await network.clock.advance(1_000);
-  assertEquals((await error).maybeApplied, false);
-  const receipts = await Promise.all([before, after, behind]);
-  assertEquals(receipts.map(({ offset }) => offset), [1, 2, 3]);
-  const sequences = server.publishes.map((
-    { command, bodies },
-  ) => [command.baseSequence, ...bodies]);
-  assertEquals(sequences.slice(0, 2), [[0, "first"], [1, "before", "timed", "after"]]);
-  assertEquals(sequences.at(-2)?.slice(0, 2), [1, "before"]);
   await client.close();
 });

@@ -11,8 +11,7 @@ import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 
 /**
- * Whether a queue has an open window for a deduplication key. `false` if the queue does not exist,
- * or its leader is older than 0.5.0.
+ * Whether a queue has an open window for a deduplication key. `false` if the queue does not exist.
  *
  * @param key The key of the message, which selects the partition in place of `unique`.
  */
@@ -37,8 +36,8 @@ export async function hasDedupWindow(
       return false;
     });
   } catch (error) {
-    const { partitionNotFound, queueNotFound, unknownRequest } = ErrorCode;
-    if (hasCode(error, queueNotFound, partitionNotFound, unknownRequest)) return false;
+    const { partitionNotFound, queueNotFound } = ErrorCode;
+    if (hasCode(error, queueNotFound, partitionNotFound)) return false;
     throw error;
   }
 }

@@ -1,11 +1,10 @@
 /** Client behavior when a partition moves to another shard and the old shard forwards requests. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { ErrorCode, type QueueInfo, type ReplyOf, translateId } from "../../lib/wire/mod.ts";
 import { errorReply, type FakeServer, type ReceivedPublish } from "../_server_testing.ts";
 import { startClient } from "../_testing.ts";
-import { FlowMQError } from "../common/errors.ts";
 
 /** For each publish: the target shard, the base sequence number, and the messages. */
 function sentTo(server: FakeServer): [number, number, string][] {
@@ -218,13 +217,5 @@ Deno.test("cancelMove() waits until it is known which partitions moved", async (
   set(partitions.map((one) => one.number === 0 ? one : { ...one, shard: 1 }));
   await network.clock.advance(1_000);
   assertEquals(cancelled.value, [{ queue: "orders", partition: 1, from: 0, to: 1 }]);
-  await client.close();
-});
-
-Deno.test("move() reports a node that is too old", async () => {
-  const { server, client, queue } = await startClient();
-  server.behavior.other = ({ request }) =>
-    request.kind === "moveQueue" ? errorReply(ErrorCode.unknownRequest, "no request") : undefined;
-  await assertRejects(() => queue.move(), FlowMQError, "until all nodes run FlowMQ 0.2.0");
   await client.close();
 });

@@ -41,10 +41,7 @@ import {
   ErrorCode,
   type Frame,
   PublishArena,
-  publishDebounced,
   type Published,
-  publishExtended,
-  publishUniqueFor,
   ReplyType,
   RequestType,
 } from "../../lib/wire/mod.ts";
@@ -63,13 +60,7 @@ import {
 import { clientLimits } from "../common/options.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
-import {
-  type ErrorOfMessage,
-  largerThan,
-  unsupportedDebounce,
-  unsupportedDedupWindow,
-  unsupportedExtension,
-} from "./rejected_messages.ts";
+import { type ErrorOfMessage, largerThan, unsupportedDebounce } from "./rejected_messages.ts";
 import { isTemporaryRejection, SendBackoff } from "./send_backoff.ts";
 import { TOPIC_PREFIX } from "../../format/topic.ts";
 import { SendWindow } from "./send_window.ts";
@@ -105,10 +96,6 @@ export interface ProducerEvents {
   moved(producer: PartitionProducer, shard: number): void;
   /** Called when a batch was rejected because of a halted shard or a quarantine. */
   checkQuarantine?(): void;
-}
-
-function isExtended({ messages }: Batch): boolean {
-  return messages.failsWhenFull || messages.hasHighPriority;
 }
 
 /** One attempt to send a batch. */
@@ -378,14 +365,8 @@ export class PartitionProducer implements SessionMember {
       else this.#handleSequenceMismatch(error);
     } else if (error.code === ErrorCode.queueGrown) {
       this.#handleQueueGrown(batch);
-    } else if (error.code === ErrorCode.unknownRequest && isExtended(batch)) {
-      this.#rejectInvalid(batch, unsupportedExtension(error));
-    } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDebounce) {
-      this.#rejectInvalid(batch, unsupportedDebounce(error));
     } else if (error.code === ErrorCode.debounceUnsupported) {
       this.#rejectBySettings(batch, unsupportedDebounce(error));
-    } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDedupWindows) {
-      this.#rejectInvalid(batch, unsupportedDedupWindow(error));
     } else if (error instanceof QueueSizeLimitError) {
       const { bytesMax } = error;
       this.#rejectBySettings(batch, largerThan(bytesMax, this.partition.queue), bytesMax);
@@ -668,12 +649,7 @@ export class PartitionProducer implements SessionMember {
   #send(batch: Batch, connection: Connection): void {
     const attempt = new Attempt(this, batch, connection, this.#window.epoch);
     const correlationId = connection.expect(attempt, this.session.shard);
-    let type: number = RequestType.publish;
-    if (isExtended(batch)) type = publishExtended;
-    else if (batch.messages.hasDedupWindows) {
-      type = batch.messages.hasDebounce ? publishDebounced : publishUniqueFor;
-    }
-    const head = batch.messages.encodeHead(type, correlationId, {
+    const head = batch.messages.encodeHead(RequestType.publish, correlationId, {
       shard: this.session.shard,
       sessionId: this.session.id,
       partitionId: this.partition.partitionId,

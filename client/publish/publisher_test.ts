@@ -216,10 +216,10 @@ for (const code of [ErrorCode.diskFull, ErrorCode.queueFull]) {
     const patient = outcomeOf(queue.publish("patient", { timeoutMs: 5_000 }));
     await network.clock.advance(1_500);
     assertInstanceOf(late.error, FlowMQError);
-    assertEquals([late.error?.code, late.error?.message], [
-      code,
-      'Cannot publish to queue "orders" within 1000 ms. There is no room',
-    ]);
+    assertEquals(
+      [late.error?.code, late.error?.message],
+      [code, 'Cannot publish to queue "orders" within 1000 ms. There is no room'],
+    );
     assertEquals(patient.error, undefined);
     isFull = false;
     await network.clock.advance(2_000);
@@ -237,10 +237,10 @@ Deno.test("a publish that times out behind rejected ones reports their rejection
   await network.clock.advance(3_000);
   assert(server.publishes.every(({ bodies }) => !bodies.includes("behind")));
   assertEquals([first.error?.code, behind.error?.code], [ErrorCode.queueFull, ErrorCode.queueFull]);
-  assertEquals([behind.error?.message, behind.error?.maybeApplied], [
-    'Cannot publish to queue "orders" within 1000 ms. It is full',
-    false,
-  ]);
+  assertEquals(
+    [behind.error?.message, behind.error?.maybeApplied],
+    ['Cannot publish to queue "orders" within 1000 ms. It is full', false],
+  );
   await client.close();
 });
 
@@ -260,22 +260,6 @@ Deno.test("onBlocked reports that publishes wait for disk space, and that they r
   await network.clock.advance(1_000);
   await receipt;
   assertEquals(reports, ["No space", undefined]);
-  await client.close();
-});
-
-Deno.test("only the messages that an older node does not support fail", async () => {
-  const { network, server, client, queue } = await startClient();
-  let isFirst = true;
-  server.behavior.publish = (received) => {
-    if (!isFirst) return server.published(received);
-    isFirst = false;
-    return errorReply(ErrorCode.unknownRequest, "Unknown request");
-  };
-  const high = outcomeOf(queue.publish("high", { priority: 10, key: "k", ttlMs: 5 }));
-  const low = outcomeOf(queue.publish("low", { priority: 9, key: "k", ttlMs: 5 }));
-  await network.clock.advance(1_000);
-  assertEquals(high.error?.message.includes("priority over 9 until all nodes run"), true);
-  assertEquals(low.value?.offset, 0);
   await client.close();
 });
 
@@ -363,10 +347,10 @@ Deno.test("a publish without a response times out, and the next one uses a new s
   const later = outcomeOf(queue.publish("later", { timeoutMs: 5_000 }));
   await network.clock.advance(1_200);
   assertInstanceOf(lost.error, RequestTimeoutError);
-  assertEquals([lost.error?.maybeApplied, lost.error?.message], [
-    true,
-    'Cannot publish to queue "orders" within 1000 ms',
-  ]);
+  assertEquals(
+    [lost.error?.maybeApplied, lost.error?.message],
+    [true, 'Cannot publish to queue "orders" within 1000 ms'],
+  );
   assertEquals(later, {});
   server.behavior.publish = (received) => server.published(received);
   // This message waits until the old session's batches have completed, so that order is preserved
@@ -549,10 +533,10 @@ Deno.test("a publish whose queue could not be created in time fails with maybeAp
   const outcome = outcomeOf(client.queue("orders").publish("one"));
   await network.clock.advance(1_200);
   assertInstanceOf(outcome.error, RequestTimeoutError);
-  assertEquals([outcome.error?.maybeApplied, outcome.error?.message], [
-    false,
-    'Cannot create queue "orders" within 1000 ms',
-  ]);
+  assertEquals(
+    [outcome.error?.maybeApplied, outcome.error?.message],
+    [false, 'Cannot create queue "orders" within 1000 ms'],
+  );
   await client.close();
 });
 
@@ -670,10 +654,10 @@ Deno.test("time spent queued counts toward a publish's timeout", async () => {
   assertEquals(server.publishes.at(-1)!.bodies, ["second"]);
   await network.clock.advance(400);
   assertInstanceOf(second.error, RequestTimeoutError);
-  assertEquals([second.error?.maybeApplied, second.error?.message], [
-    true,
-    'Cannot publish to queue "orders" within 1000 ms',
-  ]);
+  assertEquals(
+    [second.error?.maybeApplied, second.error?.message],
+    [true, 'Cannot publish to queue "orders" within 1000 ms'],
+  );
   const closed = client.close({ timeoutMs: 1 });
   await network.clock.advance(10);
   await closed;

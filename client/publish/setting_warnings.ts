@@ -37,7 +37,7 @@ export function warnOfSettings(
     warnOnce(
       "debounce without order",
       `publishes a debounced message to ${JSON.stringify(queue)} that later messages of its key ` +
-        "can overtake. Set the queue's orderedDebounce, which needs nodes of version 0.7.0.",
+        "can overtake. Set the queue's orderedDebounce.",
     );
   }
   const ttlMs = Math.min(message.ttlMs || Infinity, settings?.ttlMs || Infinity);

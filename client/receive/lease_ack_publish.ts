@@ -7,11 +7,9 @@
  * @module
  */
 
-import { decodeMessage, ErrorCode, type MessageHeaders } from "../../lib/wire/mod.ts";
+import { decodeMessage, type MessageHeaders } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
-import { hasCode } from "../common/errors.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import type { PreparedMessages } from "../consume/ack_publish_group.ts";
@@ -56,10 +54,4 @@ async function headersOf(
   return message === undefined
     ? {}
     : decodeMessage(message.record, 0, message.record.length).headers;
-}
-
-/** Explains the rejection by a cluster that is not upgraded. Older nodes look for session 0. */
-export function explainUnsupported(error: unknown): unknown {
-  if (!hasCode(error, ErrorCode.sessionNotFound, ErrorCode.unknownRequest)) return error;
-  return upgradeError("publish with the ack of a received message", "0.4.0", error);
 }

@@ -41,7 +41,7 @@ import type { MessageSchema } from "../typed/message_schema.ts";
 import { AckPublishGroup, type PreparedMessages } from "../consume/ack_publish_group.ts";
 import type { MessageToQueue } from "../consume/delivery.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import { explainUnsupported, prepareLeaseMessages } from "./lease_ack_publish.ts";
+import { prepareLeaseMessages } from "./lease_ack_publish.ts";
 
 /** An operation on a message that `Queue.receive()` has leased. */
 export interface LeaseSettle {
@@ -267,7 +267,7 @@ export class LeaseSettler {
   }
 
   async #send(batch: LeaseBatch): Promise<void> {
-    const { outcome, partition, timeoutMs, publishGroup } = batch;
+    const { outcome, partition, timeoutMs } = batch;
     let isRepeat = false;
     try {
       const settled = await this.#request(
@@ -278,7 +278,7 @@ export class LeaseSettler {
       );
       outcome.resolve({ ...settled, statuses: batch.statusesOf(settled.statuses, isRepeat) });
     } catch (error) {
-      outcome.reject(publishGroup === undefined ? error : explainUnsupported(error));
+      outcome.reject(error);
     }
   }
 

@@ -42,7 +42,7 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
   readonly deliveryCount: number;
   /**
    * Whether the message is dead-lettered if this attempt fails. Releases do not count as attempts.
-   * Always `false` if the queue has no `maxDeliveries`, or the node is older than 0.4.0.
+   * Always `false` if the queue has no `maxDeliveries`.
    */
   readonly isLastAttempt: boolean;
   /**

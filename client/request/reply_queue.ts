@@ -9,12 +9,11 @@
  */
 
 import type { GivenSettings } from "../../format/settings.ts";
-import { ErrorCode, type QueueInfo, replyQueueOf } from "../../lib/wire/mod.ts";
+import { replyQueueOf } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
-import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
-import { upgradeError } from "../common/upgrade_error.ts";
+import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 import { randomHex } from "../common/secure_random.ts";
 import type { Delivery } from "../consume/delivery.ts";
@@ -124,7 +123,7 @@ export class ReplyQueue {
     this.#attemptDeadlineMs = core.nowMs + timeoutMs;
     const name = replyQueueOf(this.#secret, await this.#user(timeoutMs));
     const leftMs = Math.max(1, Math.ceil(this.#attemptDeadlineMs - core.nowMs));
-    const info = await this.#create(name, leftMs);
+    const info = await core.queues.create(name, REPLY_QUEUE_SETTINGS, false, { timeoutMs: leftMs });
     if (core.isClosed) throw new ClientClosedError();
     const { id: partitionId, number, shard } = partitionOf(info, 0);
     const { leaseMs } = info.settings;
@@ -163,16 +162,6 @@ export class ReplyQueue {
       return (await cluster.acquire(0, attempt.signal)).welcome.user;
     } finally {
       attempt.end();
-    }
-  }
-
-  async #create(name: string, timeoutMs: number): Promise<QueueInfo> {
-    try {
-      return await this.#core.queues.create(name, REPLY_QUEUE_SETTINGS, false, { timeoutMs });
-    } catch (error) {
-      // Older nodes support neither these settings nor failure replies for dead-lettered requests.
-      if (!hasCode(error, ErrorCode.settingsInvalid, ErrorCode.unknownRequest)) throw error;
-      throw upgradeError("use request/reply", "0.3.0", error);
     }
   }
 }

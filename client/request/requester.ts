@@ -5,9 +5,8 @@
  * id. A worker can therefore reply only to requests that it has received. Late and duplicate
  * replies are dropped.
  *
- * Clients before 0.4.0 copy both headers when a handler republishes the headers of its job, so the
- * copy can cause a reply too. A reply that names the message it answers is therefore accepted only
- * if that id matches the request's receipt.
+ * A message that has copies of both headers can cause a reply too. A reply that names the message
+ * it answers is therefore accepted only if that id matches the request's receipt.
  *
  * @module
  */

@@ -71,11 +71,10 @@ Deno.test("each request gets the reply with its id, through one shared reply que
   for (const { headers } of [a, b, c]) assertEquals(headers["flowmq-reply-to"], made!.name);
 
   await answer(idOf(b), "to b");
-  assertEquals([first.value, others[0]!.value?.text(), others[1]!.value], [
-    undefined,
-    "to b",
-    undefined,
-  ]);
+  assertEquals(
+    [first.value, others[0]!.value?.text(), others[1]!.value],
+    [undefined, "to b", undefined],
+  );
   assertEquals(requester.isBusy(), true);
   await answer(idOf(c), "to c");
   await answer(idOf(a), "to a");
@@ -130,12 +129,10 @@ Deno.test("a dead-lettered request rejects with the reason, and an expired one w
   await die(2, "expired");
   const [rejected, failed, expired] = asked.map(({ error }) => error as RequestFailedError);
   assertInstanceOf(rejected, RequestFailedError);
-  assertEquals([rejected!.reason, rejected!.detail, rejected!.code, rejected!.queue], [
-    "rejected",
-    "no such customer",
-    ErrorCode.requestFailed,
-    "jobs",
-  ]);
+  assertEquals(
+    [rejected!.reason, rejected!.detail, rejected!.code, rejected!.queue],
+    ["rejected", "no such customer", ErrorCode.requestFailed, "jobs"],
+  );
   assertEquals(
     rejected!.message,
     'The request to queue "jobs" was rejected by a worker: no such customer',
@@ -164,35 +161,16 @@ Deno.test("an abort ends the wait", async () => {
   await close();
 });
 
-Deno.test("no request is published to older nodes, and the error explains why", async () => {
-  const { server, ask, requests, close } = start();
-  server.behavior.createQueue = () =>
-    errorReply(ErrorCode.settingsInvalid, 'A queue has no setting "removeUnusedMs"');
-  const asked = [ask("a"), ask("b")];
-  await runMicrotasks();
-  for (const { error } of asked) {
-    assertInstanceOf(error, FlowMQError);
-    assertEquals(
-      error?.message,
-      "Cannot use request/reply until all nodes run FlowMQ 0.3.0 or later " +
-        "(flowmq cluster status shows what blocks the upgrade)",
-    );
-    assertEquals(error?.maybeApplied, false);
-  }
-  assertEquals(requests(), []);
-  await close();
-});
-
 Deno.test("while the reply queue cannot be created, each request has its own timeout and reports the cause", async () => {
   const { network, server, ask, close } = start();
   server.behavior.createQueue = () => errorReply(ErrorCode.overloaded, "Not yet");
   const [short, long] = [ask("a", { timeoutMs: 1_000 }), ask("b", { timeoutMs: 4_000 })];
   await network.clock.advance(1_200);
   assertInstanceOf(short.error, RequestTimeoutError);
-  assertEquals([short.error?.maybeApplied, (short.error?.cause as FlowMQError).message], [
-    false,
-    "Not yet",
-  ]);
+  assertEquals(
+    [short.error?.maybeApplied, (short.error?.cause as FlowMQError).message],
+    [false, "Not yet"],
+  );
   assertEquals(long, {});
   server.behavior.createQueue = ({ request }) => {
     const { name } = request as { name: string };
@@ -284,7 +262,7 @@ Deno.test("a message that is published with the headers of a request is not a re
   await close();
 });
 
-Deno.test("replies of workers before 0.4.0 are parsed only if they are marked as JSON", async () => {
+Deno.test("replies that do not name their format are parsed only if they are marked as JSON", async () => {
   const { ask, requests, answer, close } = start();
   const asked = [ask("a"), ask("b")];
   await runMicrotasks();

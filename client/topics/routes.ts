@@ -17,7 +17,7 @@ export interface MessageToRoute {
   /** The headers. Together they must fit into one request, which holds 256 KiB. */
   readonly headers?: MessageHeaders | undefined;
   /**
-   * AMQP's `CC` and `BCC`. Nodes below feature level 6 ignore them.
+   * AMQP's `CC` and `BCC`.
    *
    * @ignore
    */

@@ -68,12 +68,12 @@ export interface EditTopicOptions extends WaitOptions {
   readonly autoDelete?: boolean | undefined;
   /**
    * Publishers wait while the copies that have yet to arrive keep this many bytes on disk. With 0,
-   * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
+   * the limit follows the free disk space. @default {0}
    */
   readonly maxPendingBytes?: number | undefined;
   /**
    * Unsubscribe a queue that has stopped accepting copies, instead of making publishers wait. The
-   * queue misses later messages. Requires nodes at 0.7.0 or later. @default {false}
+   * queue misses later messages. @default {false}
    */
   readonly evictStalled?: boolean | undefined;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
@@ -184,17 +184,6 @@ export async function putTopic(
     ...(action === "edit" && { mustExist: true }),
   } as const;
   const reply = await topicRequest(core, action === "edit" ? "change" : "create", request, given);
-  // An older leader ignores the options that it does not know.
-  for (
-    const [name, version] of [["maxPendingBytes", "0.5.0"], ["evictStalled", "0.7.0"]] as const
-  ) {
-    if (!given[name] || given.acceptExisting || reply.topic[name]) continue;
-    throw new FlowMQError(
-      `Topic ${JSON.stringify(topic)} was saved without ${name}, which requires all ` +
-        `nodes to be running FlowMQ ${version} or later`,
-      { code: ErrorCode.unknownRequest, maybeApplied: true },
-    );
-  }
   return reply.topic;
 }
 

@@ -378,9 +378,7 @@ export class JobSource {
       if (signal.aborted) return;
       const error = asFlowMQError(thrown);
       pauseMs = PAUSE_MS;
-      // Older nodes do not support the poll, so treat every candidate as non-empty, which gives
-      // each a turn.
-      nonEmpty = error.code === ErrorCode.unknownRequest ? candidates : [];
+      nonEmpty = [];
       // A partition has moved, or the queue was deleted, so look the queue up again.
       if (error.code === ErrorCode.partitionNotFound) this.refresh();
     }

@@ -429,21 +429,6 @@ Deno.test("a worker does not use its partition ids in a cluster that has replace
   });
 });
 
-Deno.test("with older nodes that cannot report non-empty partitions, each partition gets a turn", async () => {
-  const { clock, server, client, end } = await startWorker(() => {}, {}, 3);
-  server.behavior.other = ({ request }) =>
-    request.kind === "awaitMessages"
-      ? errorReply(ErrorCode.unknownRequest, "no such request")
-      : undefined;
-  await clock.advance(10_000);
-  const attached = server.requestsOf("attachConsumer").map(({ partitionId }) => partitionId);
-  assertEquals(new Set(attached.slice(-3)).size, 3);
-  // The pause between turns limits the attaches, which keeps an idle worker from filling the log.
-  assert(attached.length >= 6 && attached.length <= 21, `${attached}`);
-  await end();
-  await client.close();
-});
-
 /** A handler that returns normally when its signal is aborted. */
 const returnsOnAbort: JobHandler = (_job, signal) =>
   new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));

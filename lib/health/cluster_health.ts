@@ -3,8 +3,7 @@
  *
  * A node that responds may still be unable to reach any other. The leaders' reports therefore
  * decide which nodes are in the quorum, and the followers must be connected to each other, because
- * one of them may be the next leader. Versions 0.1.0 and 0.2.0 report neither followers nor
- * connections, so there a node counts as in the quorum if it reports the same leader.
+ * one of them may be the next leader.
  *
  * @module
  */
@@ -29,8 +28,6 @@ export interface NodeView {
   readonly address: string | null;
   /** The node's own status, if it responded. */
   readonly status: NodeStatus | undefined;
-  /** Whether the first node that was queried has a connection to this node. */
-  readonly isConnected: boolean;
   /** Whether the node responded at its own address, not only through another node. */
   readonly isReachable: boolean;
   /** The certificate error that prevents connecting to its address, if any. */
@@ -165,12 +162,10 @@ export function leaderOf(shardId: number, statuses: readonly NodeStatus[]): Lead
   return leaders.sort((a, b) => b.shard.term - a.shard.term)[0];
 }
 
-function stateOf({ id, status, isConnected }: NodeView, leaders: readonly Leader[]): NodeState {
+function stateOf({ id, status }: NodeView, leaders: readonly Leader[]): NodeState {
   if (status === undefined) {
     const isSilent = leaders.some(({ shard: { followers } }) =>
-      followers === undefined
-        ? !isConnected
-        : followers.some(({ nodeId, state }) => nodeId === id && state === "silent")
+      followers?.some(({ nodeId, state }) => nodeId === id && state === "silent")
     );
     return isSilent ? "down" : "no answer";
   }
@@ -191,13 +186,7 @@ function stateInShard(
   if (own === undefined) return "catching up";
   const isReady = own.commitIndex - own.appliedIndex < lagMax;
   if (nodeId === leader.nodeId) return isReady ? "up" : "catching up";
-  if (followers === undefined) {
-    const isLeaderConnected = !isDisconnectedFrom(status, leader.nodeId);
-    if (own.role === "learner") return "catching up";
-    if (!isLeaderConnected || own.leader !== leader.nodeId) return "cut off";
-    return isReady ? "up" : "catching up";
-  }
-  const state = followers.find((follower) => follower.nodeId === nodeId)?.state;
+  const state = followers?.find((follower) => follower.nodeId === nodeId)?.state;
   if (state === "silent") return "cut off";
   return state === "current" && isReady ? "up" : "catching up";
 }

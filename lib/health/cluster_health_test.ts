@@ -9,14 +9,13 @@ import { localFaultTolerance } from "./quorum.ts";
 interface Word {
   /** The leader that the node reports for each shard. */
   readonly leaders?: readonly number[];
-  /** Its followers' states in the shards that it leads. Versions 0.1.0 and 0.2.0 report none. */
+  /** Its followers' states in the shards that it leads. */
   readonly followers?: Readonly<Record<number, string>>;
   /** The nodes that this node has no connection to. */
   readonly apart?: readonly number[];
   /** The number of committed entries that the node has yet to apply. */
   readonly lag?: number;
   readonly role?: string;
-  readonly isOld?: boolean;
   /** The id of a follower that this node reports as a non-voter in the shards that it leads. */
   readonly voteless?: number;
   readonly voterSets?: readonly (readonly number[])[];
@@ -32,9 +31,12 @@ function statusOf(nodeId: number, word: Word): NodeStatus {
     apart = [],
     lag = 0,
     role = "follower",
-    isOld,
     voteless,
-    voterSets,
+    voterSets = [
+      [...new Set([1, 2, 3, ...Object.keys(followers).map(Number)])].filter((id) =>
+        id !== voteless
+      ),
+    ],
   } = word;
   const shards = leaders.map((leader, id): ShardStatus => ({
     id,
@@ -47,8 +49,8 @@ function statusOf(nodeId: number, word: Word): NodeStatus {
     durableIndex: 10_000,
     logBytes: 0,
     sessions: 0,
-    ...(voterSets && { voterSets }),
-    ...(leader === nodeId && !isOld && {
+    voterSets,
+    ...(leader === nodeId && {
       followers: Object.entries(followers).map(([node, state]) => ({
         nodeId: Number(node),
         state,
@@ -73,7 +75,7 @@ function statusOf(nodeId: number, word: Word): NodeStatus {
     diskFreeBytes: 0,
     isDiskLow: false,
     shards,
-    ...(!isOld && { peers }),
+    peers,
     ...word.status,
   };
 }
@@ -85,7 +87,6 @@ function assess(...words: (Word | undefined)[]): ClusterHealth {
   const views = words.map((word, i): NodeView => ({
     id: i + 1,
     address: null,
-    isConnected: word !== undefined,
     isReachable: true,
     refusal: undefined,
     status: word && statusOf(i + 1, word),
@@ -142,19 +143,6 @@ Deno.test("healthOf() reports a missing leader without blaming a node", () => {
   const nobody = { isHealthy: false, faultTolerance: 0, leaderless: 1 };
   assertEquals(judge(undefined, undefined, alone), ["no answer, no answer, no leader", nobody]);
   assertEquals(judge(alone, alone, alone), ["no leader, no leader, no leader", nobody]);
-});
-
-Deno.test("healthOf() uses a node's own report if the leader is an older version", () => {
-  const old = { isOld: true };
-  assertEquals(judge(old, old, old), ["up, up, up", {
-    isHealthy: true,
-    faultTolerance: 1,
-    leaderless: 0,
-  }]);
-  assertEquals(judge(old, old, { ...old, leaders: [0] }), ["up, up, cut off", troubled]);
-  assertEquals(judge(old, old, { apart: [1] }), ["up, up, cut off", troubled]);
-  assertEquals(judge(old, old, { ...old, role: "learner" }), ["up, up, catching up", troubled]);
-  assertEquals(judge(old, old, undefined), ["up, up, down", troubled]);
 });
 
 const NOW_MS = Date.parse("2026-12-24T18:00:00Z");

@@ -25,7 +25,7 @@ Deno.test("the counts of a queue decide its condition", () => {
   assertEquals(condition({ ready: 1, partitions }), "noConsumer");
   assertEquals(condition({ ready: 1, partitions, name: "jobs.dead" }), "deadLetters");
   assertEquals(condition({ ready: 1 }, { published: 1, acked: 1 }), "active");
-  assertEquals(condition({ ready: 1, leased: 1 }), "busy", "an older leader reports no progress");
+  assertEquals(condition({ ready: 1, leased: 1 }), "busy");
 });
 
 Deno.test("HTTP and SQS receivers count as consumers", () => {

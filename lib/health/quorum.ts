@@ -13,7 +13,7 @@ export interface Replica {
   readonly id: number;
   /** The replica's status, or `undefined` if the node is unreachable or reports no such shard. */
   readonly shard:
-    | Pick<ShardStatus, "role" | "leader" | "term" | "commitIndex" | "voterSets" | "followers">
+    | Pick<ShardStatus, "role" | "leader" | "term" | "commitIndex" | "voterSets">
     | undefined;
 }
 
@@ -26,18 +26,12 @@ export interface Quorum {
 
 /**
  * Finds the nodes that vote in a shard, from the replica with the newest configuration. During a
- * membership change there are two sets, and each needs a majority. Before 0.4.0 only a leader
- * reports voters, and before 0.3.0 every node is a voter.
+ * membership change there are two sets, and each needs a majority. If no replica has a
+ * configuration, every node counts as a voter.
  */
 export function voterSetsOf(replicas: readonly Replica[]): readonly (readonly number[])[] {
-  const reports = replicas.flatMap(({ id, shard }) => {
-    if (shard === undefined) return [];
-    const { voterSets, followers, commitIndex } = shard;
-    const others = followers?.filter(({ hasVote }) => hasVote).map(({ nodeId }) => nodeId);
-    const sets = voterSets ?? (others === undefined ? [] : [[...new Set([id, ...others])]]);
-    return sets.length === 0 ? [] : [{ sets, commitIndex }];
-  });
-  return reports.sort((a, b) => b.commitIndex - a.commitIndex)[0]?.sets ??
+  const reports = replicas.flatMap(({ shard }) => shard?.voterSets?.length ? [shard] : []);
+  return reports.sort((a, b) => b.commitIndex - a.commitIndex)[0]?.voterSets ??
     [replicas.map(({ id }) => id)];
 }
 

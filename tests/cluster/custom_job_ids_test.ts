@@ -76,11 +76,12 @@ Deno.test("a custom id survives redrives, a restore and a move", () =>
       for (const redrive of ["queue dlq redrive mail", "queue dlq redrive mail --background"]) {
         await queue.work((job) => job.reject("no"), { maxJobs: 1 });
         assertEquals((await queue.job("order-17")).state, "failed");
-        await until("it is a dead letter", async () =>
-          (await Array.fromAsync(client.queue("mail.dead").peek())).length > 0);
+        await until(
+          "it is a dead letter",
+          async () => (await Array.fromAsync(client.queue("mail.dead").peek())).length > 0,
+        );
         assertEquals((await call(redrive)).code, 0);
-        await until("it is back", async () =>
-          (await queue.job("order-17")).state === "waiting");
+        await until("it is back", async () => (await queue.job("order-17")).state === "waiting");
       }
       await call(`backup ${directory}/all`);
       assertEquals((await call(`restore ${directory}/all --replace`)).code, 0);
@@ -97,7 +98,6 @@ Deno.test("custom ids need job records and a valid value", () =>
     for (const jobId of ["a/b", "..", "x".repeat(129)]) {
       assertEquals((await call(`pub mail x --job-id ${jobId}`)).code, ExitCode.usage);
     }
-    // Programs for 0.4.0 could pass any value.
     const warnings = await captureWarnings(async () =>
       void await queue.publish("x", { jobId: "a/b" })
     );

@@ -162,28 +162,6 @@ Deno.test("the outbox relay with SQLite", async (t) => {
   });
 });
 
-Deno.test("below feature level 4, more shards hold more tokens, and a relay that fills them names the fix", async () => {
-  // Each shard holds 100 tokens.
-  const machine = { rememberedBytes: 100 * (180 + 32) };
-  await using cluster = await TestCluster.start(
-    1,
-    { limits: { machine } },
-    () => Promise.resolve({ holdsUpgrade: true, heldLevel: 3 }),
-  );
-  await using client = await cluster.connect();
-  using db = openSqlite();
-  await client.createQueue("mails");
-  await client.cluster.edit({ shards: 4 });
-  await client.editQueue("mails", { partitions: 4 });
-  const errors: string[] = [];
-  const options = relayOf(db, { drain: true, onError: (error) => errors.push(String(error)) });
-  await insertNumbers(db, "mails", [1, 240]);
-  assertEquals([(await client.relay(options)).published, errors], [240, []]);
-  await insertNumbers(db, "mails", [241, 800]);
-  assertEquals((await client.relay(options)).published, 160);
-  assertMatch(errors[0]!, /900000 ms.*lower the relay's uniqueForMs.*more shards/);
-});
-
 Deno.test("a busy relay shortens the windows of deleted rows, but not after a takeover", async () => {
   await using cluster = await TestCluster.start(1);
   cluster.ignoreStalls();

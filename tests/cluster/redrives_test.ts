@@ -272,60 +272,49 @@ Deno.test("concurrent redrives and purges of a shared dead-letter queue do not d
   assertEquals(await client.queue("a").redrives(), [], "ended awaited redrives are not listed");
 });
 
-for (const heldLevel of [undefined, 2, 0]) {
-  const where = heldLevel === undefined ? "in the cluster" : `at feature level ${heldLevel}`;
-  Deno.test(`a redrive selects by reason, id and limit, and reports what stays, ${where}`, async () => {
-    const options = heldLevel === undefined ? {} : { holdsUpgrade: true, heldLevel };
-    await using cluster = await TestCluster.start(1, options);
-    await using client = await cluster.connect();
-    await client.createQueue("mail", { maxMessages: 8 });
-    const mail = client.queue("mail");
-    await client.queue("mail.dead").publishBatch(Array.from({ length: 12 }, (_, offset) => {
-      const death = {
-        queue: "mail",
-        partition: 0,
-        offset: 100 + offset,
-        deliveryCount: 1,
-        atMs: 0,
-      };
-      const reason = offset === 3 || offset === 4 ? "expired" : "rejected";
-      const headers = withDeadLetterHeaders({}, { ...death, reason });
-      return { body: `${offset}`, headers, priority: offset === 9 ? 5 : 0 };
-    }));
-    const arrived = async (...bodies: string[]) => {
-      await until("they have arrived", async () => (await mail.info()).ready === bodies.length);
-      await until("the outbox is empty", async () => (await mail.incoming()).count === 0);
-      assertEquals(await bodiesOf(client, "mail"), bodies);
+Deno.test("a redrive selects by reason, id and limit, and reports what stays", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("mail", { maxMessages: 8 });
+  const mail = client.queue("mail");
+  await client.queue("mail.dead").publishBatch(Array.from({ length: 12 }, (_, offset) => {
+    const death = {
+      queue: "mail",
+      partition: 0,
+      offset: 100 + offset,
+      deliveryCount: 1,
+      atMs: 0,
     };
-    assertEquals((await mail.redriveDeadLetters({ limit: 2 })).moved, 2);
-    await arrived("0", "9");
-    assertEquals((await mail.redriveDeadLetters({ reason: "expired" })).moved, 2);
-    await arrived("0", "3", "4", "9");
-    const ids = ["mail/0/106", "mail.dead/0/6", "mail.dead/0/7", "mail/0/999"];
-    assertEquals(outcomeOf(await mail.redriveDeadLetters({ ids })), [2, [
-      ErrorCode.messageNotFound,
-    ]]);
-    await arrived("0", "3", "4", "6", "7", "9");
+    const reason = offset === 3 || offset === 4 ? "expired" : "rejected";
+    const headers = withDeadLetterHeaders({}, { ...death, reason });
+    return { body: `${offset}`, headers, priority: offset === 9 ? 5 : 0 };
+  }));
+  const arrived = async (...bodies: string[]) => {
+    await until("they have arrived", async () => (await mail.info()).ready === bodies.length);
+    await until("the outbox is empty", async () => (await mail.incoming()).count === 0);
+    assertEquals(await bodiesOf(client, "mail"), bodies);
+  };
+  assertEquals((await mail.redriveDeadLetters({ limit: 2 })).moved, 2);
+  await arrived("0", "9");
+  assertEquals((await mail.redriveDeadLetters({ reason: "expired" })).moved, 2);
+  await arrived("0", "3", "4", "9");
+  const ids = ["mail/0/106", "mail.dead/0/6", "mail.dead/0/7", "mail/0/999"];
+  assertEquals(outcomeOf(await mail.redriveDeadLetters({ ids })), [2, [
+    ErrorCode.messageNotFound,
+  ]]);
+  await arrived("0", "3", "4", "6", "7", "9");
 
-    await using consumer = client.queue("mail.dead").consume({ prefetch: 1 });
-    await consumer.next();
-    const [moved, codes] = outcomeOf(await mail.redriveDeadLetters());
-    const { messageLeased, queueFull } = ErrorCode;
-    assertEquals(
-      [moved, codes.sort()],
-      [2, [messageLeased, queueFull, queueFull, queueFull].sort()],
-    );
-    await mail.purge();
-    assertEquals(
-      (await mail.redriveDeadLetters()).moved,
-      3,
-      "a leased letter does not fail a redrive",
-    );
-    if (heldLevel === undefined) return;
-    const rejection = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
-    assertMatch(rejection.message, /needs FlowMQ 0.4.0, but a node defers the upgrade/);
-  });
-}
+  await using consumer = client.queue("mail.dead").consume({ prefetch: 1 });
+  await consumer.next();
+  const [moved, codes] = outcomeOf(await mail.redriveDeadLetters());
+  const { messageLeased, queueFull } = ErrorCode;
+  assertEquals(
+    [moved, codes.sort()],
+    [2, [messageLeased, queueFull, queueFull, queueFull].sort()],
+  );
+  await mail.purge();
+  assertEquals((await mail.redriveDeadLetters()).moved, 3);
+});
 
 Deno.test("a redrive covers all partitions and more ids than one request takes", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
