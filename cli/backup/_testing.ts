@@ -1,5 +1,5 @@
 /**
- * Test helper that reads the contents of a backup.
+ * Test helpers that read the contents of a backup, and intercept the requests of a command.
  *
  * @module
  */
@@ -37,4 +37,20 @@ export async function bodiesIn(bytes: Uint8Array): Promise<string[]> {
     }
   }
   return texts;
+}
+
+/** Runs a hook before each call of a request method, and optionally on its response. */
+export function before<Name extends "ask" | "request">(
+  target: { [N in Name]: (...args: never[]) => Promise<unknown> },
+  name: Name,
+  first: (kind: string) => Promise<void> | undefined,
+  change: (kind: string, reply: unknown) => unknown = (_, reply) => reply,
+): Disposable {
+  const method = target[name];
+  target[name] = async function (this: unknown, ...args: never[]) {
+    const { kind } = args.find((arg) => typeof arg === "object") as unknown as { kind: string };
+    await first(kind);
+    return change(kind, await method.apply(this, args));
+  } as typeof method;
+  return { [Symbol.dispose]: () => void (target[name] = method) };
 }

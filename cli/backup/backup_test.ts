@@ -1,8 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
 import { backupOf, beginMove, sampleShards } from "../../server/broker/backup/_testing.ts";
-import { connect, FlowMQError } from "../../mod.ts";
-import { ErrorCode } from "../../lib/wire/mod.ts";
+import { connect } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { Connection } from "../../client/cluster/connection.ts";
 import { until } from "../../tests/waiting.ts";
@@ -12,7 +11,7 @@ import { fastTerminal, flowmq, SMALL_FILES, withDirectory, withNode } from "../_
 import { MemoryTerminal } from "../terminal/_memory_terminal.ts";
 import { coreOf } from "../../client/client.ts";
 import { ClusterCapture } from "./cluster_capture.ts";
-import { bodiesIn } from "./_testing.ts";
+import { before, bodiesIn } from "./_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
 Deno.test("flowmq backup captures a running cluster, and backup check summarizes it", () =>
@@ -182,27 +181,18 @@ Deno.test("flowmq backup restarts when its source node dies, and leaves no file 
   });
 });
 
-Deno.test("flowmq backup leaves no file after Ctrl-C, and reports nodes that are too old", () =>
+Deno.test("flowmq backup leaves no file after Ctrl-C", () =>
   withNode(async (call) =>
     await withDirectory(async (directory) => {
       await call("pub jobs one");
       const path = `${directory}/x.backup`;
       const terminal = new MemoryTerminal();
-      let act: (kind: string) => Promise<void> | undefined = (kind) => {
+      using _ = before(Connection.prototype, "request", (kind) => {
         if (kind === "readCapture") terminal.interrupt();
         return undefined;
-      };
-      using _ = before(Connection.prototype, "request", (kind) => act(kind));
+      });
       assertEquals((await call(["backup", path], terminal)).code, ExitCode.interrupted);
       assertEquals([...Deno.readDirSync(directory)], []);
-
-      const code = ErrorCode.unknownRequest;
-      act = (kind) => {
-        if (kind !== "captureState") return undefined;
-        return Promise.reject(new FlowMQError("Type 93 is no request here", { code }));
-      };
-      const { stderr } = await call(["backup", path]);
-      assertMatch(stderr[0]!, /^flowmq: backups require FlowMQ 0\.3\.0 or later on all nodes: /);
     })
   ));
 
@@ -275,22 +265,6 @@ Deno.test("a queue that was about to move is restored completely", () =>
       assertEquals(stdout.trim().split("\n").sort(), ["four", "one", "three", "two"]);
     })
   ));
-
-/** Runs a hook before each call of a request method, and optionally on its response. */
-function before<Name extends "ask" | "request">(
-  target: { [N in Name]: (...args: never[]) => Promise<unknown> },
-  name: Name,
-  first: (kind: string) => Promise<void> | undefined,
-  change: (kind: string, reply: unknown) => unknown = (_, reply) => reply,
-): Disposable {
-  const method = target[name];
-  target[name] = async function (this: unknown, ...args: never[]) {
-    const { kind } = args.find((arg) => typeof arg === "object") as unknown as { kind: string };
-    await first(kind);
-    return change(kind, await method.apply(this, args));
-  } as typeof method;
-  return { [Symbol.dispose]: () => void (target[name] = method) };
-}
 
 Deno.test("a closed pipe fails a backup, which is not recorded, and makes export warn", () =>
   withNode(async (call) => {

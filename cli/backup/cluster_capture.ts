@@ -138,7 +138,6 @@ export class ClusterCapture {
       } catch (error) {
         options.signal.throwIfAborted();
         if (!(error instanceof FlowMQError) || permanentErrors.has(error.code)) throw error;
-        if (error.code === ErrorCode.unknownRequest) throw versionTooOldError(error);
         isUnavailable = error.code !== ErrorCode.invalidArgument;
         blocker = describeBlocker(error);
       }
@@ -284,19 +283,9 @@ function describeBlocker({ code, message }: FlowMQError): string {
   if (code === ErrorCode.invalidArgument) {
     return `leaders keep changing, or another backup is starting: ${advice}`;
   }
-  // Older nodes use the second wording.
-  if (!/did not reach the backup mark|has not come to the mark/.test(message)) {
+  if (!message.includes("did not reach the backup mark")) {
     return `${message}: ${advice}`;
   }
   return "the node to read from is cut off from its leaders, far behind, or low on disk space: " +
     `choose another with --server; ${advice}`;
-}
-
-function versionTooOldError(cause: FlowMQError): CommandError {
-  return new CommandError(
-    "backups require FlowMQ 0.3.0 or later on all nodes: check their versions with flowmq " +
-      "cluster status",
-    ExitCode.refused,
-    { cause },
-  );
 }

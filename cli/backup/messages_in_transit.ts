@@ -31,14 +31,10 @@ export interface ReplacementEffects {
 
 const NAMES_MAX = 10;
 
-/**
- * @param replaced The partition count of each replacement, by name.
- * @param isAtomic Whether the cluster has atomic restores. If not, it reports only `arriving`.
- */
+/** @param replaced The partition count of each replacement, by name. */
 export async function replacementEffects(
   client: Client,
   replaced: Counts,
-  isAtomic: boolean,
 ): Promise<ReplacementEffects> {
   const counts = () => new Map<string, number>();
   const effects = {
@@ -51,12 +47,7 @@ export async function replacementEffects(
   const add = (effect: Map<string, number>, queue: string, count: number): void => {
     if (count > 0) effect.set(queue, (effect.get(queue) ?? 0) + count);
   };
-  if (!isAtomic || replaced.size === 0) {
-    for (const name of replaced.keys()) {
-      add(effects.arriving, name, (await client.queue(name).incoming({ limit: 0 })).count);
-    }
-    return effects;
-  }
+  if (replaced.size === 0) return effects;
   const { lanes, batchLinks } = await new Restoration(coreOf(client)).inTransit();
   for (const { source, queue, partition, count } of lanes) {
     const partitions = replaced.get(queue);
@@ -76,7 +67,7 @@ export function discardedCount({ withoutSource, withoutPartition }: ReplacementE
 
 /**
  * Throws if replacing a topic would discard confirmed messages. Replacing only queues gets a
- * warning instead, because scripts written for 0.3.0 must keep working.
+ * warning instead.
  */
 export function rejectDiscarding(effects: ReplacementEffects): void {
   if (discardedCount(effects) === 0 || !effects.replacesTopic) return;

@@ -6,6 +6,8 @@ import {
   ShardOfOne,
 } from "../../server/broker/backup/_testing.ts";
 import { coreOf } from "../../client/client.ts";
+import { Connection } from "../../client/cluster/connection.ts";
+import { before } from "./_testing.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, queueSettings } from "../../server/queue/mod.ts";
@@ -344,33 +346,18 @@ Deno.test("a restore warns of tokens that an existing user has and the backup la
     })
   ));
 
-Deno.test("a cluster that defers its upgrade rejects a newer backup before it changes anything", () =>
-  withDirectory(async (directory) => {
-    const [newer, older] = [`${directory}/newer`, `${directory}/older`];
-    await withNode(async (call, server) => {
-      await using client = await connect(server);
-      await client.createQueue("setting", { maxReady: 5 });
-      await client.createQueue("routed", { deadLetterTopic: "events" });
-      await client.queue("priority").publish("urgent", { priority: 15 });
-      await client.topics.create("events");
-      await client.topic("events").subscribe("priority");
-      await call(["backup", newer]);
-    }, { shards: 1 });
-    await withNode(async (call, server) => {
-      await using client = await connect(server);
-      const names = ["priority", "routed", "setting"];
-      await Promise.all(names.map((name) => client.queue(name).publish("of today")));
-      for (const name of [...names, "topic:events"]) {
-        for (const flags of [[], ["--dry-run"]]) {
-          const refused = await call(["restore", newer, "--queue", name, "--replace", ...flags]);
-          assertEquals(refused.code, ExitCode.refused, `${name} ${flags}`);
-          assertMatch(refused.stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
-        }
-      }
-      for (const name of names) assertEquals(await textsIn(client, name), ["of today"]);
-      await call(["backup", older]);
-      assertEquals((await call(["restore", older, "--replace"])).code, ExitCode.ok);
-    }, { shards: 1, holdsUpgrade: true, heldLevel: 2 });
+Deno.test("a cluster at a lower level rejects a backup before it changes anything", () =>
+  withBackup(async (call, client, path) => {
+    await client.queue("jobs").publish("of today");
+    const lower = (kind: string, reply: unknown) =>
+      kind === "listRestorations" ? { ...reply as object, level: FEATURE_LEVEL - 1 } : reply;
+    using _ = before(Connection.prototype, "request", () => undefined, lower);
+    for (const flags of [[], ["--dry-run"]]) {
+      const refused = await call(["restore", path, "--replace", ...flags]);
+      assertEquals(refused.code, ExitCode.refused);
+      assertMatch(refused.stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
+    }
+    assertEquals(await textsIn(client, "jobs"), ["of today"]);
   }));
 
 Deno.test("a restore reports the temporary queues that it skips, and restored auto-delete queues", () =>
@@ -447,13 +434,3 @@ Deno.test("a restore warns of a fallback that is neither restored nor in the clu
       /fallback of "topic:events" is neither .*: "rest"/,
     );
   }));
-
-Deno.test("a cluster that defers its upgrade rejects the backup of a finalized one", () =>
-  withDirectory((directory) =>
-    withNode(async (call) => {
-      Deno.writeFileSync(`${directory}/b`, await sample());
-      const { code, stderr } = await call(`restore ${directory}/b`);
-      assertEquals(code, ExitCode.refused);
-      assertMatch(stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
-    }, { shards: 1, holdsUpgrade: true })
-  ));

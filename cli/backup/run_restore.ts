@@ -26,11 +26,6 @@ const DELETE_CONCURRENCY = 256;
 export interface RestoreOptions {
   readonly id: string;
   readonly replace: boolean;
-  /**
-   * Whether the cluster is at feature level 3 or higher. Below that, a restore has no lease, and
-   * `replace` deletes the existing queues first.
-   */
-  readonly isAtomic: boolean;
   /** How long to wait for progress after the commit. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -49,7 +44,7 @@ export async function runRestore(
   restorer: Restorer,
   options: RestoreOptions,
 ): Promise<void> {
-  const { id, replace, isAtomic, signal } = options;
+  const { id, replace, signal } = options;
   const { clock } = coreOf(client).runtime;
   const cluster = new Restoration(coreOf(client));
   const stagedIds = new Set<number>();
@@ -62,16 +57,14 @@ export async function runRestore(
       await cluster.renew(id).catch(() => {});
     }
   };
-  if (isAtomic) renew().catch(() => {});
+  renew().catch(() => {});
   let isCommitSent = false;
   try {
     await restorer.run({
       now: () => cluster.now(),
       async restoreQueue(queue) {
         stopped.signal.throwIfAborted();
-        const staged = isAtomic
-          ? await cluster.stageQueue({ ...queue, replace })
-          : await deleteAndRestore(client, queue, options);
+        const staged = await cluster.stageQueue({ ...queue, replace });
         stagedIds.add(staged.id);
         return staged;
       },
@@ -84,14 +77,13 @@ export async function runRestore(
         await options.beforeCommit?.();
         stopped.signal.throwIfAborted();
         isCommitSent = true;
-        if (!isAtomic) return await cluster.endRestoration(id);
         const lastQueueId = stagedIds.values().reduce((a, b) => Math.max(a, b), 0);
         return await cluster.commit(id, stagedIds.size, lastQueueId);
       },
     }, id);
   } catch (error) {
     ended.abort();
-    const isSettled = await abort(client, id, isAtomic).then(() => true, () => false);
+    const isSettled = await cluster.abort(id).then(() => true, () => false);
     if (!isCommitSent) throw failure(error, options);
     // The commit may have been applied although its reply was lost.
     const queues = isSettled ? await cluster.entries().catch(() => undefined) : undefined;
@@ -149,38 +141,6 @@ async function awaitActivation(
   }
 }
 
-async function deleteAndRestore(
-  client: Client,
-  queue: Parameters<Restoration["restoreQueue"]>[0],
-  { replace, timeoutMs }: RestoreOptions,
-): Promise<QueueInfo> {
-  const { clock } = coreOf(client).runtime;
-  const endMs = clock.monotonic() + timeoutMs;
-  while (true) {
-    try {
-      return await new Restoration(coreOf(client)).restoreQueue(queue);
-    } catch (error) {
-      if (!replace || !hasCode(error, ErrorCode.queueExists)) throw error;
-      if (clock.monotonic() > endMs) {
-        throw new CommandError(
-          `queue ${
-            JSON.stringify(queue.name)
-          } is recreated whenever it is deleted: stop its publishers`,
-          ExitCode.refused,
-        );
-      }
-    }
-    // The queue exists, for example because a publish or a dead letter recreated it.
-    await client.deleteQueue(queue.name);
-  }
-}
-
-async function abort(client: Client, id: string, isAtomic: boolean): Promise<void> {
-  if (isAtomic) return await new Restoration(coreOf(client)).abort(id);
-  const queues = await client.queues();
-  await deleteQueues(client, queues.filter(({ restoration }) => restoration === id));
-}
-
 /** Deletes queues, a bounded number at a time. */
 export async function deleteQueues(client: Client, queues: readonly QueueInfo[]): Promise<void> {
   await forEachConcurrently(DELETE_CONCURRENCY, queues, ({ name }) => client.deleteQueue(name));
@@ -192,7 +152,7 @@ function abortedError(): CommandError {
   );
 }
 
-function failure(cause: unknown, { replace, isAtomic, signal }: RestoreOptions): CommandError {
+function failure(cause: unknown, { signal }: RestoreOptions): CommandError {
   const isAborted = hasCode(cause, ErrorCode.partitionNotFound) ||
     (cause instanceof Error && cause.name === "InterruptedError");
   const isFileError = cause instanceof Error && cause.name === "BackupFileError";
@@ -201,10 +161,11 @@ function failure(cause: unknown, { replace, isAtomic, signal }: RestoreOptions):
     : isFileError
     ? { line: messageOf(cause).replace(/^C/, "c"), exitCode: ExitCode.failed }
     : describeError(isAborted ? abortedError() : cause);
-  const outcome = replace && !isAtomic
-    ? "--replace has already deleted the existing queues: run the restore again"
-    : "existing queues are unchanged";
   // Without a commit, it does not matter whether the failed request was applied.
   const problem = line.replace(maybeAppliedNote, "");
-  return new CommandError(`${problem}. Nothing was restored, and ${outcome}`, exitCode, { cause });
+  return new CommandError(
+    `${problem}. Nothing was restored, and existing queues are unchanged`,
+    exitCode,
+    { cause },
+  );
 }

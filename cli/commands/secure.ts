@@ -97,7 +97,7 @@ const secureRenew = defineCommand({
       json: { folder, nodes: folders },
       text: folders.map(renewalInstructions),
       textNotes: [
-        `Compare this list with flowmq cluster status. A node that joined with a token from FlowMQ 0.3.0 has no folder yet: ${addFolder}`,
+        `Compare this list with flowmq cluster status. If a node is missing, create its folder with: ${addFolder}`,
       ],
     };
   },

@@ -69,7 +69,6 @@ export async function readState(
   wait: WaitOptions,
 ): Promise<ClusterState> {
   const core = coreOf(client);
-  // This is first because it fails below feature level 4, on which the plan's rules rely.
   const request = { kind: "listPolicies" } as const;
   const { policies: visible } = await core.shards.request("use definitions", request, wait);
   const { user, allow, isOpen } = await identify(client, wait);

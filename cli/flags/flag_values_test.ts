@@ -70,16 +70,18 @@ Deno.test("an unexpanded variable in a path or an address is used literally, wit
     for (const path of ["/srv/a", "a~", "C:\\PROGRA~1\\x", "/srv/50%/a%20b", "/srv/a$1", "$"]) {
       assertEquals(findUnexpandedVariable(path), undefined);
     }
-    // Earlier versions created directories with such literal names, and nodes still have their data
-    // there, so an existing one causes no warning.
+    // A node can have its data under such a literal name, so an existing one causes no warning.
     await Deno.mkdir(`${directory}/$HOSTNAME`);
     const known = `${directory}/$HOSTNAME/data`;
     assertEquals(findUnexpandedVariable(known), undefined);
 
     const { code, stderr } = await flowmq(["config", "print", "--advertise=${POD_IP}:7400"]);
-    assertEquals([code, stderr], [0, [
-      "flowmq: ${POD_IP} in --advertise is not expanded and is used literally: write its value",
-    ]]);
+    assertEquals(
+      [code, stderr],
+      [0, [
+        "flowmq: ${POD_IP} in --advertise is not expanded and is used literally: write its value",
+      ]],
+    );
   }));
 
 Deno.test("parseExpiry() accepts a future date or a duration from now", () => {

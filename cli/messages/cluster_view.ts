@@ -80,8 +80,7 @@ export async function viewNodes(
         const status = await client.cluster.nodeStatus(address, { nodeId, timeoutMs }).catch(
           treatAsDown,
         );
-        // Version 0.1.0 ignores `nodeId` and always reports its own status.
-        if (status?.nodeId === nodeId) statuses.set(nodeId, status);
+        if (status !== undefined) statuses.set(nodeId, status);
       })
     ),
   );

@@ -45,8 +45,8 @@ export type ExportedMessage =
 export function exportedLine(message: ExportedMessage, nowMs: number): string | undefined {
   const { key, headers, options: { priority, unique, ttlMs }, publishedAtMs } = message;
   const { counts: isUnique = true, ...uniqueTime } = message.uniqueTime ?? {};
-  // Prefer `expiresAtMs`, because a restore shifts the expiry but not the publish time. Nodes
-  // before 0.4.0 report only the publish time.
+  // Prefer `expiresAtMs`, because a restore shifts the expiry but not the publish time. A message
+  // that is read from the log has only the publish time.
   const remainingTtlMs = ttlMs === undefined
     ? undefined
     : (message.expiresAtMs ?? publishedAtMs + ttlMs) - nowMs;

@@ -18,7 +18,6 @@ import { JOIN_TIMEOUT_MS } from "../../server/broker/common/member_rules.ts";
 import { clusterNode, coreOf, memberList } from "../../client/internal.ts";
 import { healthOf, leaderOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../server/queue/mod.ts";
-import { describeUpgradeBlockers, lostNodeAdvice, versionsOf } from "./cluster_versions.ts";
 import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
 import { formatNodeIds } from "../../lib/text/counts.ts";
@@ -49,7 +48,7 @@ export class MemberChanges {
   }
 
   /**
-   * Returns the member list, which exists from feature level 2 on.
+   * Returns the member list, which a cluster records shortly after its first start.
    *
    * @throws {CommandError} If there is no list before the timeout, or no quorum to confirm it.
    */
@@ -63,13 +62,8 @@ export class MemberChanges {
       if (this.#clock.monotonic() > endMs) break;
       await sleep(POLL_MS, this.#terminal.interrupted, this.#clock);
     }
-    const versions = versionsOf(await this.views());
     throw new CommandError(
-      [
-        "membership changes need feature level 2, which FlowMQ 0.3.0 introduced.",
-        ...describeUpgradeBlockers(versions),
-        lostNodeAdvice(versions) ?? "To see what blocks it, run: flowmq cluster status",
-      ].join(" "),
+      "the cluster has not recorded its members yet: check its nodes with flowmq cluster status",
       ExitCode.unreachable,
     );
   }

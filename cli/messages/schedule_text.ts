@@ -39,10 +39,10 @@ export function formatNext({ paused, nextMs }: ScheduleInfo, nowMs: number): str
 }
 
 /**
- * Warns about a schedule with the legacy meaning of `?`. The first release treated `?` as every
- * day, even if the other day field was restricted. Schedules created by it keep those due times.
+ * Warns about a stored `?` that means every day, although the other day field is restricted. Only a
+ * schedule from level 0 has one, because a node normalizes an expression before it stores it.
  */
-export function legacyCronWarning({ id, timing }: ScheduleInfo): string | undefined {
+export function questionMarkWarning({ id, timing }: ScheduleInfo): string | undefined {
   if ("everyMs" in timing || !timing.cron.includes("?")) return undefined;
   try {
     const intended = readTiming(timing);
@@ -51,7 +51,7 @@ export function legacyCronWarning({ id, timing }: ScheduleInfo): string | undefi
     for (let count = 0; count < 40; count++) {
       const nextMs = actual!.after(ms);
       if (nextMs !== expected!.after(ms)) {
-        return `schedule ${id} was created by an older version, which treated ? as every day: to ` +
+        return `schedule ${id} treats ? as every day: to ` +
           `run it at ${formatTiming(intended)}, remove it and add it again`;
       }
       ms = nextMs;

@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import { legacyCronWarning } from "./schedule_text.ts";
+import { questionMarkWarning } from "./schedule_text.ts";
 
 function noteOn(cron: string): string | undefined {
   const counts = { bodyBytes: 0, nextMs: 0, lastMs: 0, fired: 0 };
-  return legacyCronWarning({
+  return questionMarkWarning({
     id: "s",
     timing: { cron, timeZone: "UTC" },
     paused: false,
@@ -11,10 +11,10 @@ function noteOn(cron: string): string | undefined {
   });
 }
 
-Deno.test("legacyCronWarning() warns of schedules that the first release interpreted differently", () => {
+Deno.test("questionMarkWarning() warns of a stored ? that changes the due times", () => {
   assertEquals(
     noteOn("0 12 ? * MON"),
-    "schedule s was created by an older version, which treated ? as every day: to run it at 0 12 " +
+    "schedule s treats ? as every day: to run it at 0 12 " +
       "* * MON (UTC), remove it and add it again",
   );
   assertEquals(noteOn("0 10 * * ? *")?.includes("run it at 0 10 * * * (UTC)"), true);

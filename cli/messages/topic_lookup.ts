@@ -1,17 +1,13 @@
 /**
- * Looks up topics for commands that take a queue name, and must also work on clusters without
- * topics.
+ * Looks up topics for commands that take a queue name.
  *
  * @module
  */
 
-import { coreOf, hasCode } from "../../client/internal.ts";
+import { coreOf } from "../../client/internal.ts";
 import {
   type Client,
-  ErrorCode,
-  type Queue,
   QueueNotFoundError,
-  type Subscription,
   type Topic,
   type TopicInfo,
   TopicNotFoundError,
@@ -34,7 +30,7 @@ export async function findTopic(client: Client, target: string): Promise<Topic |
     await topic.info();
     return topic;
   } catch (error) {
-    if (!(error instanceof TopicNotFoundError || lacksTopics(error))) throw error;
+    if (!(error instanceof TopicNotFoundError)) throw error;
     // A plain queue can have the prefix too.
     await client.queue(target).info().catch((other) => {
       throw other instanceof QueueNotFoundError ? error : other;
@@ -61,19 +57,6 @@ export function knownTopic(client: Client, target: string): string | undefined {
 export function topicHint(name: string): string {
   return `${JSON.stringify(name)} is a topic. Manage it with flowmq topic info, edit or rm, and ` +
     "consume from a queue that you add with flowmq topic subscribe";
-}
-
-export async function subscriptionsOf(queue: Queue): Promise<readonly Subscription[]> {
-  try {
-    return await queue.subscriptions();
-  } catch (error) {
-    if (lacksTopics(error)) return [];
-    throw error;
-  }
-}
-
-function lacksTopics(error: unknown): boolean {
-  return hasCode(error, ErrorCode.unknownRequest);
 }
 
 /** Warns of a fallback that does not exist, because its messages are dropped without an error. */

@@ -9,7 +9,6 @@ import { VirtualHost } from "../../server/ports/amqp/common/virtual_host.ts";
 import { coversPrefix, parsePermission, VERBS } from "../../format/rules/permissions.ts";
 import type { JsonObject } from "../definitions/rabbitmq/fields.ts";
 import type { ManagementApi } from "../definitions/rabbitmq/management_api.ts";
-import type { Terminal } from "../terminal/terminal.ts";
 import type { Broker } from "./broker.ts";
 import { declareExclusive } from "./dialect.ts";
 import { listPermissions } from "./flowmq_dialect.ts";
@@ -49,24 +48,17 @@ export async function checkCluster(
 export async function checkVisibility(
   source: Broker,
   { vhost = "/", queue: patterns }: SelectionFlags,
-  { stderr }: Terminal,
 ): Promise<void> {
   const { prefix } = new VirtualHost(vhost);
   const starts = (patterns.length === 0 ? ["*"] : patterns.filter((one) => one.includes("*")))
     .map((one) => (one.startsWith(prefix) ? one : prefix + one).split("*")[0]!);
   if (starts.length === 0) return;
-  const allow = await source.withLink(vhost, listPermissions).catch((error) => {
-    if (!(error instanceof BrokerError) || error.isTransient) throw error;
-    stderr.line(
-      "note: before 0.7.0, FlowMQ cannot show that it lists all queues: use an admin's token",
-    );
-  });
-  const hidden = allow &&
-    starts.find((start) =>
-      !allow.some((one) =>
-        VERBS.some((verb) => coversPrefix(parsePermission(one), verb, start, false))
-      )
-    );
+  const allow = await source.withLink(vhost, listPermissions);
+  const hidden = starts.find((start) =>
+    !allow.some((one) =>
+      VERBS.some((verb) => coversPrefix(parsePermission(one), verb, start, false))
+    )
+  );
   if (hidden === undefined) return;
   throw new BrokerError(
     `FlowMQ's user cannot see all queues that match ${hidden}*: pass an admin's token, or name ` +

@@ -54,7 +54,7 @@ export function storedBytesOf(
 
 export const flowMq: Dialect = {
   product: "FlowMQ",
-  versionMin: "0.6",
+  versionMin: "0.7",
   cancelsCleanly: true,
 
   async inspect(link, queue) {

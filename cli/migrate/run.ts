@@ -82,7 +82,7 @@ export async function runMigration(
       const place = vhost === undefined ? "" : ` in virtual host ${JSON.stringify(vhost)}`;
       throw new CommandError(`there is no queue to move${place}`, ExitCode.notFound);
     }
-    if (source.dialect === flowMq) await checkVisibility(source, selection, terminal);
+    if (source.dialect === flowMq) await checkVisibility(source, selection);
     else if (api === undefined) terminal.stderr.line(NO_API_NOTE);
     else await checkCluster(source, api, listing = new QueueListing(api, clock), queues[0]!.vhost);
     await forEachConcurrently(CONCURRENCY, [...queues.entries()], async ([at, queue]) => {

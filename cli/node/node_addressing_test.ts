@@ -38,7 +38,7 @@ function known(...nodes: string[]): Partial<DataDirectoryMeta> {
   return { nodeId: 4, clusterId: "c", members };
 }
 
-Deno.test("the flags that bootstrap a cluster keep their released meaning", () => {
+Deno.test("the flags that bootstrap a cluster determine its addresses", () => {
   assertEquals(place({}), "1 @ 127.0.0.1:7402, 127.0.0.1:7402; ");
   assertEquals(place({ node: "2", cluster: "1=a:1,2=b:1" }), "2 @ b:1, b:1; 1=a:1");
   assertEquals(

@@ -30,7 +30,7 @@ export function formatReadyLine(ready: ReadyLine, urls?: WebUrls): string {
  * import { assertEquals } from "@std/assert";
  *
  * const ready = {
- *   version: "0.1.0",
+ *   version: "1.2.3",
  *   nodeId: 1,
  *   clientAddress: "[::1]:7400",
  *   peerAddress: "[::1]:7402",

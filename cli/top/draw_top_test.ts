@@ -29,7 +29,7 @@ function queue(name: string, numbers: Partial<LiveQueueStats> = {}): LiveQueueSt
 }
 
 function node(id: number, told: Partial<LiveNodeStats> = {}): LiveNodeStats {
-  const own = { version: "0.3.0", uptimeMs: 7_500_000, memoryBytes: 120 << 20, isDiskLow: false };
+  const own = { version: "1.2.3", uptimeMs: 7_500_000, memoryBytes: 120 << 20, isDiskLow: false };
   return {
     id,
     address: `127.0.0.${id}:7400`,
@@ -88,9 +88,9 @@ Deno.test("top fills a terminal of 80 × 24", () => {
     "flowmq top  cluster 5d41402a  3 nodes  3 shards",
     "in 121/s  out 80.0/s  1,246,600 ready  40 leased  5 delayed  3 queues",
     "node  state  leads  version  disk free   memory     uptime",
-    "1     up         1  0.3.0     50.0 GiB  120 MiB  2 h 5 min",
-    "2     up         1  0.3.0     50.0 GiB  120 MiB  2 h 5 min",
-    "3     up         1  0.3.0     50.0 GiB  120 MiB  2 h 5 min",
+    "1     up         1  1.2.3     50.0 GiB  120 MiB  2 h 5 min",
+    "2     up         1  1.2.3     50.0 GiB  120 MiB  2 h 5 min",
+    "3     up         1  1.2.3     50.0 GiB  120 MiB  2 h 5 min",
     "",
     "  queue                  READY leased delayed  dead oldest  in/s out/s consumers",
     "  reports paused          1.2M      0       0     0      -   0.2     0         0",
@@ -122,8 +122,8 @@ Deno.test("top shows cluster problems", () => {
     "flowmq top  cluster 5d41402a  3 nodes, unreachable: 3  4 shards, no leader: 1, 3",
   );
   assertEquals(lines.slice(3, 6), [
-    "1     up               1  0.3.0     50.0 GiB  120 MiB  2 h 5 min",
-    "2     up               1  0.3.0     1.00 MiB  120 MiB  2 h 5 min",
+    "1     up               1  1.2.3     50.0 GiB  120 MiB  2 h 5 min",
+    "2     up               1  1.2.3     1.00 MiB  120 MiB  2 h 5 min",
     "3     unreachable      0  -                -        -          -",
   ]);
   assertEquals(lines.at(-4), "Cannot get the counts of all queues within 10000 ms");
@@ -145,9 +145,9 @@ Deno.test("top lists unhealthy nodes first", () => {
   const nodes = Array.from({ length: 9 }, (_, i) => node(i + 1, i === 7 ? { state: "down" } : {}));
   const lines = drawTop(viewOf(some, { nodes }), INITIAL_STATE, terminal, plain);
   assertEquals(lines.slice(3, 7).map((line) => line.slice(0, 30).trimEnd()), [
-    "8     down       1  0.3.0",
-    "1     up         1  0.3.0",
-    "2     up         1  0.3.0",
+    "8     down       1  1.2.3",
+    "1     up         1  1.2.3",
+    "2     up         1  1.2.3",
     "and 6 other nodes, all healthy",
   ]);
 });
@@ -157,11 +157,10 @@ Deno.test("top shows the page with the selected queue", () => {
   const view = viewOf(many);
   const pageRows = pageRowsOf(view, terminal);
   const first = drawTop(view, INITIAL_STATE, terminal, plain);
-  assertEquals([pageRows, first[8]!.slice(0, 8), first.at(-1)!.slice(-14)], [
-    11,
-    "  q9999 ",
-    "1–11 of 10,000",
-  ]);
+  assertEquals(
+    [pageRows, first[8]!.slice(0, 8), first.at(-1)!.slice(-14)],
+    [11, "  q9999 ", "1–11 of 10,000"],
+  );
   const last = drawTop(view, { ...INITIAL_STATE, selected: "q4" }, terminal, plain);
   assertEquals(last.find((line) => line.startsWith(">"))?.slice(0, 5), "> q4 ");
   assertEquals(last.at(-1)!.slice(-21), "9,989–9,999 of 10,000");
@@ -231,12 +230,10 @@ function press(state: TopState, ...keys: string[]): TopState {
 
 Deno.test("keys select a queue, the sort order and the search", () => {
   const chosen = (...keys: string[]) => press(INITIAL_STATE, ...keys).selected;
-  assertEquals([chosen("down"), chosen("down", "down"), chosen("end"), chosen("end", "pageup")], [
-    "reports",
-    "orders",
-    "mails",
-    "reports",
-  ]);
+  assertEquals(
+    [chosen("down"), chosen("down", "down"), chosen("end"), chosen("end", "pageup")],
+    ["reports", "orders", "mails", "reports"],
+  );
   assertEquals(chosen("down", "up", "up"), "reports");
   const shown = (...keys: string[]) =>
     queuesInOrder(viewOf(some).overview!, press(INITIAL_STATE, ...keys)).map(({ name }) => name);

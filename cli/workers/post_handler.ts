@@ -31,7 +31,7 @@ const unavailableStatuses: readonly number[] = [502, 503, 504];
  */
 const overloadPauseMs = 100;
 
-/** How long to wait for the uid of a new cluster. One with nodes of 0.1.0 never has one. */
+/** How long to wait for the uid of a new cluster. */
 const uidWaitMs = 2_000;
 
 export class PostHandler implements JobHandler, Disposable {

@@ -36,7 +36,6 @@ export function restore(run: Run, client: Client, { bytes }: Backup): Promise<Ou
     await runRestore(client, restorer, {
       id,
       replace: true,
-      isAtomic: true,
       onProgress() {},
       ...WAIT,
     });

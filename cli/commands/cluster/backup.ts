@@ -22,7 +22,6 @@ import { formatBytes, formatCount, formatMany, formatMs } from "../../terminal/f
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 
 /** How often a backup to a file is attempted if the node that it reads from fails. */
 const attemptsMax = 3;
@@ -34,8 +33,6 @@ interface BackupSummary extends CapturedCounts {
   readonly takenAt: string;
   readonly shards: number;
   readonly heldMs: number;
-  /** The feature level of the cluster. */
-  readonly level: number;
 }
 
 export const backup = clusterCommand({
@@ -85,10 +82,10 @@ export const backup = clusterCommand({
     const notes: string[] = [];
     const written = await withCluster(async (client) => {
       const job = { ...await selectQueues(client, queues, notes), timeoutMs: timeout };
-      const { level, ...written } = isPiped
+      const written = isPiped
         ? await write(client, job, terminal, stdout).catch(failOnClosedPipe)
         : await writeFile(client, job, terminal, path!);
-      if (!noRecord && hasFeature(level, "backupTimes")) {
+      if (!noRecord) {
         const request = { kind: "recordBackup", isPartial: queues.length > 0 } as const;
         await coreOf(client).shards.request("record the backup", request).catch((error) => {
           notes.push(
@@ -228,7 +225,6 @@ async function write(
     shards,
     ...capture.counts,
     heldMs: Math.round(heldMs),
-    level: capture.level,
   };
 }
 

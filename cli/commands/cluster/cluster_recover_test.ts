@@ -171,7 +171,7 @@ Deno.test("--lost must name every lost node and no survivor", async () => {
   assertMatch((await recover(machines.path(2), machines.path(3))).stdout, /nothing to recover/);
 });
 
-Deno.test("--undo revives a majority that 0.3.0 marked as removed, and status reports two clusters", async () => {
+Deno.test("--undo revives a majority whose directories are marked as removed, and status reports two clusters", async () => {
   await using machines = await Machines.start(3);
   const { cluster } = machines;
   await using client = await cluster.connect(2);

@@ -154,7 +154,6 @@ function membershipLabels({ hasVote }: NodeHealth, member: ClusterNode | undefin
 
 function paintState(state: NodeState, paint: Paint): string {
   if (state === "up") return paint.green(state);
-  // The JSON output keeps the released value.
   if (state === "no answer") return paint.yellow("unreachable");
   return ["down", "cut off", "halted"].includes(state) ? paint.red(state) : paint.yellow(state);
 }

@@ -777,14 +777,6 @@ Deno.test("separate imports of nested virtual hosts leave no dead-letter route b
     assertEquals(await forwardOf("a/wait"), "a/{localRoutingKey}");
   }));
 
-Deno.test("a deferred upgrade is reported before any change", () =>
-  withNode(async (call) => {
-    const { code, stderr } = await definitions(call, "apply", "queues: [{ name: a }]");
-    assertEquals(code, ExitCode.refused);
-    assertMatch(stderr[0]!, /needs FlowMQ 0\.5\.0.*flowmq cluster upgrade finish/);
-    assertEquals((await call("queue ls")).stdout, "");
-  }, { holdsUpgrade: true, heldLevel: 3 }));
-
 Deno.test("schedules are exported in pages", () =>
   withNode(async (call) => {
     const schedules = Array.from({ length: 20 }, (_, at) => (

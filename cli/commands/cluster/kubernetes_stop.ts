@@ -83,7 +83,7 @@ export const kubernetesStop = clusterCommand({
 
 /**
  * Runs `work` with a client that authenticates with the peer secret, which stays valid when the
- * admin token is rotated. Falls back to the usual token if the nodes are older or run without
+ * admin token is rotated. Falls back to the usual token if the nodes run without
  * `--trust-peers`.
  */
 async function withPeerLogin<T>(

@@ -33,7 +33,7 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { topicNameOf } from "../../../format/topic.ts";
 
 type Users = Restorer["users"];
@@ -118,10 +118,9 @@ export const restore = clusterCommand({
       const { plan } = restorer;
       const wanted = new Set(plan.queues.map(({ name }) => name));
       const level = await awaitOtherRestores(client, wanted, flags.timeout, terminal);
-      const isAtomic = hasFeature(level, "atomicRestores");
       // Newer state can be anywhere in a partition, even in one message's priority. So the level
-      // decides, not the contents: a replica of the previous version must never receive that state.
-      if (level < restorer.level && !usersOnly && hasFeature(restorer.level, "atomicRestores")) {
+      // decides, not the contents: a replica at a lower level must never receive that state.
+      if (level < restorer.level && !usersOnly) {
         throw new CommandError(
           `${file.name} is from a cluster that was upgraded to FlowMQ ${
             LEVEL_VERSIONS[restorer.level]
@@ -132,8 +131,8 @@ export const restore = clusterCommand({
       }
       const all = await cluster.entries();
       const present = all.filter(({ name, state }) => wanted.has(name) && state !== "deleting");
-      // Queues left by an interrupted restore that had no lease, so the cluster did not delete
-      // them.
+      // Data from below level 3 can hold the queues of an interrupted restore. That restore had no
+      // lease, so the cluster never deletes them.
       const abandoned = present.filter(({ restoration }) => restoration !== undefined);
       const replaced = present.filter(({ restoration }) => restoration === undefined);
       if (replaced.length > 0 && !replace) throw queuesExistError(replaced);
@@ -146,8 +145,6 @@ export const restore = clusterCommand({
           ExitCode.refused,
         );
       }
-      const deletesFirst = replaced.length > 0 && !isAtomic;
-      if (deletesFirst) await prepareDeletion(file, choice, terminal);
       const replacedNames = replaced.map(({ name }) => name);
       const isPresent = new Set(replacedNames);
       const partitionCounts = new Map(
@@ -155,7 +152,7 @@ export const restore = clusterCommand({
           .map(({ name, settings }) => [name, settings.partitions]),
       );
       const checkInTransit = async () => {
-        const effects = await replacementEffects(client, partitionCounts, isAtomic);
+        const effects = await replacementEffects(client, partitionCounts);
         if (!flags.force) rejectDiscarding(effects);
         return effects;
       };
@@ -165,7 +162,7 @@ export const restore = clusterCommand({
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
       const users = isEmpty || flags.users || usersOnly ? missing : [];
-      const currentPolicies = hasFeature(level, "policies") ? await client.policies.list() : [];
+      const currentPolicies = await client.policies.list();
       const hasPolicy = new Set(currentPolicies.map(({ name }) => name));
       const missingPolicies = usersOnly && !flags.policies
         ? []
@@ -173,18 +170,17 @@ export const restore = clusterCommand({
       const policies = isEmpty || flags.policies ? missingPolicies : [];
       if (dryRun || usersOnly) await withFileErrors(restorer.verify());
       else {
-        await deleteQueues(client, deletesFirst ? present : abandoned);
+        await deleteQueues(client, abandoned);
         using progress = new ProgressLine(terminal.stderr);
         await runRestore(client, restorer, {
           id: crypto.randomUUID(),
           replace,
-          isAtomic,
           timeoutMs: flags.timeout,
           signal: terminal.interrupted,
           onProgress: () => progress.update(() => progressOf(restorer)),
           // A backlog may have built up during the restore.
           async beforeCommit() {
-            if (isAtomic) effects = await checkInTransit();
+            effects = await checkInTransit();
           },
         });
       }
@@ -328,7 +324,7 @@ async function withFileErrors<T>(work: Promise<T>): Promise<T> {
  * Waits while another restore of the same queues is registered: the cluster aborts it if its
  * process was killed. Throws if it renews its lease, which shows that it is still running.
  *
- * @returns The feature level of the cluster, or 0 if it is too old to report it.
+ * @returns The feature level of the cluster.
  */
 async function awaitOtherRestores(
   client: Client,
@@ -340,10 +336,7 @@ async function awaitOtherRestores(
   const endMs = clock.monotonic() + RESTORE_LEASE_MS + timeoutMs;
   for (let lastIdleMs = -1;; await sleep(POLL_MS, interrupted, clock)) {
     interrupted.throwIfAborted();
-    const listed = await new Restoration(coreOf(client)).list().catch((error) => {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-    });
-    if (listed === undefined) return 0;
+    const listed = await new Restoration(coreOf(client)).list();
     const other = listed.restorations.find(({ queues, idleMs }) =>
       idleMs !== undefined && queues.some((name) => names.has(name))
     );
@@ -360,25 +353,6 @@ async function awaitOtherRestores(
     }
     lastIdleMs = other.idleMs!;
   }
-}
-
-/**
- * Below feature level 3, `--replace` deletes the old queues first, so verify the whole file
- * beforehand.
- */
-async function prepareDeletion(
-  { name, isRegular }: BackupFile,
-  choice: RestoreChoice,
-  terminal: Terminal,
-): Promise<void> {
-  const reason =
-    "--replace is not atomic until the upgrade to FlowMQ 0.4.0 is finished on all nodes";
-  if (!isRegular) {
-    throw new UsageError(`${reason}: name a regular file, which can be verified first`);
-  }
-  terminal.stderr.line(`warning: ${reason}: the existing queues are deleted first`);
-  using file = await openBackup(name, terminal);
-  await withFileErrors((await readPlan(file, choice)).verify());
 }
 
 function protectedError({ name }: QueueInfo): CommandError {

@@ -75,7 +75,7 @@ export const importQueue = clusterCommand({
       const publish = flags.producer === undefined
         ? (body: Uint8Array, options: PublishMessageOptions) =>
           queue.publish(body, { ...options, create })
-        : await idempotentPublisher(queue, flags.producer, found?.partitions.length ?? 1, create);
+        : idempotentPublisher(queue, flags.producer, found?.partitions.length ?? 1, create);
       const publishing = new PublishRun({
         client,
         queue: name!,
@@ -122,12 +122,12 @@ async function findQueue(queue: Queue, create: boolean): Promise<QueueReport | u
  * the input, so a rerun assigns the same sequence numbers. A different partition count would break
  * that, so the count is part of the producer name.
  */
-async function idempotentPublisher(
+function idempotentPublisher(
   queue: Queue,
   name: string,
   partitions: number,
   create: boolean,
-): Promise<(body: Uint8Array, options: PublishMessageOptions) => Promise<SequencedReceipt>> {
+): (body: Uint8Array, options: PublishMessageOptions) => Promise<SequencedReceipt> {
   const open = (id: string) =>
     Promise.all(
       Array.from(
@@ -135,13 +135,8 @@ async function idempotentPublisher(
         (_, partition) => queue.producer(id, { partition, create }),
       ),
     );
-  // Producer names end in a fingerprint, a checksum of the first message. An import started by
-  // 0.3.0 has none, so first check whether such an import has to be resumed.
-  const legacyProducers = await open(`${name}/${partitions}`);
-  const isResumed = legacyProducers.some(({ nextSequence }) => nextSequence > 0);
-  if (!isResumed) await Promise.all(legacyProducers.map((producer) => producer.close()));
-  let opening = isResumed ? Promise.resolve(legacyProducers) : undefined;
-  const next = legacyProducers.map(() => 0);
+  let opening: ReturnType<typeof open> | undefined;
+  const next = new Array<number>(partitions).fill(0);
   let keylessCount = 0;
   return async (body, options) => {
     const routingKey = options.key ?? options.unique;
@@ -152,7 +147,8 @@ async function idempotentPublisher(
     // Drop the other deduplication options: with a named producer, a deduplication key lasts only
     // while its message is in the queue.
     const { uniqueForMs: _, uniqueUntil: __, uniqueDigest: ___, ...known } = options;
-    // Without the fingerprint, the first lines of another file would be skipped as already stored.
+    // The name ends in a checksum of the first message. Without it, the first lines of another file
+    // would be skipped as already stored.
     opening ??= open(
       `${name}/${partitions}/${crc32c(body, crc32c(encodeUtf8(options.key ?? ""))).toString(16)}`,
     );

@@ -4,16 +4,14 @@
  * @module
  */
 
-import {
-  type Client,
-  ErrorCode,
-  type IncomingReport,
-  type PartitionReport,
-  type PartitionStorageReport,
-  type PolicyInfo,
-  type QueueReport,
+import type {
+  IncomingReport,
+  PartitionReport,
+  PartitionStorageReport,
+  PolicyInfo,
+  QueueReport,
 } from "../../../mod.ts";
-import { deadLetterLocationVia, ignoreCodes } from "../../../client/internal.ts";
+import { deadLetterLocationVia } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { formatBytes, formatCount, formatMs, formatTable, right } from "../../terminal/format.ts";
@@ -32,7 +30,6 @@ import {
 } from "../../messages/queue_report.ts";
 import { settingsWarnings } from "../../messages/settings_warnings.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
-import { subscriptionsOf } from "../../messages/topic_lookup.ts";
 import { subscriptionTable } from "../../messages/topic_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
@@ -87,8 +84,8 @@ export const queueInfo = clusterCommand({
               : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
             place.queue,
             info.then((report) => settingsWarnings(client, report)),
-            subscriptionsOf(queue),
-            info.then(() => policiesOf(client, name!)),
+            queue.subscriptions(),
+            info.then(() => client.policies.list({ queue: name! })),
           ]);
         },
       );
@@ -132,11 +129,6 @@ export const queueInfo = clusterCommand({
     };
   },
 });
-
-/** A cluster that has not finished its upgrade to 0.5.0 has no policies. */
-async function policiesOf(client: Client, queue: string): Promise<readonly PolicyInfo[]> {
-  return await client.policies.list({ queue }).catch(ignoreCodes(ErrorCode.unknownRequest)) ?? [];
-}
 
 function policyLine(policies: readonly PolicyInfo[]): string[] {
   const names = policies.map(({ name, exceedingQueues }) =>

@@ -33,7 +33,7 @@ import {
   formatScheduleOptions,
   formatTimestamp,
   formatTiming,
-  legacyCronWarning,
+  questionMarkWarning,
 } from "../../messages/schedule_text.ts";
 import { knownTopic } from "../../messages/topic_lookup.ts";
 
@@ -145,7 +145,7 @@ const queueScheduleAdd = clusterCommand({
           created ? "created" : replace ? "is up to date" : "already exists"
         }: ` +
         `${formatTiming(schedule.timing)}, due ${dueTimes(schedule).join(", ")}`,
-      notes: [sameAs === undefined ? undefined : duplicateNote, legacyCronWarning(schedule)],
+      notes: [sameAs === undefined ? undefined : duplicateNote, questionMarkWarning(schedule)],
     };
   },
 });
@@ -198,7 +198,7 @@ const queueScheduleLs = clusterCommand({
     return {
       json: schedules.map((one) => scheduleJson(name!, one)),
       text: schedules.length === 0 ? [] : table,
-      textNotes: schedules.length === 0 ? [none] : schedules.map(legacyCronWarning),
+      textNotes: schedules.length === 0 ? [none] : schedules.map(questionMarkWarning),
     };
   },
 });

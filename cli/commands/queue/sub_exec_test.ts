@@ -99,7 +99,7 @@ Deno.test("flowmq sub --exec rejects printing flags, and creates its queue unles
   });
 });
 
-Deno.test("flowmq sub --exec exits with 4 when its queue is deleted, as in 0.3.0", async () => {
+Deno.test("flowmq sub --exec exits with 4 when its queue is deleted", async () => {
   await withNode(async (call) => {
     const running = call("sub jobs --exec cat", fastTerminal());
     const isConsumed = async () =>
@@ -276,10 +276,10 @@ Deno.test("stdout is printed, and becomes the result if the queue keeps results"
       "queue edit jobs --result-ttl 1m --max-result-bytes 5 --max-deliveries 2 --backoff 0ms",
     );
     const retried = await run("echo $MESSAGE_LAST_ATTEMPT; $MESSAGE_LAST_ATTEMPT", 2);
-    assertEquals([retried.stdout, await client.waitForJob("jobs/0/1")], [
-      "false\ntrue\n",
-      "true\n",
-    ]);
+    assertEquals(
+      [retried.stdout, await client.waitForJob("jobs/0/1")],
+      ["false\ntrue\n", "true\n"],
+    );
 
     assertEquals((await run("echo large")).stdout, "large\n");
     const error = "the result has 6 bytes, and the queue's --max-result-bytes is 5";

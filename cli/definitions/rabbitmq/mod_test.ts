@@ -171,11 +171,11 @@ Deno.test("names that are invalid or belong to another virtual host are listed",
       { vhost: "shop/eu", name: "jobs" },
       { vhost: "shop", name: "late", arguments: { "x-message-ttl": "soon" } },
     ],
-    users: [{ name: "admin" }, { name: "a b" }, {
-      name: "app",
-      password: "x",
-      tags: "impersonator",
-    }],
+    users: [
+      { name: "admin" },
+      { name: "a b" },
+      { name: "app", password: "x", tags: "impersonator" },
+    ],
     permissions: [{ user: "none", vhost: "shop/eu", configure: "", write: "", read: "" }],
   });
   assertEquals(definitions.queues!.map(({ name }) => name).sort(), ["a/b", "shop/eu/jobs"]);
@@ -229,11 +229,14 @@ Deno.test("a policy in doubt is a possible loss, unless RabbitMQ reports its cho
   });
   const ttl = { "message-ttl": 2_000 };
   const convert = (version: string | undefined, first: object, chosen = {}) => {
-    const converted = convertRabbitMq({
-      rabbit_version: version,
-      policies: [first, policy("dlx", 0, "^q(?<!x)", { "dead-letter-exchange": "amq.fanout" })],
-      queues: [{ vhost: "/", name: "q" }],
-    }, { choices: () => chosen });
+    const converted = convertRabbitMq(
+      {
+        rabbit_version: version,
+        policies: [first, policy("dlx", 0, "^q(?<!x)", { "dead-letter-exchange": "amq.fanout" })],
+        queues: [{ vhost: "/", name: "q" }],
+      },
+      { choices: () => chosen },
+    );
     const { ttlMs, deadLetterTopic } = converted.definitions.queues![0]!.settings;
     return [ttlMs ? "ttl" : deadLetterTopic ? "dlx" : "none", lossesOf(converted).length];
   };
@@ -315,7 +318,7 @@ Deno.test("the limits of wildcards are listed even if no name in the file has a 
     permissions: [{ user: "app", vhost: "/", configure: ".*", write: ".*", read: ".*" }],
   });
   assertFindings(unmapped, [/wildcards do not match/]);
-  assertEquals(unmapped[0]!.isAdvisory, true, "0.6.0 imported this file with --strict");
+  assertEquals(unmapped[0]!.isAdvisory, true);
 });
 
 Deno.test("a quorum queue of RabbitMQ 4.3 has strict priorities, and their default is listed", () => {

@@ -94,7 +94,6 @@ async function replace(
     runRestore(operator, restorer, {
       id: "r1",
       replace: true,
-      isAtomic: true,
       timeoutMs: 60_000,
       signal: new AbortController().signal,
       onProgress() {
