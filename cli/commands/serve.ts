@@ -14,7 +14,6 @@ import {
 import { NODE_ID_MAX } from "../../server/broker/common/replica_id.ts";
 import { parseAddress } from "../../lib/runtime/address.ts";
 import { forwardAborts } from "../../lib/runtime/abort_signals.ts";
-import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { findAdminRequest } from "../node/admin_file.ts";
 import type { Arguments } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
@@ -175,8 +174,7 @@ export const nodeSettings = withVariables({
     maximum: 2 ** 44,
   }),
   holdUpgrade: switchFlag({
-    help:
-      `Keep a downgrade to FlowMQ ${LEVEL_VERSIONS.at(-2)} possible during a rolling upgrade. ` +
+    help: "Keep a downgrade to the previous release possible during a rolling upgrade. " +
       "New features stay disabled until flowmq cluster upgrade finish. One node with this flag " +
       "is enough.",
   }),

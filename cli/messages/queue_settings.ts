@@ -164,7 +164,7 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     show: (on) => on ? "protected from deletion" : "not protected from deletion",
   },
   messageBytesMax: {
-    // Not `messageBytesMax`, because `FLOWMQ_MESSAGE_BYTES_MAX` already configures `flowmq serve`.
+    // `--message-bytes-max` is the node's limit, a flag of `flowmq serve`.
     flag: "maxMessageBytes",
     show: (bytes) =>
       bytes === 0 ? "max message size set by the node" : `max message size ${formatBytes(bytes)}`,

@@ -175,10 +175,7 @@ function openAccessNotes({ nodes }: ClusterHealth): string[] {
   ];
 }
 
-/**
- * Returns the committed membership. Empty if a shard has no leader or the nodes are too old to
- * report it.
- */
+/** Returns the committed membership. Empty if a shard has no leader, or the request fails. */
 async function membersOf(
   client: Client,
   { leaderless }: ClusterHealth,
