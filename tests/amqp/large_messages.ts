@@ -1,28 +1,22 @@
 /**
- * Follows a message with a body of 16 MiB through real nodes, also with released versions. It is
+ * Follows a message with a body of 16 MiB through real nodes. It is
  * too heavy for CI: run `deno task gate run large`.
  *
  * @module
  */
 
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { randomBytes } from "node:crypto";
 import * as amqplib from "npm:amqplib@2.4.6";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";
-import { isAtLeast, releases } from "../released/released_version.ts";
-import { Versions } from "../released/versions.ts";
 import { until, within } from "../waiting.ts";
 import { amqpUrlOf, withAmqp } from "./programs.ts";
 
 const LIMIT = "--message-bytes-max=17MiB";
 const body = randomBytes(16 << 20);
-
-/** The releases whose frames are too small for the message. */
-const limitedReleases = releases.filter((release) => !isAtLeast(release, "0.5.0"));
-const lastLimitedRelease = limitedReleases.at(-1)!;
 
 /** Reads a queue's only message, without removing it. */
 async function expectIn(client: Client, queue: string): Promise<void> {
@@ -110,80 +104,4 @@ processTest("a message of 16 MiB passes through every part of a cluster", {
   await shell.output("flowmq verify", 120);
   await cluster.node(1).kill();
   await expectIn(client, "imported");
-});
-
-processTest("a released client reads a large message since 0.5.0, and gets an error before", {
-  nodes: 1,
-  serveArguments: [LIMIT],
-  extraSeconds: 120,
-}, async (test) => {
-  const client = await test.connect("current");
-  await client.createQueue("large", { maxDeliveries: 1 });
-  await client.queue("large").publish(body);
-  for (const release of limitedReleases) {
-    const old = await test.connect(release.version, {}, (await release.client()).connect);
-    const next = within(`${release.version} has failed`, old.queue("large").consume().next());
-    await assertRejects(() => next, Error, "FlowMQ 0.5.0 or later");
-    // Its connection still works, up to the largest message that fits into its frames.
-    await old.queue("smaller").publish(body.subarray(1_024));
-    await using consumer = old.queue("smaller").consume();
-    const { value } = await within(`${release.version} has received`, consumer.next());
-    assert(Buffer.from(value!.body).equals(body.subarray(1_024)));
-    await value!.ack();
-    await expectIn(client, "large");
-  }
-  const old = await test.connect("receiver", {}, (await lastLimitedRelease.client()).connect);
-  await assertRejects(() => old.queue("large").receive(), Error, "FlowMQ 0.5.0 or later");
-  await assertRejects(() => old.queue("large").peek().next(), Error, "FlowMQ 0.5.0 or later");
-  await expectIn(client, "large");
-  for (const release of releases.slice(limitedReleases.length)) {
-    const { connect } = await release.client();
-    await expectIn(await test.connect(release.version, {}, connect), "large");
-  }
-});
-
-/**
- * Publishes over AMQP, which a node relays to the leader. Returns `ack`, or the channel's error.
- */
-async function publishAt(server: string): Promise<string> {
-  const connection = await amqplib.connect(amqpUrlOf(server));
-  const channel = await connection.createConfirmChannel();
-  const outcome = await new Promise<string>((resolve) => {
-    channel.on("error", ({ message }) => resolve(message));
-    channel.sendToQueue("large", body, {}, (error) => error || resolve("ack"));
-  });
-  await connection.close();
-  return outcome;
-}
-
-const versions = new Versions(lastLimitedRelease);
-const upgraded = new Set<number>();
-
-processTest("a large message is rejected until the last node is upgraded", {
-  adapt(settings) {
-    const adapted = versions.adapt(withAmqp(settings));
-    const { serveArguments } = adapted;
-    // The released version rejects this limit.
-    const get = () => [...serveArguments, ...upgraded.has(settings.id) ? [LIMIT] : []];
-    return Object.defineProperty(adapted, "serveArguments", { get });
-  },
-  extraSeconds: 120,
-}, async (test) => {
-  const { cluster } = test;
-  const nemesis = await test.nemesis();
-  await (await test.connect("setup")).createQueue("large");
-  const leader = (await nemesis.leadingNode()).id;
-  // The released leader is last, so that an upgraded node has to relay to it.
-  const order = cluster.nodes.toSorted((a, b) => Number(a.id === leader) - Number(b.id === leader));
-  for (const node of order) {
-    await node.stop();
-    versions.set(node.id, "today");
-    upgraded.add(node.id);
-    await node.start();
-    await nemesis.untilLevel(node);
-    if (node.id === leader) {
-      await until("it is accepted", async () => await publishAt(node.clientAddress) === "ack");
-    } else assertMatch(await publishAt(node.clientAddress), /406.*over 8388608 bytes/);
-  }
-  await expectIn(await test.connect("current"), "large");
 });

@@ -60,7 +60,7 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
 
   const browser = stack.use(await TestBrowser.open());
   const viewport = { width: 390, height: 844 };
-  const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`, { viewport });
+  const page = await browser.page(`${url(1)}#/queues/jobs/failed`, { viewport });
   const click = (name: string | RegExp) => page.getByRole("button", { name }).last().click();
   const select = (name: string) => page.getByRole("checkbox", { name, exact: true }).check();
   const notice = (kind: string, text: RegExp) =>
@@ -141,7 +141,7 @@ Deno.test("Delete spares the dead letters of a recreated queue, and those that a
   const dead = client.queue("jobs.dead");
   await dead.publish("junk");
   const browser = stack.use(await TestBrowser.open());
-  const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`);
+  const page = await browser.page(`${url(1)}#/queues/jobs/failed`);
   const click = (name: string) => page.getByRole("button", { name }).last().click();
   await page.getByRole("checkbox", { name: "Select 1", exact: true }).check();
   await client.deleteQueue("jobs.dead");

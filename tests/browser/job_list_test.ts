@@ -94,7 +94,7 @@ Deno.test("jobs are filtered, paged and changed, on a phone", async (t) => {
 
   const browser = stack.use(await TestBrowser.open());
   const viewport = { width: 360, height: 740 };
-  const page = await browser.page(`${url(1)}#/queues/mails/messages`, { viewport });
+  const page = await browser.page(`${url(1)}#/queues/mails/waiting`, { viewport });
   const open = (path: string) => page.goto(`${url(1)}#/queues/${path}`);
   const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const link = (name: string) => page.getByRole("link", { name, exact: true });

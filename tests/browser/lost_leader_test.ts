@@ -59,7 +59,7 @@ Deno.test("a page that is opened during an outage names the cause", async () => 
   await Promise.all([2, 3].map((id) => cluster.node(id).kill()));
   const browser = stack.use(await TestBrowser.open());
   const page = await browser.page(url(1));
-  for (const path of ["", "queues/orders", "queues/orders/dead-letters", "cluster"]) {
+  for (const path of ["", "queues/orders", "queues/orders/failed", "cluster"]) {
     await page.goto(`${url(1)}#/${path}`);
     await page.getByText("No quorum: 1 of 3 voters available, 2 needed").waitFor();
     await page.getByText(/^Node 2 .* is unreachable/).waitFor();

@@ -107,7 +107,7 @@ Deno.test("Retry all asks first, shows its progress, and ends while the worker s
   for await (const delivery of jobs.consume({ drain: true })) void delivery.reject("too old");
 
   const browser = stack.use(await TestBrowser.open());
-  const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`);
+  const page = await browser.page(`${url(1)}#/queues/jobs/failed`);
   await page.getByRole("button", { name: "Retry all 600" }).click();
   assertEquals(await jobs.redrives(), [], "it asks first");
   // The worker keeps rejecting, so jobs return to the dead-letter queue. The retry must still run
@@ -172,7 +172,7 @@ Deno.test("six visible pages of one browser all stay live, and can send requests
   const client = stack.use(await connect(cluster.servers));
   await client.createQueue("jobs");
   const browser = stack.use(await TestBrowser.open());
-  const address = `${url(1)}#/queues/jobs/messages`;
+  const address = `${url(1)}#/queues/jobs/waiting`;
   const pages = [await browser.page(address)];
   while (pages.length < 6) {
     const page = await pages[0]!.context().newPage();
@@ -204,9 +204,9 @@ Deno.test("user input is rendered as plain text everywhere", async () => {
   const place = `#/queues/${encodeURIComponent(text)}`;
   const parts = [
     "",
-    "/messages",
+    "/waiting",
     `/messages/0/${offset}`,
-    "/dead-letters",
+    "/failed",
     "/schedules",
     "/settings",
   ];

@@ -136,7 +136,7 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
   });
 
   await step("a message is published manually, and has a timeline", async () => {
-    await open("queues/mails/messages");
+    await open("queues/mails/waiting");
     await page.getByRole("button", { name: "Publish a message" }).click();
     await field(/^Body/).fill('{"to":"<b>you</b>"}');
     await page.getByText("Key, delay, priority, debounce, headers").click();
@@ -163,7 +163,7 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
   });
 
   await step("the messages of a queue are listed by state", async () => {
-    await open("queues/payments/messages");
+    await open("queues/payments/waiting");
     await page.getByRole("link", { name: "Running 3" }).click();
     await page.getByRole("table", { name: "Jobs: 3" }).getByRole("link").first().click();
     await page.getByText(/^bank-2 until/).waitFor();
@@ -253,9 +253,9 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
         "cluster",
         "queues/payments",
         "queues/orders",
-        "queues/payments/messages",
+        "queues/payments/waiting",
         "queues/payments/messages/0/9",
-        "queues/payments/dead-letters",
+        "queues/payments/failed",
         "queues/webhooks/retrying",
         "queues/reports/schedules",
         "queues/reports/settings",

@@ -13,7 +13,7 @@ import { formatAddress } from "../../lib/runtime/address.ts";
 import { canCallLibc } from "../../lib/runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import { fillMemory } from "../fill_memory.ts";
-import { until, within } from "../waiting.ts";
+import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { CLOSE, framesOf, publishTo, RawAmqp } from "./raw_amqp.ts";
 
@@ -398,24 +398,6 @@ Deno.test("the reason of connection.blocked keeps the advice", async () => {
   assertMatch((await blocked)[0], /Consume or purge "shop.jobs".*--max-memory of policy "shop"/);
   await client.queue("shop.jobs").purge();
   await channel.waitForConfirms();
-});
-
-Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", async () => {
-  await using amqp = await AmqpCluster.start(1, {
-    shards: 1,
-    holdsUpgrade: true,
-    heldLevel: 2,
-  });
-  await using client = await amqp.cluster.connect();
-  await client.queue("q").publish("1");
-  const publisher = await amqp.channel();
-  publisher.sendToQueue("q", Buffer.from("2"));
-  assertMatch((await once(publisher, "error"))[0].message, /406.*upgrade finish/);
-  const channel = await amqp.channel();
-  await within("basic.get fails", assertRejects(() => channel.get("q"), Error, "upgrade finish"));
-  const consumer = await amqp.channel();
-  await assertRejects(() => consumer.consume("q", () => {}), Error, "upgrade finish");
-  assertEquals((await client.queue("q").info()).ready, 1);
 });
 
 Deno.test("a virtual host that is part of another causes a warning", async () => {

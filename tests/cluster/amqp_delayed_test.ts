@@ -208,9 +208,3 @@ Deno.test("a delayed AMQP message survives a failover and a restart", async () =
   assert(cluster.now() - startMs >= 3_000);
   assertEquals(received.map(({ properties }) => properties.headers), [{ "x-delay": -3_000 }]);
 });
-
-Deno.test("a delayed exchange cannot be declared below feature level 4", async () => {
-  await using amqp = await AmqpCluster.start(1, { holdsUpgrade: true, heldLevel: 3 });
-  const channel = await amqp.channel();
-  await assertRejects(() => declare(channel, "later", "direct"), Error, "0.5.0 or later");
-});

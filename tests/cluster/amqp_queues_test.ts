@@ -1,6 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { amqpErrorOf } from "../../server/ports/amqp/common/errors.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
@@ -235,16 +234,6 @@ Deno.test("AMQP queues", async (t) => {
     const server = formatAddress(amqp.servers.get(1)!.address);
     const { code, stdout } = await flowmq(["ping", "-s", server]);
     assertMatch(`${code} ${stdout}`, /^3 .*this is an AMQP port/);
-  });
-
-  await t.step("the rejections of older nodes become one upgrade error", () => {
-    const older = 'A queue has no setting "autoDelete". The cluster runs an older version: ' +
-      "this needs FlowMQ 0.4.0 on all nodes";
-    const textOf = (code: ErrorCode, message: string) =>
-      amqpErrorOf(new FlowMQError(message, { code })).message;
-    assertMatch(textOf(ErrorCode.unknownRequest, "Type 17 is no request here"), /AMQP needs/);
-    assertMatch(textOf(ErrorCode.settingsInvalid, older), /AMQP needs/);
-    assertMatch(textOf(ErrorCode.settingsInvalid, "Too long"), /Too long/);
   });
 
   await t.step("a user without manage can only repeat a declaration", async () => {

@@ -3,13 +3,7 @@
  * happened.
  */
 
-import {
-  assert,
-  assertEquals,
-  assertMatch,
-  assertRejects,
-  assertStringIncludes,
-} from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { silentLogger } from "../../server/broker/mod.ts";
 import { LineResults } from "../../server/ports/http/common/line_results.ts";
@@ -161,12 +155,9 @@ Deno.test("message headers survive HTTP, or a warning names them", async () => {
   assertStringIncludes(headers.get("flowmq-warning")!, "HTTP headers: large");
 });
 
-Deno.test("an Idempotency-Key allows recomputed options, may be quoted, and outlasts the upgrade", async () => {
+Deno.test("an Idempotency-Key allows recomputed options, may be quoted, and matches stored windows", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
-  await until("the shard is at level 5", () => {
-    return node.cluster.nodes.get(1)!.status().shards.every((one) => one.featureLevel! >= 5);
-  });
   const publish = async (key: string, query = "", body = "x") => {
     const asked = { body, headers: { "idempotency-key": key } };
     const { outcome, headers } = await send(node, `POST ${Q}/messages${query}`, asked);
@@ -183,53 +174,18 @@ Deno.test("an Idempotency-Key allows recomputed options, may be quoted, and outl
   }
   assertEquals([await publish("k", "", "y"), await publish("k", "?job-id=a")], ["422", "422"]);
   assertEquals((await client.queue("jobs").info()).ready, 1);
-  // 0.4.0 and 0.5.0 stored this digest of the body and the options.
+  // Feature levels 3 and 4 store this digest of the body and the options.
   const uniqueDigest = "EUs3cncJuDPkGskYMSVn6NxGUcwTQY1_OItATmpC8vU";
   await client.queue("jobs").publish("x", { unique: "old", uniqueForMs: 60_000, uniqueDigest });
   assertEquals([await publish("old"), await publish("old", "", "y")], ["replayed", "422"]);
-  // Below feature level 3, 0.3.0 and 0.4.0 stored these digests of only the body, and kept quotes.
+  // Level 2 stores these digests of only the body, and keeps quotes.
   const digest = "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE";
-  for (const [version, uniqueDigest] of [["0.3.0", `${digest}=`], ["0.4.0", digest]]) {
-    for (const unique of [`bare ${version}`, `"quoted ${version}"`]) {
+  for (const [form, uniqueDigest] of [["padded", `${digest}=`], ["unpadded", digest]]) {
+    for (const unique of [`bare ${form}`, `"quoted ${form}"`]) {
       await client.queue("jobs").publish("x", { unique, uniqueForMs: 60_000, uniqueDigest });
       assertEquals(await publish(unique, "?priority=1"), "replayed", unique);
     }
   }
-});
-
-Deno.test("at feature level 4, an Idempotency-Key allows a recomputed delay, and older nodes match it", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 4 });
-  await using client = await node.cluster.connect();
-  await until("the shard is at level 4", () => {
-    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 4;
-  });
-  const publish = (delay: string, body: string) =>
-    outcomeOf(node, `POST ${Q}/messages?delay=${delay}`, {
-      body,
-      headers: { "idempotency-key": "k" },
-    });
-  assertEquals(
-    [await publish("60s", "x"), await publish("59s", "x"), await publish("60s", "y")],
-    ["201", "201", "422"],
-  );
-  const retry = (unique: string, uniqueDigest: string) =>
-    client.queue("jobs").publish("x", { unique, uniqueForMs: 60_000, uniqueDigest });
-  assertEquals((await retry("k", "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE")).duplicate, true);
-  // Replicas of 0.5.0 do not match prefixes.
-  await retry("prefix", "a\x1fb");
-  await assertRejects(() => retry("prefix", "a\x1f"));
-});
-
-Deno.test("below feature level 3, an Idempotency-Key is stored as 0.3.0 stores it", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
-  await using client = await node.cluster.connect();
-  await until("the shard is at level 2", () => {
-    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 2;
-  });
-  await send(node, `POST ${Q}/messages`, { body: "x", headers: { "idempotency-key": '"k"' } });
-  const uniqueDigest = "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE=";
-  const retry = { unique: '"k"', uniqueForMs: 60_000, uniqueDigest };
-  assertEquals((await client.queue("jobs").publish("x", retry)).duplicate, true);
 });
 
 Deno.test("missing queues and nodes are 404, and dead letters outlive their queue", async () => {

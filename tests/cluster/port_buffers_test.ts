@@ -102,9 +102,11 @@ for (const nodes of [1, 3]) {
 }
 
 Deno.test("AMQP consumers that do not read stay within the buffers, and are not disconnected", async () => {
-  await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 128 << 20 }, {
-    timeouts: { checkMs: 50 },
-  });
+  await using amqp = await AmqpCluster.start(
+    1,
+    { memoryLimitBytes: 128 << 20 },
+    { timeouts: { checkMs: 50 } },
+  );
   const { buffers } = amqp.cluster.nodes.get(1)!;
   const server = amqp.servers.get(1)!;
   await using client = await amqp.cluster.connect();
@@ -314,7 +316,7 @@ function publishOverBoth(node: HttpNode, body: string): Promise<Response>[] {
   ];
 }
 
-Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds, as in 0.4.0", async () => {
+Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20 });
   const { cluster } = node;
   cluster.ignoreStalls();
@@ -330,9 +332,10 @@ Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds, as in 0.4
 
 Deno.test("HTTP and SQS report a shortage after a second if the waiting requests fill half of the buffers", async () => {
   const messageBytesMax = 64 << 10;
-  await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20, messageBytesMax }, {
-    messageBytesMax,
-  });
+  await using node = await HttpNode.start(
+    { memoryLimitBytes: 4 << 20, messageBytesMax },
+    { messageBytesMax },
+  );
   const { cluster } = node;
   cluster.ignoreStalls();
   await using client = await cluster.connect();

@@ -1,9 +1,9 @@
-import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
-import { connect, FlowMQError, type UserWithToken } from "../../mod.ts";
+import { connect, type UserWithToken } from "../../mod.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import type { ServerTls } from "../../lib/runtime/runtime.ts";
 import { until } from "../waiting.ts";
@@ -128,22 +128,6 @@ Deno.test("an SQS access key is restored from a backup, and is valid on every no
     );
     assertEquals(await ask(node, boss, "ListQueues"), "ok");
   }));
-
-Deno.test("SQS access keys and their secrets are issued only once all nodes support them", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
-  cluster.ignoreStalls();
-  await using first = await cluster.connect();
-  const { token } = await first.users.add("ann", ["admin"]);
-  await using admin = await cluster.connect(1, "test", { token });
-  const wait = { timeoutMs: 500 };
-  const add = () => admin.users.addToken("ann", { sqs: true, ...wait });
-  const { cause } = await assertRejects(add, FlowMQError);
-  assertStringIncludes(`${cause}`, "FlowMQ 0.3.0, but a node defers the upgrade");
-  assertEquals((await admin.users.list())[0]!.tokens.length, 1);
-  await admin.cluster.finishUpgrade();
-  const { accessKeyId } = await admin.users.addToken("ann", { sqs: true });
-  assertMatch(accessKeyId!, /^FMQ[0-9A-F]{17}$/);
-});
 
 Deno.test("an open cluster accepts any key, but no request that a web page could send", async () => {
   await using node = await HttpNode.start({}, { origins: ["https://app.example"] });
@@ -318,9 +302,10 @@ Deno.test("presigned URLs work without X-Amz-Expires, and one of over 7 days is 
   const warnings: string[] = [];
   const ignore = () => {};
   const warn = (message: string) => void warnings.push(message);
-  await using node = await HttpNode.start({}, {
-    log: { debug: ignore, info: ignore, warn, error: warn },
-  });
+  await using node = await HttpNode.start(
+    {},
+    { log: { debug: ignore, info: ignore, warn, error: warn } },
+  );
   await using client = await connect(node.cluster.server());
   const key = keyOf(await client.users.add("ann", ["admin"], { sqs: true }));
   const signer = new AwsClient({ ...key, service: "sqs", region: "eu-central-1", retries: 0 });

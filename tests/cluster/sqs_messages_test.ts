@@ -710,9 +710,10 @@ Deno.test("a FIFO queue with several partitions warns that it deduplicates by pa
   const warnings: string[] = [];
   const ignore = () => {};
   const warn = (message: string) => void warnings.push(message);
-  await using node = await HttpNode.start({}, {
-    log: { debug: ignore, info: ignore, warn, error: warn },
-  });
+  await using node = await HttpNode.start(
+    {},
+    { log: { debug: ignore, info: ignore, warn, error: warn } },
+  );
   const notes: string[] = [];
   for (const DeduplicationScope of ["queue", "messageGroup"]) {
     const name = `${DeduplicationScope}.fifo`;
@@ -781,11 +782,11 @@ Deno.test("a longer MessageRetentionPeriod applies to waiting messages", async (
   assertEquals(await extensionOf("native"), 0, "other queues keep the native meaning");
 });
 
-for (const isFromOlderVersion of [false, true]) {
-  const kind = isFromOlderVersion ? "a FIFO queue of 0.3.0" : "a FIFO queue";
+for (const lacksSettings of [false, true]) {
+  const kind = lacksSettings ? "a FIFO queue without retroactive settings" : "a FIFO queue";
   const fifoQueue = async (node: HttpNode, attributes: Record<string, string> = {}) => {
     const queue = await SqsQueue.make(node, "ledger.fifo", { ...CONTENT_BASED, ...attributes });
-    if (!isFromOlderVersion) return queue;
+    if (!lacksSettings) return queue;
     await using client = await node.cluster.connect();
     const off = { retroactiveTtl: false, retroactiveDelay: false, purgeDeduplication: false };
     await client.editQueue("ledger.fifo", off);
@@ -810,13 +811,3 @@ for (const isFromOlderVersion of [false, true]) {
     assertEquals(bodiesOf(await queue.receive()), ["row"]);
   });
 }
-
-Deno.test("FIFO queues can be created, changed and purged while an upgrade is held", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
-  await using client = await node.cluster.connect();
-  const queue = await SqsQueue.make(node, "ledger.fifo", CONTENT_BASED);
-  await queue.do("SetQueueAttributes", { Attributes: { MessageRetentionPeriod: "60" } });
-  await queue.do("PurgeQueue");
-  const { ttlMs, retroactiveTtl } = (await client.queue("ledger.fifo").info()).settings;
-  assertEquals([ttlMs, retroactiveTtl], [60_000, false]);
-});

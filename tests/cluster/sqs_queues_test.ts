@@ -234,12 +234,15 @@ Deno.test("all attributes that tools set round-trip", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   for (
-    const [end, own] of [["", {}], [".fifo", {
-      FifoQueue: "true",
-      ContentBasedDeduplication: "true",
-      DeduplicationScope: "messageGroup",
-      FifoThroughputLimit: "perMessageGroupId",
-    }]] as const
+    const [end, own] of [
+      ["", {}],
+      [".fifo", {
+        FifoQueue: "true",
+        ContentBasedDeduplication: "true",
+        DeduplicationScope: "messageGroup",
+        FifoThroughputLimit: "perMessageGroupId",
+      }],
+    ] as const
   ) {
     const FifoQueue = end === "" ? {} : { FifoQueue: "true" };
     await sqs(url, "CreateQueue", { QueueName: `dead${end}`, Attributes: FifoQueue });
@@ -477,10 +480,10 @@ Deno.test("queues created through other APIs are visible through SQS", async () 
   const { url } = node;
   await using client = await node.cluster.connect();
   await client.createQueue("eu/orders", { leaseMs: 1_500 });
-  await client.queue("eu/orders").publishBatch([{ body: "tea" }, {
-    body: "milk",
-    delayMs: 60_000,
-  }]);
+  await client.queue("eu/orders").publishBatch([
+    { body: "tea" },
+    { body: "milk", delayMs: 60_000 },
+  ]);
   const { QueueUrls: [QueueUrl] } = await sqs<{ QueueUrls: [string] }>(url, "ListQueues");
   assertEquals(QueueUrl, `${url}/000000000000/eu%2Forders`);
   const input = { QueueUrl, AttributeNames: ["All"] };
@@ -620,14 +623,6 @@ Deno.test("a queue works on every node as soon as it is created", async () => {
     assertObjectMatch({ Messages }, { Messages: [{ Body: "sugar" }] });
   }
   assertEquals(node.errors, []);
-});
-
-Deno.test("a request that needs an unfinished upgrade is not a sender fault", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 1 });
-  await node.ask("PUT /v1/queues/orders", { body: {} });
-  const QueueUrl = `${node.url}/000000000000/orders`;
-  const { status, body } = await requestJson(node.url, "PurgeQueue", { QueueUrl });
-  assertEquals([status, body["__type"]], [503, "com.amazonaws.sqs#ServiceUnavailable"]);
 });
 
 Deno.test("CreateQueue accepts booleans in any case, and its own name as an attribute", async () => {

@@ -6,7 +6,6 @@
 
 import type { OpenPort, PortOptions } from "../../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
-import { type Feature, hasFeature } from "../../../format/feature_level.ts";
 import type { Renewable } from "../../../lib/runtime/renewable.ts";
 import { ClosingTurns } from "./common/closing_turns.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../../../lib/runtime/runtime.ts";
@@ -97,8 +96,6 @@ class Server implements AmqpServer, ConnectionHost {
   /** How long the node has been without any leader, counted in checks. */
   #isolatedMs = 0;
   #isClosed = false;
-  /** The last known level. Publishes need it, and reading the node's status is slow. */
-  #featureLevel = 0;
 
   constructor(node: RunningNode, runtime: AmqpRuntime, options: AmqpOptions) {
     const { listen, listenPlaintext, tls } = options;
@@ -124,16 +121,6 @@ class Server implements AmqpServer, ConnectionHost {
       void this.close();
       throw error;
     }
-  }
-
-  hasFeature(feature: Feature): boolean {
-    if (hasFeature(this.#featureLevel, feature)) return true;
-    // No shard raises its level before all nodes support it.
-    this.#featureLevel = Math.max(
-      0,
-      ...this.node.status().shards.map((one) => one.featureLevel ?? 0),
-    );
-    return hasFeature(this.#featureLevel, feature);
   }
 
   uniqueName(prefix: string): string {

@@ -11,7 +11,6 @@
 import type { Logger } from "../../../broker/mod.ts";
 import type { ClientCore } from "../../../../client/internal.ts";
 import type { Client } from "../../../../client/mod.ts";
-import type { Feature } from "../../../../format/feature_level.ts";
 import type { Clock } from "../../../../lib/runtime/runtime.ts";
 import type { ClosingTurns } from "./closing_turns.ts";
 import type { Method } from "../codec/method_codec.ts";
@@ -29,8 +28,6 @@ export interface PortContext {
   readonly counters: AmqpCounters;
   /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
-  /** Whether all nodes support a feature. */
-  hasFeature(feature: Feature): boolean;
   /** Returns `prefix` plus 22 unguessable characters, as in `amq.gen-…` and `amq.ctag-…`. */
   uniqueName(prefix: string): string;
 }

@@ -12,9 +12,6 @@ import { AmqpError } from "../codec/amqp_error.ts";
 
 export { AmqpError };
 
-const UPGRADE_TEXT = "AMQP needs FlowMQ 0.4.0 or later on all nodes: see flowmq cluster status. " +
-  "If a node has --hold-upgrade, run: flowmq cluster upgrade finish";
-
 const ARGUMENTS: PortTerms = {
   maxReady: ["x-max-length"],
   maxReadyBytes: ["x-max-length-bytes"],
@@ -22,12 +19,6 @@ const ARGUMENTS: PortTerms = {
   removeUnusedMs: ["x-expires"],
   maxDeliveries: ["x-delivery-limit", (deliveries) => deliveries - 1],
 };
-
-/** The original errors name requests and settings that an AMQP user has never seen. */
-function needsUpgrade({ code, message }: FlowMQError): boolean {
-  return code === ErrorCode.unknownRequest ||
-    code === ErrorCode.settingsInvalid && /needs FlowMQ [\d.]+ on all nodes$/.test(message);
-}
 
 /** The error to report for a thrown value. An unexpected one is an `INTERNAL_ERROR`. */
 export function amqpErrorOf(error: unknown): AmqpError {
@@ -39,7 +30,6 @@ export function amqpErrorOf(error: unknown): AmqpError {
   const { code, resource } = error;
   // A reply text ends after 255 bytes, which would cut off the advice.
   const message = resource === undefined ? error.message : withoutSizes(error.message);
-  if (needsUpgrade(error)) return new AmqpError("PRECONDITION_FAILED", UPGRADE_TEXT);
   switch (code) {
     case ErrorCode.queueNotFound:
     case ErrorCode.topicNotFound:

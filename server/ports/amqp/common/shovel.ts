@@ -25,7 +25,7 @@ export const LIST_QUEUE = "amq.flowmq.queues";
 
 /**
  * Like `STATUS_QUEUE`, but returns the user's permissions, which show whether the result of
- * `LIST_QUEUE` is complete. Since 0.7.0.
+ * `LIST_QUEUE` is complete.
  */
 export const PERMISSIONS_QUEUE = "amq.flowmq.permissions";
 

@@ -152,11 +152,11 @@ export class ChannelPublisher {
 
   #encode(method: MethodOf<"basic.publish">, properties: Uint8Array): EncodedMessage {
     const { exchange, routingKey } = method;
-    const { virtualHost, port, connection: { user, rules } } = this.#channel;
+    const { virtualHost, connection: { user, rules } } = this.#channel;
     const topic = exchange === "" ? undefined : virtualHost.toNative(exchange);
     if (this.#shovelTarget !== undefined) {
       const moved = this.#encoder.encode(topic, routingKey, properties);
-      if (!("x-death" in moved.headers && port.hasFeature("movedHistories"))) return moved;
+      if (!("x-death" in moved.headers)) return moved;
       return { ...moved, deathHeaders: importDeaths(properties, virtualHost) };
     }
     const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;

@@ -47,17 +47,10 @@ function keysOf({ method, message }: Publication): readonly string[] {
   return [method.routingKey, ...message.extraRoutingKeys];
 }
 
-/**
- * A queue gets one copy, however many of the message's routing keys reach it. An undelayed route
- * wins.
- */
+/** A queue gets one copy, however many of the message's routing keys name it. */
 function union(routes: readonly (readonly Target[])[]): readonly Target[] {
   if (routes.length === 1) return routes[0]!;
-  const byName = new Map<string, Target>();
-  for (const target of routes.flat()) {
-    if (!target.isDelayed || !byName.has(target.name)) byName.set(target.name, target);
-  }
-  return [...byName.values()];
+  return [...new Map(routes.flat().map((target) => [target.name, target])).values()];
 }
 
 /**
@@ -184,7 +177,7 @@ export class Routing {
     const topic = virtualHost.toNative(exchange);
     const hints = connection.part(HeaderHints).topics;
     const sendsHeaders = hints.get(topic) ?? false;
-    const { questions, answersOf } = questionsOf(group, sendsHeaders, connection.port);
+    const { questions, answerOf } = questionsOf(group, sendsHeaders);
     let reply;
     try {
       reply = await client.topic(topic).route(questions, WAIT);
@@ -217,32 +210,30 @@ export class Routing {
       this.#usingTopic.add(exchange);
       await this.#copiesStored();
     }
-    return answersOf.map((answers) => {
-      if (typeof answers === "number") {
-        // A topic's copies would silently lack their keys.
-        if (reply.routes[answers]!.mapsHeaders) {
-          return routes[answers] ?? new AmqpError(
-            "ACCESS_REFUSED",
-            `a keyHeader or uniqueHeader needs the permission to publish to each queue of ${described}`,
-          );
-        }
-        return usesTopic && routes[answers]?.length !== 0 ? viaTopic : routes[answers]!;
+    return answerOf.map((answer, at) => {
+      const route = routes[answer];
+      if (group[at]!.message.extraRoutingKeys.length > 0) {
+        // A topic routes by one key.
+        const text = `CC and BCC need the permission to publish to each queue of ${described}`;
+        return route ?? new AmqpError("ACCESS_REFUSED", text);
       }
-      const own = answers.map((at) => routes[at]);
-      if (own.every((route) => route !== undefined)) return union(own);
-      // A topic routes by one key.
-      const text = `CC and BCC need the permission to publish to each queue of ${described}`;
-      return new AmqpError("ACCESS_REFUSED", text);
+      // A topic's copies would silently lack their keys.
+      if (reply.routes[answer]!.mapsHeaders) {
+        return route ?? new AmqpError(
+          "ACCESS_REFUSED",
+          `a keyHeader or uniqueHeader needs the permission to publish to each queue of ${described}`,
+        );
+      }
+      return usesTopic && route?.length !== 0 ? viaTopic : route!;
     });
   }
 }
 
-/** The distinct questions for the router, and for each message the indexes of its own. */
+/** The distinct questions for the router, and for each message the index of its own. */
 function questionsOf(
   group: readonly Publication[],
   withHeaders: boolean,
-  port: PortContext,
-): { questions: MessageToRoute[]; answersOf: (number | number[])[] } {
+): { questions: MessageToRoute[]; answerOf: number[] } {
   const questions: MessageToRoute[] = [];
   const latest = new Map<string | Publication["message"], number>();
   const asked: MessageToRoute["headers"][] = [];
@@ -258,13 +249,12 @@ function questionsOf(
     const { [PROPERTIES_HEADER]: _, ...views } = message.headers;
     return questions.push({ ...keys, headers: views }) - 1;
   };
-  const answersOf = group.map((one) => {
+  const answerOf = group.map((one) => {
     const { method: { routingKey }, message: { extraRoutingKeys } } = one;
     if (extraRoutingKeys.length === 0) return ask({ routingKey }, one);
     // Route all keys together, because one key may lead to an exchange in which only another
     // matches.
-    if (port.hasFeature("extraRoutingKeys")) return [ask({ routingKey, extraRoutingKeys }, one)];
-    return keysOf(one).map((routingKey) => ask({ routingKey }, one));
+    return ask({ routingKey, extraRoutingKeys }, one);
   });
-  return { questions, answersOf };
+  return { questions, answerOf };
 }

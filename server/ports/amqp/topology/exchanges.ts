@@ -12,7 +12,6 @@ import {
   withPermission,
 } from "../../../../client/internal.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../../../client/mod.ts";
-import { sleep } from "../../../../lib/runtime/waiting.ts";
 import { amqpField, asPortTags } from "../../../../format/rules/reserved_tags.ts";
 import { type SubscriptionFilter, subscriptionKey, topicTarget } from "../../../../format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
@@ -34,10 +33,6 @@ import {
   TYPES,
 } from "./exchange_declaration.ts";
 import { findQueue, queueNameOf } from "./queue_lookup.ts";
-
-/** How long `exchange.delete` waits for pending copies below feature level 4. */
-const DELETE_RETRIES = 20;
-const DELETE_RETRY_MS = 100;
 
 const NATIVE_TYPES_MAX = 1_024;
 
@@ -111,7 +106,7 @@ async function declare(
   }
   let topic = await findTopic(channel, exchange, "manage");
   const declaration = declarationOf(method, virtualHost, topic && declarationIn(topic));
-  if (declaration.delayed) checkCanDelay(channel, described, topic);
+  if (declaration.delayed) checkCanDelay(described, topic);
   if (topic === undefined && exchange.startsWith("amq.")) {
     const text = `exchange name '${exchange}' contains reserved prefix 'amq.*'`;
     throw new AmqpError("ACCESS_REFUSED", text);
@@ -124,7 +119,7 @@ async function declare(
   }
   const current = declarationIn(topic);
   if (current !== undefined) checkEquivalent(described, declaration, current);
-  else if (declaration.delayed) checkCanDelay(channel, described, topic);
+  else if (declaration.delayed) checkCanDelay(described, topic);
   else channel.connection.part(NativeTypes).set(topic, declaration.type);
   if (current?.auto_delete && topic.subscriptions > 0) {
     channel.connection.part(UnboundExchanges).add(topic.name, declaration);
@@ -132,18 +127,10 @@ async function declare(
 }
 
 /** Rejects a delayed exchange that would deliver its messages at once. */
-function checkCanDelay(
-  { port }: ChannelContext,
-  described: string,
-  topic: TopicInfo | undefined,
-): void {
-  const problem = topic !== undefined && declarationIn(topic) === undefined
-    ? "it is a topic that no AMQP client has created. Delete it, or choose another name"
-    : topic === undefined && !port.hasFeature("delayedExchanges")
-    ? "that requires FlowMQ 0.5.0 or later on all nodes. Finish the upgrade"
-    : undefined;
-  if (problem === undefined) return;
-  const text = `${described} cannot have the type '${DELAYED_TYPE}': ${problem}`;
+function checkCanDelay(described: string, topic: TopicInfo | undefined): void {
+  if (topic === undefined || declarationIn(topic) !== undefined) return;
+  const text = `${described} cannot have the type '${DELAYED_TYPE}': it is a topic that no AMQP ` +
+    "client has created. Delete it, or choose another name";
   throw new AmqpError("PRECONDITION_FAILED", text);
 }
 
@@ -151,39 +138,27 @@ export async function deleteExchange(
   channel: ChannelContext,
   { exchange, ifUnused, noWait }: MethodOf<"exchange.delete">,
 ): Promise<void> {
-  const { client, virtualHost, port } = channel;
+  const { client, virtualHost } = channel;
   const described = virtualHost.describe("exchange", exchange);
   checkNotDefault(exchange);
   if (exchange.startsWith("amq.")) {
     throw new AmqpError("ACCESS_REFUSED", `deletion of system ${described} not allowed`);
   }
   channel.connection.part(UnboundExchanges).take(virtualHost.toNative(exchange));
-  for (let retries = 0;; retries++) {
-    const topic = await findTopic(channel, exchange, "manage");
-    if (topic === undefined) break;
-    if (ifUnused && topic.subscriptions > 0) {
-      throw new AmqpError("PRECONDITION_FAILED", `${described} in use`);
-    }
-    try {
-      // Never forced: the copies that wait in a topic are confirmed messages.
-      const request = {
-        kind: "deleteTopic",
-        topic: topic.name,
-        ifUnused,
-        whenDrained: true,
-      } as const;
-      await topicRequest(coreOf(client), "delete", request, {});
-      break;
-    } catch (error) {
-      if (error instanceof TopicNotFoundError) break;
+  const topic = await findTopic(channel, exchange, "manage");
+  if (topic !== undefined) {
+    // Never forced: the copies that wait in a topic are confirmed messages.
+    const request = {
+      kind: "deleteTopic",
+      topic: topic.name,
+      ifUnused,
+      whenDrained: true,
+    } as const;
+    await topicRequest(coreOf(client), "delete", request, {}).catch((error) => {
+      if (error instanceof TopicNotFoundError) return;
       if (!hasCode(error, ErrorCode.topicInUse)) throw error;
-    }
-    if (retries === DELETE_RETRIES) {
-      const text =
-        `${described} has messages that wait for a full queue: consume or purge that queue`;
-      throw new AmqpError("PRECONDITION_FAILED", text);
-    }
-    await sleep(port.clock, DELETE_RETRY_MS);
+      throw new AmqpError("PRECONDITION_FAILED", `${described} in use`);
+    });
   }
   if (!noWait) channel.send({ kind: "exchange.delete-ok" });
 }
@@ -311,7 +286,7 @@ function possibleFilters(
   if (exchangeTypeOf(channel, topic) === undefined) {
     const guessed = guessedType(binding);
     types.add(guessed);
-    // Version 0.4.0 guessed `topic` for an empty key too.
+    // A binding with an empty key that was stored at feature level 3 has the filter of `topic`.
     if (guessed === "fanout") types.add("topic");
   }
   return [...types].map((type) => bindingFilter(type, binding.routingKey, binding.arguments));

@@ -48,11 +48,11 @@ async function lastingQueues({ client }: ChannelContext): Promise<string[]> {
 }
 
 async function statusOf(channel: ChannelContext): Promise<QueueStatus> {
-  const { client, port, virtualHost } = channel;
+  const { client, virtualHost } = channel;
   const name = virtualHost.toNative(queueNameOf(channel, ""));
   const [report, { allow }] = await Promise.all([client.queue(name).info(), client.whoAmI()]);
   const { settings, ready, leased, delayed, waitingInTransit = 0, dropped } = report;
-  const limits = limitsOf(report, port.hasFeature("bodyLimits"));
+  const limits = limitsOf(report);
   return {
     ready,
     pending: leased + delayed + waitingInTransit,
@@ -70,7 +70,7 @@ async function statusOf(channel: ChannelContext): Promise<QueueStatus> {
   };
 }
 
-function limitsOf({ settings, partitions }: QueueReport, isUpgraded: boolean): QueueLimit[] {
+function limitsOf({ settings, partitions }: QueueReport): QueueLimit[] {
   const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
   const limit = (
     unit: QueueLimit["unit"],
@@ -82,7 +82,7 @@ function limitsOf({ settings, partitions }: QueueReport, isUpgraded: boolean): Q
     used: Math.max(...partitions.map(usedBy)),
   });
   const storedBytes = ({ bytesHeld = 0 }: PartitionReport): number => bytesHeld;
-  const unit = isUpgraded && countsOnlyBodies(settings, FEATURE_LEVEL) ? "bodyBytes" : "bytes";
+  const unit = countsOnlyBodies(settings, FEATURE_LEVEL) ? "bodyBytes" : "bytes";
   return [
     maxMessages > 0 &&
     limit("messages", maxMessages, (one) => one.ready + one.leased + one.delayed),

@@ -83,9 +83,11 @@ export function RoutedMessage({ queue }: { queue: string }) {
 
 /** The page of the message that a custom id names now. */
 function CustomJob(path: { queue: string; jobId: string }) {
-  const { value, error } = useResource(endpoint("GET /v1/queues/{queue}/jobs/{jobId}", path), {}, {
-    everyMs: 10_000,
-  });
+  const { value, error } = useResource(
+    endpoint("GET /v1/queues/{queue}/jobs/{jobId}", path),
+    {},
+    { everyMs: 10_000 },
+  );
   if (value === undefined) return <ErrorMessage error={error} />;
   return <MessagePage key={value.messageId} {...placeOf(value.messageId)!} />;
 }
@@ -463,7 +465,7 @@ function History({ title = "History", queue, history }: HistoryProps) {
 }
 
 function TimelineEvent({ what, at, client, deliveryCount, detail }: HistoryEventJson) {
-  // A newer node may send other event types.
+  // During a rolling upgrade, a newer node may send other event types.
   const [mood, words, means] = EVENT_LABELS[what] ?? ["calm", what];
   const actor = client === undefined ? "" : client || "an unnamed client";
   return (

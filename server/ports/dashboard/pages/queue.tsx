@@ -50,9 +50,6 @@ const TABS: Readonly<Record<string, Tab>> = {
   settings: { title: "Settings", page: Settings },
 };
 
-/** The tabs for the URLs of earlier releases. */
-const ALIASES = new Map([["messages", "waiting"], ["dead-letters", "failed"]]);
-
 /** The number of jobs in each state. Finished jobs have no count if the queue keeps no records. */
 function useCounts(queue: LiveQueueStats | undefined): Record<string, number | undefined> {
   const { name = "", ready, leased, delayed = 0, retrying = 0, acked } = queue ?? {};
@@ -94,7 +91,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
   }
   const isMessage = tab === "messages" && route.value.length > 4;
   // Other routes, such as `consumers`, open the overview tab, which lists the consumers.
-  const current = ALIASES.get(tab) ?? (Object.hasOwn(TABS, tab) ? tab : "now");
+  const current = Object.hasOwn(TABS, tab) ? tab : "now";
   const Page = TABS[current]!.page;
   // Hide the queue's buttons on the page of a message or a batch, and its Purge and Delete above a
   // list of jobs, because they would be easy to confuse with the buttons there.

@@ -66,23 +66,13 @@ export function applyToDeadLetters(
  */
 export async function retryAll(queue: string, total: number): Promise<void> {
   const { verb } = ACTIONS.retry;
-  let current: Redrive | undefined;
-  try {
-    // The id makes the request idempotent, because a browser resends it if the connection breaks.
-    // `randomUUID()` is not used because it needs HTTPS.
-    const redriveId = crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
-    current = await fetchJson(endpoint("POST /v1/queues/{queue}/redrives", { queue }), {
-      json: { redriveId },
-    });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === "unknownRequest")) throw error;
-    // Fall back to a synchronous redrive: background redrives are unavailable until the rolling
-    // upgrade is finalized.
-    const { moved, left, unlisted = 0 } = await fetchJson(
-      endpoint("POST /v1/queues/{queue}/dead-letters:redrive", { queue }),
-    );
-    return report(verb, moved, moved + left.length + unlisted, NOUN, left[0]?.error.detail);
-  }
+  // The id makes the request idempotent, because a browser resends it if the connection breaks.
+  // `randomUUID()` is not used because it needs HTTPS.
+  const redriveId = crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
+  let current: Redrive | undefined = await fetchJson(
+    endpoint("POST /v1/queues/{queue}/redrives", { queue }),
+    { json: { redriveId } },
+  );
   const { id } = current;
   const stop = async () =>
     void await fetchJson(

@@ -222,7 +222,7 @@ async function oneNode(client: Client, number: string, wait: WaitOptions): Promi
 
 /**
  * Rethrows the rejection of a membership change, with status 404 if the node is not a member. The
- * member list decides, because the released error code for that case is `invalidArgument`.
+ * member list decides, because the error code for that case is `invalidArgument`.
  */
 async function rethrowForNode(
   client: Client,

@@ -4,14 +4,14 @@
  * the body, the routing key and the job id. Other options, such as a delay, may be recomputed for a
  * retry, so a difference is only a warning.
  *
- * A key may have been stored in any of these forms, and a retry must match each of them:
+ * A window lasts up to seven days, so a data directory or a backup may hold keys in the forms of
+ * lower feature levels. A retry must match each of them:
  *
- * | stored by                      | quotes  | digest                                     |
- * | ------------------------------ | ------- | ------------------------------------------ |
- * | feature level 5 and later      | removed | content, U+001F, options                   |
- * | levels 3 and 4                 | removed | body and options; or body, without padding |
- * | below level 3, except by 0.4.0 | kept    | body, with Base64 padding (`=`)            |
- * | below level 3, by 0.4.0        | kept    | body, without padding                      |
+ * | stored at level | quotes  | digest                                     |
+ * | --------------- | ------- | ------------------------------------------ |
+ * | 5 and above     | removed | content, U+001F, options                   |
+ * | 3 and 4         | removed | body and options; or body, without padding |
+ * | 2               | kept    | body, with or without Base64 padding (`=`) |
  *
  * @module
  */
@@ -26,19 +26,12 @@ import {
 } from "../../../../client/mod.ts";
 import { DIGEST_PREFIX_END } from "../../../../format/commands.ts";
 import { ROUTING_KEY_HEADER, topicNameOf } from "../../../../format/topic.ts";
-import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { allChecksPass, readiness } from "../health/readiness.ts";
-import { sleep } from "../../../../lib/runtime/waiting.ts";
 import type { Warn } from "./warnings.ts";
-
-const READY_WAIT_MS = 5_000;
-const READY_POLL_MS = 50;
 
 /** A request with an `Idempotency-Key`. */
 export interface IdempotentRequest {
-  readonly host: HttpHost;
   readonly client: Client;
   /** A queue name, or `topic:NAME`. */
   readonly target: string;
@@ -58,7 +51,7 @@ export async function publishOnce(
   request: IdempotentRequest,
   publish: (options: PublishMessageOptions) => Promise<Receipt>,
 ): Promise<Receipt> {
-  const { host, target, header, body, options, warn } = request;
+  const { target, header, body, options, warn } = request;
   if (options.unique !== undefined) {
     throw new RequestError("Cannot use Idempotency-Key and unique together: remove one of them");
   }
@@ -69,20 +62,14 @@ export async function publishOnce(
   const { key, delayMs, at, ttlMs, priority = 0, headers = {}, jobId } = options;
   const sorted = Object.entries(headers).sort(([a], [b]) => a < b ? -1 : 1);
   const fields = [bodyDigest, key, delayMs, at, ttlMs, priority, sorted];
-  // Without a job id, the digest stays that of 0.4.0.
   const digest = digestOf(JSON.stringify(jobId === undefined ? fields : [...fields, jobId]));
   const routingKey = topicNameOf(target) && (headers[ROUTING_KEY_HEADER] ?? "");
   const content = digestOf(JSON.stringify([bodyDigest, routingKey, jobId])).slice(0, 32) +
     DIGEST_PREFIX_END;
   const exact = content + digest.slice(0, 10);
-  const isUpgraded = hasClusterFeature(host, "idempotencyDigests") ||
-    await isUpgradedWhenReady(host);
-  const unique = isUpgraded ? await storedKeyOf(request) : header;
-  // Until all nodes are upgraded, a retry may reach an older one, so store a form that it matches.
-  let stored = `${bodyDigest}=`;
-  if (hasClusterFeature(host, "digestPrefixes")) stored = exact;
-  else if (isUpgraded) stored = (routingKey ?? jobId) === undefined ? bodyDigest : digest;
-  const digests = [...new Set([stored, exact, content, digest, `${bodyDigest}=`, bodyDigest])];
+  const unique = await storedKeyOf(request);
+  // A new key stores the first digest. The others are tried only after a conflict.
+  const digests = [exact, content, digest, `${bodyDigest}=`, bodyDigest];
   const once = { uniqueForMs: httpLimits.keyMsDefault, ...options, unique };
   for (;;) {
     try {
@@ -102,22 +89,13 @@ export async function publishOnce(
   }
 }
 
-/** A node that has just started knows only the feature level of its last snapshot. */
-async function isUpgradedWhenReady(host: HttpHost): Promise<boolean> {
-  const endMs = host.clock.monotonic() + READY_WAIT_MS;
-  while (!allChecksPass(readiness(host.node.status())) && host.clock.monotonic() < endMs) {
-    await sleep(host.clock, READY_POLL_MS, host.closed);
-  }
-  return hasClusterFeature(host, "idempotencyDigests");
-}
-
 function digestOf(data: Uint8Array | string): string {
   return createHash("sha256").update(data).digest("base64url");
 }
 
 /**
  * The IETF draft writes the key as a quoted string, and most clients send it bare. The quotes stay
- * only if the key was stored with them before the upgrade, when there were no topics.
+ * only if the key was stored with them at level 2, which has no topics.
  */
 async function storedKeyOf(
   { client, target, header, options: { key, timeoutMs } }: IdempotentRequest,

@@ -239,7 +239,7 @@ async function publishBody(
   const routeCheck = topic === undefined ? undefined : warnIfUnmatched(call, topic, headers);
   const receipt = key === null
     ? await publish(options)
-    : await publishOnce({ host, client, target, header: key, body, options, warn }, publish);
+    : await publishOnce({ client, target, header: key, body, options, warn }, publish);
   if (routeCheck !== undefined) await routeCheck;
   if (key === null || !receipt.duplicate) return json(receipt, 201);
   const first = json<Receipt>({ ...receipt, duplicate: false }, 201);

@@ -1,5 +1,5 @@
 /**
- * Warnings about requests that are accepted for compatibility, but not executed exactly as sent.
+ * Warnings about requests that are accepted, but not executed exactly as sent.
  *
  * Each warning goes into the `FlowMQ-Warning` response header, a list in the format of RFC 8941.
  * Many callers never read response headers, so it is also logged, at most once per minute for each
@@ -79,8 +79,8 @@ export class Warnings {
 }
 
 /**
- * Warns if a message goes to `topic:NAME`, and that topic does not exist. It is no error, because
- * programs from before topics may use a plain queue with such a name.
+ * Warns if a message goes to `topic:NAME`, and that topic does not exist. It is no error, because a
+ * plain queue may have such a name.
  */
 export async function warnOfMissingTopics(
   { client, wait, warn }: { client: Client; wait: WaitOptions; warn: Warn },

@@ -24,7 +24,7 @@ export const connectionList = {
   connections: [connection],
   missingNodes: annotate(
     [{ nodeId: uint, reason: text }],
-    "The nodes whose connections are not in the list, because they are down or too old.",
+    "The nodes whose connections are not in the list, because they are down or too slow.",
   ),
   "next?": annotate(text, "Set if there are more connections. Pass it as after to continue."),
 } as const;

@@ -6,7 +6,6 @@
 
 import type { BufferPool, Logger, PortConnection, RunningNode } from "../../../broker/mod.ts";
 import type { Client } from "../../../../client/mod.ts";
-import { type Feature, hasFeature } from "../../../../format/feature_level.ts";
 import type { AcceptedStream, Clock } from "../../../../lib/runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
 import type { HttpResponse } from "./response.ts";
@@ -41,26 +40,6 @@ export interface HttpHost {
    * @param token Defaults to the request's bearer token.
    */
   ownClientFor(request: HttpRequest, token?: string): Promise<Client>;
-}
-
-/**
- * Caches the highest feature level that each node has seen. The level never falls, and `status()`
- * is too slow to call for each request.
- */
-const knownLevels = new WeakMap<HttpHost, number>();
-
-/**
- * Whether all nodes support a feature. One shard at the required level proves it, because no shard
- * raises its level before all nodes support it.
- */
-export function hasClusterFeature(host: HttpHost, feature: Feature): boolean {
-  if (hasFeature(knownLevels.get(host) ?? 0, feature)) return true;
-  const level = Math.max(
-    0,
-    ...host.node.status().shards.map(({ featureLevel = 0 }) => featureLevel),
-  );
-  knownLevels.set(host, level);
-  return hasFeature(level, feature);
 }
 
 /** The headers of a request, by their names in lower case. */

@@ -45,7 +45,7 @@ function setUp() {
         const shard = { role: "leader", leader: 1, term: 1, commitIndex: 1, appliedIndex: 1 };
         return Promise.resolve({
           nodeId,
-          version: "0.3.0",
+          version: "1.2.3",
           uptimeMs: 1,
           memoryBytes: 2,
           diskFreeBytes: null,
@@ -115,7 +115,7 @@ Deno.test("unresponsive nodes, and nodes that deny the user, are listed without 
       connected: true,
       leads: 2,
       state: "up",
-      version: "0.3.0",
+      version: "1.2.3",
       uptimeMs: 1,
       memoryBytes: 2,
       diskFreeBytes: null,

@@ -55,9 +55,6 @@ export const definition = {
   "limits?": limits,
   "maxQueues?": maxQueues,
   ...quotas,
-  // Scripts for 0.5.0 send back a policy without the reported fields that they know.
-  "usage?": annotate([quotaUse], "Ignored."),
-  "blocked?": annotate([verdict], "Ignored."),
 } as const;
 
 export type Policy = TypeOf<typeof policy>;

@@ -1,5 +1,5 @@
 /**
- * Decodes the text of requests. Invalid UTF-8 is read as Latin-1: it is what older clients send,
+ * Decodes the text of requests. Invalid UTF-8 is read as Latin-1: some HTTP clients send that,
  * and unlike U+FFFD it keeps different byte strings different, which deduplication keys depend on.
  *
  * @module

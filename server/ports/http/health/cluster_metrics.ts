@@ -24,7 +24,7 @@ export function clusterMetrics(
   isRestricted: boolean,
 ): Metric[] {
   const cluster = shards.find(({ id }) => id === 0)?.cluster;
-  // Below feature level 2 there is no member list, and membership cannot change.
+  // A replica has no member list until it has applied the first one.
   const states = cluster?.members?.nodes.map(stateOf) ??
     Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
   const { fullAtMs, partialAtMs } = cluster?.lastBackups ?? {};

@@ -16,13 +16,7 @@ import {
 } from "../../../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../../../lib/runtime/address.ts";
 import { matches } from "../../../../format/rules/glob.ts";
-import {
-  type Handler,
-  hasClusterFeature,
-  type HttpHost,
-  type HttpRequest,
-  pathOf,
-} from "../common/host.ts";
+import { type Handler, type HttpHost, type HttpRequest, pathOf } from "../common/host.ts";
 import { collectInTurn } from "../common/list_turns.ts";
 import { onlyGetAllowed, rejectionResponse, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";
@@ -104,7 +98,7 @@ export const ENDPOINTS: { readonly [path: string]: Endpoint } = {
       }
       return [
         ...partitionMetrics(await host.node.measure({ partitionIds })),
-        ...topicMetrics(await topicsOf(host, client, topicPatterns)),
+        ...topicMetrics(await topicsOf(client, topicPatterns)),
       ];
     });
     return metricsResponse(request, metrics);
@@ -135,11 +129,10 @@ async function partitionsOf(client: Client, patterns: readonly string[]): Promis
 
 /** Finds the matching topics that the client's user may see. */
 async function topicsOf(
-  host: HttpHost,
   client: Client,
   patterns: readonly string[],
 ): Promise<TopicInfo[]> {
-  if (patterns.length === 0 || !hasClusterFeature(host, "topics")) return [];
+  if (patterns.length === 0) return [];
   const topics = (await client.topics.list({ timeoutMs: TIMEOUT_MS }))
     .filter(({ name }) => patterns.some((pattern) => matches(pattern, name)));
   if (topics.length <= TOPICS_MAX) return topics;

@@ -90,8 +90,6 @@ function ratesBetween(from: Sample, to: Sample): Rates | undefined {
   const rateOf = (change: number) => Math.round(Math.max(0, change) / intervalMs * 1e6) / 1e3;
   return {
     published: rateOf(to.published - from.published),
-    delivered: to.delivered === undefined || from.delivered === undefined
-      ? undefined
-      : rateOf(to.delivered - from.delivered),
+    delivered: rateOf(to.delivered - from.delivered),
   };
 }

@@ -69,9 +69,10 @@ export function rabbitMqHandler(host: HttpHost): Handler<HttpResponse> {
       if (problem.status !== 401) return problemResponse(problem);
       const detail = "Login failed. Use Basic authentication with a user's name and password, " +
         "or with a token as the password";
-      return problemResponse({ ...problem, detail }, {
-        "www-authenticate": 'Basic realm="FlowMQ"',
-      });
+      return problemResponse(
+        { ...problem, detail },
+        { "www-authenticate": 'Basic realm="FlowMQ"' },
+      );
     }
   };
 }
@@ -175,6 +176,6 @@ function queueJson({ name, ready, leased, consumers }: CountedQueue, prefix: str
 function statsJson({ published, delivered }: Rates): object {
   return {
     publish_details: { rate: published },
-    ...(delivered !== undefined && { deliver_get_details: { rate: delivered } }),
+    deliver_get_details: { rate: delivered },
   };
 }

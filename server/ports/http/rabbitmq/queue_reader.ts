@@ -25,9 +25,9 @@ export type QueueRef = Pick<QueueInfo, "id" | "name" | "partitions">;
 
 export interface CountedQueue extends Pick<QueueReport, "name" | "ready" | "leased" | "consumers"> {
   readonly id: number;
-  /** Lifetime totals. A leader before 0.5.0 does not report deliveries. */
+  /** Lifetime totals. */
   readonly published: number;
-  readonly delivered: number | undefined;
+  readonly delivered: number;
 }
 
 type CountedPartition = PartitionCounts & Pick<CountedQueue, "delivered">;
@@ -92,7 +92,7 @@ export class QueueReader {
           shard,
         );
         for (const [i, one] of partitions.entries()) {
-          counts.set(one.partitionId, { ...one, delivered: delivered?.[i] });
+          counts.set(one.partitionId, { ...one, delivered: delivered![i]! });
         }
       }
     }));
@@ -102,8 +102,7 @@ export class QueueReader {
 
 function sumOf({ id, name }: QueueRef, partitions: readonly CountedPartition[]): CountedQueue {
   const sum = (field: "ready" | "leased" | "published" | "delivered") =>
-    partitions.reduce((total, one) => total + (one[field] ?? 0), 0);
-  const hasDeliveries = partitions.every(({ delivered }) => delivered !== undefined);
+    partitions.reduce((total, one) => total + one[field], 0);
   return {
     id,
     name,
@@ -111,6 +110,6 @@ function sumOf({ id, name }: QueueRef, partitions: readonly CountedPartition[]):
     leased: sum("leased"),
     consumers: consumersOf({ partitions }),
     published: sum("published"),
-    delivered: hasDeliveries ? sum("delivered") : undefined,
+    delivered: sum("delivered"),
   };
 }

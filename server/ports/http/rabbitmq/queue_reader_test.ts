@@ -24,6 +24,7 @@ function readerFinding(found: QueueRef | undefined): QueueReader {
           partitions: partitionIds.includes(id)
             ? [{ partitionId: id, ready: 1, consumers: 0 }]
             : [],
+          delivered: [3],
         }),
     },
   };
@@ -33,7 +34,7 @@ function readerFinding(found: QueueRef | undefined): QueueReader {
 Deno.test("a queue that lacks a partition is counted again, omitted if deleted, or an error", async () => {
   const stale = queueIn(0, 0);
   const [moved] = await readerFinding(queueIn(0, 1)).count([stale]);
-  assertEquals([moved?.ready, moved?.delivered], [2, undefined]);
+  assertEquals([moved?.ready, moved?.delivered], [2, 6]);
   assertEquals(await readerFinding(undefined).count([stale]), []);
   const error = await assertRejects(() => readerFinding(stale).count([stale]), RequestError);
   assertEquals(error.status, 503);

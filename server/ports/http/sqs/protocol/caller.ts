@@ -33,8 +33,7 @@ export interface Caller {
 const REGION = "us-east-1";
 
 /**
- * The ports that have warned about a presigned URL that is valid for longer than AWS allows. Such
- * URLs are not rejected, because version 0.3.0 accepts them.
+ * The ports that have warned about a presigned URL that is valid for longer than AWS allows.
  */
 const warnedHosts = new WeakSet<HttpHost>();
 

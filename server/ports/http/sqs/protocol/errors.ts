@@ -31,8 +31,6 @@ const CODES: Readonly<Partial<Record<ErrorName, readonly [code: string, status: 
   loginRequired: ["MissingAuthenticationToken", 403],
   loginFailed: ["InvalidClientTokenId", 403],
   queueFull: [THROTTLED, 400],
-  // During a rolling upgrade, a request may not be supported yet. A 503 makes SDKs retry it.
-  unknownRequest: ["ServiceUnavailable", 503],
   limitReached: [THROTTLED, 400],
   policyViolation: ["OverLimit", 403],
 };

@@ -40,7 +40,7 @@ export const attributeActions = {
     if (Object.keys(attributes).length === 0) return;
     await checkDeadLetterQueue(call, attributes, isFifo(queue));
     const { settings, stored } = changeOf(attributes, Date.now());
-    const retroactive = isCreatedBySqs(queue) && retroactiveSettings(call, isFifo(queue));
+    const retroactive = isCreatedBySqs(queue) && retroactiveSettings(isFifo(queue));
     await changeQueue(call, { settings: { ...retroactive, ...settings }, stored });
   },
 } satisfies Partial<Operations>;

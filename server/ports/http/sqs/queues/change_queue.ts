@@ -7,7 +7,6 @@
 import { coreOf, invalidateQueue } from "../../../../../client/internal.ts";
 import type { QueueInfo, QueueSettings, TagChanges } from "../../../../../client/mod.ts";
 import { asPortTags } from "../../../../../format/rules/reserved_tags.ts";
-import { hasClusterFeature } from "../../common/host.ts";
 import type { Verb } from "../../../../../format/rules/permissions.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
@@ -30,20 +29,20 @@ export async function changeQueue(
 ): Promise<void> {
   const changeTags = { ...change.tags, ...asPortTags("sqsAttributes", change.stored ?? {}) };
   const settings = { ...change.settings, changeTags };
-  await coreOf(call.client).queues.edit(call.queueName, { settings }, {
-    ...call.wait,
-    portTags: true,
-  });
+  await coreOf(call.client).queues.edit(
+    call.queueName,
+    { settings },
+    { ...call.wait, portTags: true },
+  );
   invalidateCaches(call);
 }
 
 /**
  * The settings that, as in SQS, make a changed TTL or FIFO delay apply to existing messages, and a
- * FIFO purge clear deduplication keys. Empty until all nodes support them. A queue that SQS created
- * before feature level 3 gets them with its next change or FIFO purge.
+ * FIFO purge clear deduplication keys. A queue that SQS created
+ * below feature level 3 gets them with its next change or FIFO purge.
  */
-export function retroactiveSettings({ host }: Call, isForFifo: boolean): Partial<QueueSettings> {
-  if (!hasClusterFeature(host, "retroactiveSettings")) return {};
+export function retroactiveSettings(isForFifo: boolean): Partial<QueueSettings> {
   return {
     retroactiveTtl: true,
     ...(isForFifo && { retroactiveDelay: true, purgeDeduplication: true }),

@@ -55,8 +55,7 @@ export function isDeduplicatedByGroup(settings: QueueSettings): boolean {
 
 /**
  * Returns a warning if a FIFO queue cannot deduplicate as its `DeduplicationScope` promises. The
- * message group determines the partition, and each partition deduplicates on its own. Version 0.3.0
- * allows such queues, so they are not rejected.
+ * message group determines the partition, and each partition deduplicates on its own.
  */
 export function deduplicationWarning(
   queue: Pick<QueueInfo, "name" | "settings">,

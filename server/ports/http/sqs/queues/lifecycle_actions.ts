@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf, hasCode, ignoreCodes } from "../../../../../client/internal.ts";
+import { coreOf, hasCode } from "../../../../../client/internal.ts";
 import { ErrorCode, type QueueInfo } from "../../../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../../../format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
@@ -58,7 +58,7 @@ export const lifecycleActions = {
       try {
         const settings = {
           ...settingsOfNew(isForFifo, attributes, tags, Date.now()),
-          ...retroactiveSettings(call, isForFifo),
+          ...retroactiveSettings(isForFifo),
         };
         const { queues } = coreOf(call.client);
         const implied = impliedSettings(isForFifo, attributes);
@@ -107,8 +107,7 @@ export const lifecycleActions = {
   async PurgeQueue(call) {
     const queue = await queueOf(call, "manage");
     if (isFifo(queue) && isCreatedBySqs(queue) && !queue.settings.purgeDeduplication) {
-      const settings = retroactiveSettings(call, true);
-      if (settings.purgeDeduplication) await changeQueue(call, { settings });
+      await changeQueue(call, { settings: retroactiveSettings(true) });
     }
     await call.queue.purge({ leased: true, ...call.wait });
   },
@@ -133,10 +132,7 @@ async function isPlaceholder(
 /** The settings that policies supply, for a queue that may be a placeholder. */
 async function suppliedSettings(call: Call, queue: QueueInfo): Promise<string[]> {
   if (!queue.settings.forDeadLetters || isCreatedBySqs(queue)) return [];
-  // Below feature level 4, there are no policies.
-  const policies = await call.client.policies.list({ queue: queue.name, ...call.wait }).catch(
-    ignoreCodes(ErrorCode.unknownRequest),
-  ) ?? [];
+  const policies = await call.client.policies.list({ queue: queue.name, ...call.wait });
   return policies.flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }));
 }
 
