@@ -1,8 +1,8 @@
 /**
  * Gives flags their `FLOWMQ_…` environment variables, and detects mistakes in them.
  *
- * Every command in a script inherits the script's variables, so a variable may only describe the
- * surroundings: how to connect, or how a node is set up. What a command does is on its command line.
+ * Every command in a script inherits the script's variables, so a variable sets only how to
+ * connect, or how a node is configured. The command line alone determines what a command does.
  *
  * @module
  */
@@ -20,7 +20,7 @@ export function variableName(key: string): string {
   return prefix + key.replaceAll(/[A-Z]/g, (letter) => "_" + letter).toUpperCase();
 }
 
-/** Lets environment variables set these flags. Use it only for the flags of a connection or a node. */
+/** Lets environment variables set these flags. Use it only for connections and nodes. */
 export function withVariables<F extends Flags>(flags: F): F {
   return Object.fromEntries(
     Object.entries(flags).map(([key, flag]) => [key, { ...flag, variable: variableName(key) }]),

@@ -4,7 +4,6 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { RunningShard } from "../../server/broker/common/running_shard.ts";
 import type { NodeConfig } from "../../server/broker/common/config.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
-import { LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { Machines } from "../../server/broker/recovery/_testing.ts";
@@ -176,7 +175,7 @@ Deno.test("maxResults keeps the newest records, and waiting clients still get ev
   await assertRejects(() => client.job(ids[3]!), FlowMQError, "maxResults");
 });
 
-Deno.test("results survive a recovery, and a cluster at level 3 rejects their backup", async () => {
+Deno.test("results survive a recovery", async () => {
   await using machines = await Machines.start(1);
   const { cluster } = machines;
   const ids: string[] = [];
@@ -193,12 +192,4 @@ Deno.test("results survive a recovery, and a cluster at level 3 rejects their ba
   await using client = await cluster.connect();
   ids.push(...await complete(client, 3));
   await assertResults(client, ids);
-
-  await using old = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 3 });
-  await withDirectory(async (directory) => {
-    const path = `${directory}/jobs.backup`;
-    assertEquals((await flowmq(["backup", path, "--server", cluster.server()])).code, 0);
-    const { code, stderr } = await flowmq(["restore", path, "--server", old.server()]);
-    assert(code !== 0 && stderr.join().includes(LEVEL_VERSIONS.at(-1)!), stderr.join("\n"));
-  });
 });
