@@ -19,11 +19,13 @@ function queue(name: string, numbers: Partial<LiveQueueStats> = {}): LiveQueueSt
     ready: 0,
     leased: 0,
     delayed: 0,
+    retrying: 0,
+    failedAttempts: 0,
     dead: 0,
     consumers: 0,
     published: 0,
     acked: 0,
-    rates: { published: 0, acked: 0 },
+    rates: { published: 0, acked: 0, failed: 0 },
     ...numbers,
   };
 }
@@ -69,10 +71,14 @@ const some = [
     dead: 17,
     consumers: 4,
     oldestAt: "2026-05-01T11:58:00Z",
-    rates: { published: 120.5, acked: 80 },
+    rates: { published: 120.5, acked: 80, failed: 0 },
   }),
   queue("mails", { ready: 3, oldestAt: "2026-04-28T12:00:00Z" }),
-  queue("reports", { paused: true, ready: 1_234_567, rates: { published: 0.2, acked: 0 } }),
+  queue("reports", {
+    paused: true,
+    ready: 1_234_567,
+    rates: { published: 0.2, acked: 0, failed: 0 },
+  }),
 ];
 
 const terminal = { columns: 80, rows: 24 };

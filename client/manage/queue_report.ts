@@ -29,7 +29,7 @@ export const STATS_COUNT_MAX = 10_000;
 /** The delay before retrying when a moving partition is missing from the counts. */
 const MOVE_PAUSE_MS = 50;
 
-const JOB_COUNTS = ["retrying", "failedAttempts", "completedRecords", "canceledRecords"] as const;
+const JOB_COUNTS = ["completedRecords", "canceledRecords"] as const;
 
 /** The location and message counts of a partition. */
 export interface PartitionReport extends PartitionCounts {
@@ -79,9 +79,9 @@ export interface QueueReport {
   /** Messages that are not due yet: published with a delay, or in a retry backoff. */
   readonly delayed: number;
   /** The delayed messages that wait for another attempt. */
-  readonly retrying?: number;
+  readonly retrying: number;
   /** Nacks, rejections and lost leases. The count restarts at a failover. */
-  readonly failedAttempts?: number;
+  readonly failedAttempts: number;
   /** The records of completed jobs; absent if the queue keeps no job records. */
   readonly completedRecords?: number;
   /** The records of canceled jobs; absent if the queue keeps no job records. */
@@ -315,6 +315,8 @@ function sum(
     ready: total((one) => one.ready),
     leased: total((one) => one.leased),
     delayed: total((one) => one.delayed),
+    retrying: total((one) => one.retrying ?? 0),
+    failedAttempts: total((one) => one.failedAttempts ?? 0),
     ...Object.fromEntries(jobCounts),
     dead: total((one) => one.dead),
     expired: total((one) => one.expired),

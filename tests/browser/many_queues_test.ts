@@ -30,11 +30,13 @@ function queue(i: number): LiveQueueStats {
     ready: i % 100,
     leased: 0,
     delayed: 0,
+    retrying: 0,
+    failedAttempts: 0,
     dead: 0,
     consumers: 1,
     published: i,
     acked: 0,
-    rates: { published: 0, acked: 0 },
+    rates: { published: 0, acked: 0, failed: 0 },
   };
 }
 

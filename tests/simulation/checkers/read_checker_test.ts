@@ -31,7 +31,7 @@ function setUp(): ReadChecker {
 function report(published: number, acked: number, partitions = 1) {
   const none = { leased: 0, delayed: 0, dead: 0, expired: 0, dropped: 0, purged: 0, repeated: 0 };
   const counts = { ...none, published, acked, ready: published - acked };
-  const rest = { redelivered: 0, bytesPublished: 0, consumers: 0 };
+  const rest = { retrying: 0, failedAttempts: 0, redelivered: 0, bytesPublished: 0, consumers: 0 };
   const one = { ...counts, ...rest, partitionId, partition: 0, shard: 0, nextOffset: published };
   const settings = queueSettings({ partitions, leaseMs: 1_000 });
   return { name: "jobs", id: 1, settings, paused: false, ...counts, ...rest, partitions: [one] };

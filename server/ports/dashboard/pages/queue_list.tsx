@@ -33,7 +33,7 @@ const SORTS: Readonly<Record<string, (queue: LiveQueueStats, numbers: QueueSnaps
   Ready: ({ ready }) => ready,
   Leased: ({ leased }) => leased,
   Delayed: ({ delayed }) => delayed,
-  Retrying: ({ retrying = 0 }) => retrying,
+  Retrying: ({ retrying }) => retrying,
   "Dead letters": (queue, { queues }) => deadLetterCountOf(queue, queues),
   Oldest: ({ oldestAt }) => oldestAt === undefined ? -Infinity : -Date.parse(oldestAt),
   Consumers: ({ consumers }) => consumers,
@@ -216,7 +216,7 @@ function columnsFor(numbers: QueueSnapshot): Column<string>[] {
       title: "Messages that are not due yet",
       isWide: true,
     }),
-    number("Retrying", ({ retrying }) => retrying === undefined ? "–" : compactCount(retrying), {
+    number("Retrying", ({ retrying }) => compactCount(retrying), {
       title: "Delayed messages that wait for another attempt",
       isWide: true,
     }),

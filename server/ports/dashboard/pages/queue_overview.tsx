@@ -115,9 +115,11 @@ function LastHour({ queue }: QueueProps) {
     samples.current.push({ atMs, ready, leased, delayed, ...known });
     if (samples.current.length > SAMPLES_MAX) samples.current.shift();
   }
-  const trend = useResource(endpoint("GET /v1/queues/{queue}/trend", { queue: name }), {}, {
-    everyMs: 60_000,
-  });
+  const trend = useResource(
+    endpoint("GET /v1/queues/{queue}/trend", { queue: name }),
+    {},
+    { everyMs: 60_000 },
+  );
   const minutes = trend.value?.minutes ?? [];
   const depth = series(DEPTHS, minutes, (minute) => minute, samples.current);
   const flow = series(["published", "acked"], minutes, ratesOf, samples.current);
@@ -131,7 +133,7 @@ function LastHour({ queue }: QueueProps) {
           <Figure name="Ready" kind="ready">{compactCount(ready)}</Figure>
           <Figure name="Leased" kind="leased">{compactCount(leased)}</Figure>
           <Figure name="Delayed" kind="delayed">{compactCount(delayed)}</Figure>
-          {retrying !== undefined && <Figure name="Retrying">{compactCount(retrying)}</Figure>}
+          <Figure name="Retrying">{compactCount(retrying)}</Figure>
           <Figure name="Oldest">{age(oldestAt, atMs)}</Figure>
           <Figure
             name={isRouted ? "Total dead-lettered" : "Dead letters"}
@@ -161,9 +163,7 @@ function LastHour({ queue }: QueueProps) {
         <dl class="figures">
           <Figure name="Published" kind="in">{rate(rates.published)}</Figure>
           <Figure name="Acked" kind="out">{rate(rates.acked)}</Figure>
-          {rates.failed !== undefined && (
-            <Figure name="Failed attempts">{rate(rates.failed)}</Figure>
-          )}
+          <Figure name="Failed attempts">{rate(rates.failed)}</Figure>
           <Figure name="Total acked">{compactCount(queue.acked)}</Figure>
         </dl>
         <Chart

@@ -130,14 +130,14 @@ function applyEvent(event: WatchEvent, isFirst: boolean): void {
     acked: 0,
     failed: 0,
   };
-  for (const { ready, leased, delayed, retrying = 0, rates } of queues.values()) {
+  for (const { ready, leased, delayed, retrying, rates } of queues.values()) {
     totals.ready += ready;
     totals.leased += leased;
     totals.delayed += delayed;
     totals.retrying += retrying;
     totals.published += rates.published;
     totals.acked += rates.acked;
-    totals.failed += rates.failed ?? 0;
+    totals.failed += rates.failed;
   }
   const isCounted = !isFirst || totals.published + totals.acked > 0;
   const { published, acked } = isCounted ? totals : { published: null, acked: null };

@@ -275,7 +275,7 @@ function queueStatsOf(
 ): LiveQueueStats {
   const rateOf = (name: "published" | "acked" | "failedAttempts") => {
     // The counters of a recreated queue restart at 0.
-    const change = Math.max(0, (report[name] ?? 0) - (before?.[name] ?? Infinity));
+    const change = Math.max(0, report[name] - (before?.[name] ?? Infinity));
     return change === 0 ? 0 : Math.round(change / seconds * 10) / 10;
   };
   const { name, paused, ready, leased, delayed, dead, published, acked, settings } = report;
@@ -286,7 +286,7 @@ function queueStatsOf(
   const rates = {
     published: rateOf("published"),
     acked: rateOf("acked"),
-    ...(failedAttempts === undefined ? {} : { failed: rateOf("failedAttempts") }),
+    failed: rateOf("failedAttempts"),
   };
   const numbers: LiveQueueStats = {
     name,
@@ -299,8 +299,8 @@ function queueStatsOf(
     ready,
     leased,
     delayed,
-    ...(retrying === undefined ? {} : { retrying }),
-    ...(failedAttempts === undefined ? {} : { failedAttempts }),
+    retrying,
+    failedAttempts,
     dead,
     consumers: consumersOf(report),
     published,
@@ -321,7 +321,7 @@ function queueStatsOf(
  * Whether the statistics can change only if the report does. A busy or failing queue can become
  * stalled as time passes.
  */
-function isSteady({ rates: { published, acked, failed = 0 }, condition }: LiveQueueStats): boolean {
+function isSteady({ rates: { published, acked, failed }, condition }: LiveQueueStats): boolean {
   return published === 0 && acked === 0 && failed === 0 && condition !== "busy" &&
     condition !== "failing";
 }

@@ -23,6 +23,8 @@ function setUp() {
           settings: queueSettings({}),
           paused: false,
           ...nothing,
+          retrying: 0,
+          failedAttempts: 0,
           partitions,
           ...counts,
         };
@@ -78,7 +80,7 @@ Deno.test("unchanged entries keep their object identity", async () => {
   const second = await overviews.get(first);
   assertStrictEquals(second.queues.get("orders"), first.queues.get("orders"));
   const { published, rates } = second.queues.get("mails")!;
-  assertEquals([published, rates], [11, { published: 5, acked: 0 }]);
+  assertEquals([published, rates], [11, { published: 5, acked: 0, failed: 0 }]);
   // The queue is idle again.
   world.nowMs += 1_000;
   const third = await overviews.get(second);

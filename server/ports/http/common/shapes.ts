@@ -337,7 +337,11 @@ export const queue = named(
       "receivers",
       "isQuarantined",
       "isFailing",
+      "retrying",
+      "failedAttempts",
     ),
+    retrying: uint,
+    failedAttempts: uint,
     "waitingInTransit?": annotate(
       uint,
       "Messages in transit that wait because the queue is full or slow.",
@@ -474,7 +478,7 @@ const liveQueueStats = {
   "isFull?": annotate(boolean, "Whether a partition is at a size limit, so that publishers wait."),
   "isFailing?": annotate(boolean, "Whether its jobs keep failing, even under another condition."),
   rates: annotate(
-    { published: amount, acked: amount, "failed?": amount },
+    { published: amount, acked: amount, failed: amount },
     "Messages, and failed attempts, per second.",
   ),
 };
