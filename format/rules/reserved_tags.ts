@@ -67,7 +67,7 @@ export type QueueField = typeof QUEUE_FIELDS[number];
 export type ExchangeField = typeof EXCHANGE_FIELDS[number];
 
 /** The kinds of catalog entries. Each has its own reserved tags. */
-export type EntryKind = "queue" | "topic";
+type EntryKind = "queue" | "topic";
 
 const PREFIXES = { sqsAttributes: "sqs:", amqpDeclaration: "amqp." } as const;
 
