@@ -82,17 +82,13 @@ type AnyQueueOptions = Partial<JobQueueOptions<unknown, unknown, unknown>>;
 
 const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"];
 
-/**
- * Returns the schema, if any. Ignores a non-object, because earlier versions ignored the second
- * argument.
- */
 function schemaOf(
   queue: string,
   options: AnyQueueOptions | undefined,
   name: keyof AnyQueueOptions,
 ): MessageSchema<unknown> | undefined {
-  if (typeof options !== "object" || options === null) return undefined;
-  checkOptionNames("use a queue", options, queueOptionNames, queueOptionNames);
+  if (options === undefined || options === null) return undefined;
+  checkOptionNames("use a queue", options, queueOptionNames);
   return name in options ? new MessageSchema(queue, options[name]!) : undefined;
 }
 

@@ -133,9 +133,7 @@ export class JobBatch {
    *   thrown and the batch stays open. With code `batchSealed` when a newer batch has replaced it.
    */
   async seal(options: SealOptions = {}): Promise<BatchStatus> {
-    checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames], [
-      "count",
-    ]);
+    checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames]);
     const { count, signal } = options;
     if (count === undefined ? !this.#isCreator : !Number.isSafeInteger(count) || count < 0) {
       throw argumentRangeError(

@@ -139,8 +139,6 @@ export async function deleteQueue(
   options: DeleteQueueOptions,
 ): Promise<number | void> {
   const { core } = host;
-  // As a callback of `map()` or `forEach()`, the method gets an index, or a set's value again.
-  if (typeof options === "number" || options === name) options = {};
   checkDeleteQueueOptions(options);
   const { ifEmpty, ifUnused } = options;
   const wait = waitOf(options);

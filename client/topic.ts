@@ -38,8 +38,6 @@ export interface TopicMessage<Body = MessageBody> extends TopicMessageProperties
 export type SubscriptionTarget = string | { readonly name: string };
 
 const publishNames: OptionNames<TopicPublishOptions> = [...propertyNames, ...waitOptionNames];
-/** 0.4.0 ignored names such as `job_id`, so those only cause a warning. */
-const strictNames = propertyNames.filter((name) => name !== "jobId");
 
 /**
  * A handle for a topic, which copies each message to the queues whose subscriptions match it.
@@ -83,7 +81,7 @@ export class Topic<Body = MessageBody> {
    * @throws The same errors as `Queue.publish()`.
    */
   async publish(body: Body, options: TopicPublishOptions = {}): Promise<Receipt> {
-    checkOptionNames("publish", options, publishNames, strictNames);
+    checkOptionNames("publish", options, publishNames);
     const properties = { ...this.#withTopicHeader(options), create: false };
     try {
       return await this.#host.topicPublisher(this.target).publish(body as MessageBody, properties);

@@ -90,7 +90,7 @@ const CLOSE_MS = 200;
  * @throws {Error} when fake timers were installed before this module was imported.
  */
 export async function startTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
-  checkOptionNames<TestBrokerOptions>("start a test broker", options, ["now"], ["now"]);
+  checkOptionNames<TestBrokerOptions>("start a test broker", options, ["now"]);
   checkRealTimers();
   const clock = new TestClock(startTimeOf(options));
   clock.keepAlive(clock, true);
@@ -181,7 +181,7 @@ class InProcessBroker implements TestBroker {
 
   advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
     return this.#call(() => {
-      checkOptionNames<AdvanceOptions>("advance the clock", options, ["jobWaitMs"], ["jobWaitMs"]);
+      checkOptionNames<AdvanceOptions>("advance the clock", options, ["jobWaitMs"]);
       const { jobWaitMs = JOB_WAIT_MS } = options;
       checkMs("the argument of advance()", ms, ADVANCE_MS_MAX);
       checkMs("jobWaitMs", jobWaitMs);
@@ -194,7 +194,7 @@ class InProcessBroker implements TestBroker {
   idle(options: IdleOptions = {}): Promise<void> {
     return this.#call(() => {
       const names = ["timeoutMs", "skipCooldowns"] as const;
-      checkOptionNames<IdleOptions>("wait until idle", options, names, names);
+      checkOptionNames<IdleOptions>("wait until idle", options, names);
       const { timeoutMs = 30_000, skipCooldowns = true } = options;
       checkMs("timeoutMs", timeoutMs);
       return this.#fastForward.idle(timeoutMs, skipCooldowns);

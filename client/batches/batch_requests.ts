@@ -131,12 +131,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
     throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");
   }
   const names = ["completion", "unique", "onFailure", "expiresInMs"] as const;
-  checkOptionNames<CreateBatchOptions>(
-    "create a batch",
-    options,
-    [...names, ...waitOptionNames],
-    names,
-  );
+  checkOptionNames<CreateBatchOptions>("create a batch", options, [...names, ...waitOptionNames]);
   const { queue, body: given = "", headers = {}, priority = 0, jobId, ...others } = completion;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
   if (unknown !== undefined) {

@@ -11,7 +11,7 @@ import type { ClientCore } from "./core.ts";
 import { withFreshQueue } from "./partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessagePlace } from "../common/message_id.ts";
-import { checkOptionNames, rejectUnknownOptions } from "../common/option_names.ts";
+import { checkOptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
 
@@ -56,7 +56,7 @@ export function readCooldown(
   options: JobCooldownOptions,
 ): { forMs: number; key: string | null | undefined } {
   const names = ["forMs", "until", "scope", "reason"] as const;
-  checkOptionNames<JobCooldownOptions>("start a cooldown", options, names, names);
+  checkOptionNames<JobCooldownOptions>("start a cooldown", options, names);
   const { scope = job.key === undefined ? "queue" : "key" } = options ?? {};
   if (scope !== "key" && scope !== "queue") {
     throw argumentTypeError(`scope must be "key" or "queue": current value is ${showValue(scope)}`);
@@ -107,7 +107,7 @@ export async function startCooldown(
   options: CooldownOptions,
 ): Promise<Cooldown> {
   const names = ["key", "forMs", "until", ...waitOptionNames] as const;
-  rejectUnknownOptions<CooldownOptions>("start a cooldown", options, names);
+  checkOptionNames<CooldownOptions>("start a cooldown", options, names);
   const forMs = cooldownMsOf(options, core.runtime.clock.now());
   return await setCooldown(core, queue, options.key, forMs, waitOf(options));
 }
@@ -145,7 +145,7 @@ export async function liftCooldowns(
   queue: string,
   options: LiftCooldownsOptions,
 ): Promise<boolean> {
-  rejectUnknownOptions<LiftCooldownsOptions>("lift cooldowns", options, [
+  checkOptionNames<LiftCooldownsOptions>("lift cooldowns", options, [
     "key",
     ...waitOptionNames,
   ]);

@@ -9,7 +9,7 @@ import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../commo
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
-import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 
 /** How long `ifEmpty` waits for messages in transit to arrive, and how often it checks. */
 const TRANSIT_WAIT_MS = 500;
@@ -30,7 +30,7 @@ const optionNames: OptionNames<DeleteQueueOptions> = ["ifEmpty", "ifUnused", ...
 
 /** Rejects an unknown condition, without which the queue would be deleted unconditionally. */
 export function checkDeleteQueueOptions(options: DeleteQueueOptions): void {
-  checkDestructiveOptions("delete a queue", options, optionNames, "one");
+  checkOptionNames("delete a queue", options, optionNames);
 }
 
 export async function deleteQueue(

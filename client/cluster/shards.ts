@@ -27,7 +27,7 @@ import {
   withMaybeApplied,
 } from "../common/errors.ts";
 import type { KeepAlive } from "./keep_alive.ts";
-import { checkOptionNames, rejectDryRun } from "../common/option_names.ts";
+import { checkOptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { retryClockOf } from "../common/retry_clock.ts";
 
@@ -102,8 +102,7 @@ export class Shards {
   ): Promise<ReplyTo<K>> {
     if (this.#cluster.closed.aborted) throw new ClientClosedError();
     const isChange = !isReadOnly(request.kind);
-    if (isChange) rejectDryRun(what, options);
-    checkOptionNames("send a request", options, waitOptionNames);
+    checkOptionNames(what, options, waitOptionNames);
     if (!PREVALIDATED.has(request.kind)) checkRequest(what, request);
     const { closed, incarnation, runtime: { clock, random }, settings } = this.#cluster;
     const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? settings.requestTimeoutMs);

@@ -193,7 +193,7 @@ export const clientLimits = {
  */
 export function resolveOptions(options: ConnectOptions): ClientSettings {
   // Misspelling `tls` or `token` throws, because ignoring it could expose the client's data.
-  checkOptionNames("connect", options, connectOptionNames, ["tls", "token"]);
+  checkOptionNames("connect", options, connectOptionNames);
   const name = options.name ?? "flowmq-client";
   if (typeof name !== "string") {
     throw argumentTypeError(

@@ -197,7 +197,7 @@ async function queryOf(
   queue: string,
   options: ListJobsOptions,
 ): Promise<Omit<ListJobsQuery, "partitionId">> {
-  checkOptionNames("list jobs", options ?? {}, optionNames, optionNames);
+  checkOptionNames("list jobs", options ?? {}, optionNames);
   const { state, order = "newest", key, jobId, batchId, from, to } = options ?? {};
   checkChoice("state", state, JOB_LIST_STATES);
   checkChoice("order", order, ["newest", "oldest"]);

@@ -9,12 +9,7 @@ import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages
 import { COMMAND_BOUNDS } from "../../format/limits.ts";
 import { argumentTypeError, type ClusterMetadata, type NodeStatus } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import {
-  checkOptionNames,
-  type OptionNames,
-  rejectDryRun,
-  rejectUnknownOptions,
-} from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { compareReplicas, type ShardComparison } from "./comparison.ts";
 import {
@@ -166,7 +161,7 @@ export class ClusterAdmin {
    */
   async removeProducers(options: RemoveProducersOptions): Promise<number> {
     const what = "remove producers";
-    rejectUnknownOptions(what, options, removeProducersOptionNames);
+    checkOptionNames(what, options, removeProducersOptionNames);
     const { user, all } = options;
     if (all === true ? user !== undefined : typeof user !== "string") {
       throw argumentTypeError(`Cannot ${what}: set either user or all`);
@@ -194,7 +189,6 @@ export class ClusterAdmin {
    *   unreachable.
    */
   async edit(options: EditClusterOptions): Promise<void> {
-    rejectDryRun("change the cluster", options);
     checkOptionNames("change the cluster", options, editClusterOptionNames);
     const { shards } = options;
     const request = { kind: "editCluster", shards } as const;
@@ -215,7 +209,6 @@ export class ClusterAdmin {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
-    rejectDryRun("drain a node", options);
     checkOptionNames("drain a node", options, drainOptionNames);
     const { end = false } = options;
     const request = { kind: "drainNode", node: nodeId, isDrained: !end } as const;

@@ -23,7 +23,7 @@ import {
 import type { ClientCore } from "../cluster/core.ts";
 import { checkRequest } from "../common/check_request.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames, rejectDryRun } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { clusterMetadata, queryNode } from "./nodes.ts";
 
@@ -178,7 +178,6 @@ export async function closeConnection(
   options: WaitOptions,
 ): Promise<ConnectionInfo> {
   const request = { kind: "closeConnection", id } as const;
-  rejectDryRun("close a connection", options);
   checkRequest("close a connection", request);
   const what = `close connection ${JSON.stringify(id)}`;
   const nodeId = parseConnectionId(id)?.nodeId;

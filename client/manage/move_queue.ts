@@ -44,7 +44,7 @@ export async function moveQueue(
   name: string,
   { shards, ...options }: MoveOptions,
 ): Promise<MovedPartition[]> {
-  checkOptionNames("move", { shards, ...options }, moveOptionNames, ["shards"]);
+  checkOptionNames("move", { shards, ...options }, moveOptionNames);
   const before = await core.queues.refresh(name, options, "manage");
   const request = { kind: "moveQueue", name, ...(shards === undefined ? {} : { shards }) } as const;
   await core.queues.request("move", request, options);

@@ -66,7 +66,7 @@ export async function queryNode<T>(
   { isChange = false } = {},
 ): Promise<T> {
   if (core.isClosed) throw new ClientClosedError();
-  checkOptionNames("query a node", options, waitOptionNames);
+  checkOptionNames(what, options, waitOptionNames);
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
   const timedOut = new RequestTimeoutError(what, timeoutMs, { maybeApplied: isChange });
   const { runtime: { clock }, cluster: { closed } } = core;

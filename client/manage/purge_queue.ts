@@ -9,7 +9,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { purgeIncoming } from "./incoming.ts";
-import { checkDestructiveOptions } from "../common/option_names.ts";
+import { checkOptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /** Options for `Queue.purge()`. */
@@ -88,5 +88,5 @@ export function checkNoSelection(
       "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
     );
   }
-  checkDestructiveOptions<Record<string, unknown>>("purge", options, known);
+  checkOptionNames<Record<string, unknown>>("purge", options, known);
 }

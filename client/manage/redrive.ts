@@ -28,7 +28,7 @@ import {
 } from "../common/errors.ts";
 import { type CustomJob, parseJobId } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
-import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
 import { locateJob, notFound as jobNotFound } from "../jobs/job_lookup.ts";
@@ -110,7 +110,7 @@ export async function redriveDeadLetters(
   { queueId }: MessagePrecondition = {},
 ): Promise<RedriveReport> {
   checkSelection(options);
-  checkDestructiveOptions("redrive", options, optionNames);
+  checkOptionNames("redrive", options, optionNames);
   const source = await locateSource(core, queue, options);
   const resolved = options.ids &&
     await resolveCustomIds(core, source, options.ids, waitOf(options));
@@ -381,7 +381,7 @@ export async function startRedrive(
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
   checkSelection(options);
-  checkDestructiveOptions("start a redrive", options, startOptionNames);
+  checkOptionNames("start a redrive", options, startOptionNames);
   const { to, ratePerSecond, ids, reason, limit = Infinity } = options;
   if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
   const wait = waitOf(options);

@@ -16,10 +16,9 @@ import type { ScheduledMessage } from "../../format/schedule.ts";
 import {
   encodeProperties,
   type MessageProperties,
-  propertyNames,
   uniqueTimeOf,
 } from "../publish/message_properties.ts";
-import { type OptionNames, rejectUnknownOptions } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
@@ -77,7 +76,7 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
   readonly uniqueUntil?: "delivery" | undefined;
 }
 
-const ownNames: OptionNames<ScheduleOptions> = [
+const optionNames: OptionNames<ScheduleOptions> = [
   "id",
   "cron",
   "timeZone",
@@ -92,11 +91,7 @@ const ownNames: OptionNames<ScheduleOptions> = [
   "delayMs",
   "unique",
   "uniqueUntil",
-];
-const knownNames: OptionNames<ScheduleOptions & MessageProperties> = [
-  ...ownNames,
   ...waitOptionNames,
-  ...propertyNames,
 ];
 
 /** Message options that schedules do not support, with the reason. */
@@ -129,8 +124,8 @@ export function checkSchedule(
   const { cron, everyMs, timeZone = "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
-  rejectUnknownOptions("add a schedule", options, knownNames);
   rejectUnsupportedOptions(options);
+  checkOptionNames("add a schedule", options, optionNames);
   const headers = routedHeaders(options) ?? {};
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });

@@ -128,7 +128,7 @@ const TABLE_NAME = /^([A-Za-z_]\w{0,62}\.)?[A-Za-z_]\w{0,62}$/;
  * @throws {RangeError} when an option is out of range.
  */
 export function checkRelayOptions(options: RelayOptions) {
-  checkOptionNames("start a relay", options, relayOptionNames, relayOptionNames);
+  checkOptionNames("start a relay", options, relayOptionNames);
   const { query, dialect, table = "flowmq_outbox", create = true, drain = false, onError } =
     options;
   checkType("query", query, typeof query === "function", "a function");

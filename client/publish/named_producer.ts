@@ -35,7 +35,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
-import { asTopicError, isForTopic, strictOptionNames } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic } from "../topics/routing_key.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
@@ -63,18 +63,7 @@ export interface NumberedProperties extends MessageProperties {
   readonly sequence?: number | undefined;
 }
 
-const numberedNames: OptionNames<NumberedProperties> = ["sequence", ...propertyNames];
-const strictNames = strictOptionNames(numberedNames);
-/**
- * Some programs pass the same options to a queue and to a producer, so the producer's own options
- * are tolerated here.
- */
-const knownNames: OptionNames<NumberedProperties & ProducerOptions> = [
-  ...numberedNames,
-  "create",
-  "signal",
-  "timeoutMs",
-];
+const optionNames: OptionNames<NumberedProperties> = ["sequence", ...propertyNames];
 
 /** A message that waits until the unconfirmed bytes fall below `windowBytes`. */
 interface Waiting {
@@ -209,7 +198,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     return new Promise((resolve, reject) => {
       if (this.#ended !== undefined) throw this.#asUnsent(this.#ended);
       if (this.#isClosing) throw new ClientClosedError();
-      checkOptionNames("publish as a named producer", properties, knownNames, strictNames);
+      checkOptionNames("publish as a named producer", properties, optionNames);
       if (!this.#isTopic && isForTopic(this.#partition.queue, properties)) {
         throw asTopicError(new QueueNotFoundError(this.#partition.queue));
       }

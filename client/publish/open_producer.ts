@@ -38,7 +38,7 @@ export async function openProducer<Body>(
         `characters, but has ${name.length}`,
     );
   }
-  checkOptionNames("open a producer", options, producerOptionNames, ["partition"]);
+  checkOptionNames("open a producer", options, producerOptionNames);
   const { partition: number = 0, create = true, timeoutMs = core.settings.requestTimeoutMs } =
     options;
   const signal = signalOf(options.signal);

@@ -54,7 +54,7 @@ import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import { unsentTimeout } from "./send_backoff.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import { asTopicError, isForTopic, strictOptionNames } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic } from "../topics/routing_key.ts";
 
 /** Options for `publish()` and `publishBatch()`. */
 export interface PublishOptions {
@@ -91,7 +91,6 @@ const publishNames: OptionNames<PublishMessageOptions> = [
   ...publishOptionNames,
   ...propertyNames,
 ];
-const strictNames = strictOptionNames(propertyNames);
 const messageNames: OptionNames<OutgoingMessage> = ["body", ...propertyNames];
 
 /**
@@ -200,7 +199,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     request?: ReplyAddress,
   ): void {
     this.#checkCall(options);
-    checkOptionNames("publish", options, publishNames, strictNames);
+    checkOptionNames("publish", options, publishNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
     if (dependsOnSettings(options)) {

@@ -108,7 +108,7 @@ export class Receiver {
 
   async #receive(options: ReceiveOptions): Promise<LeasedMessage[]> {
     const { queues, settings } = this.#core;
-    checkOptionNames("receive", options, receiveOptionNames, ["max", "waitMs", "leaseMs"]);
+    checkOptionNames("receive", options, receiveOptionNames);
     const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
     const max = checkInteger("max", options.max ?? 1, 1, receiveCountMax);
     const leaseMs = options.leaseMs === undefined

@@ -150,7 +150,7 @@ export class Requester implements ClientPart {
 
   #request(queue: string, body: MessageBody, options: RequestOptions): Promise<ReceivedMessage> {
     return new Promise((resolve, reject) => {
-      checkOptionNames("make a request", options, requestOptionNames, requestOptionNames);
+      checkOptionNames("make a request", options, requestOptionNames);
       const signal = signalOf(options.signal);
       signal?.throwIfAborted();
       if (this.#core.isClosing) throw new ClientClosedError();
@@ -182,8 +182,6 @@ export class Requester implements ClientPart {
           this.#receiveEarly(one);
         };
         const failed = (error: unknown) => this.#notPublished(id, error);
-        // Copy only the supported options: `...options` could pass `unique`, and a deduplicated
-        // request would never get a reply.
         const { key, headers, priority, create } = options;
         const timed = { key, headers, priority, create, signal, timeoutMs: leftMs, ttlMs: leftMs };
         try {

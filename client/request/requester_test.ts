@@ -2,7 +2,7 @@ import { assert, assertEquals, assertInstanceOf, assertStringIncludes } from "@s
 import { ErrorCode, isReplyQueue, type Message, type MessageHeaders } from "../../lib/wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { errorReply } from "../_server_testing.ts";
-import { captureWarnings, FakeNetwork } from "../_testing.ts";
+import { FakeNetwork } from "../_testing.ts";
 import { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";
@@ -291,12 +291,12 @@ Deno.test("an aborted request is removed from its queue, until that is denied", 
   await close();
 });
 
-Deno.test("a request does not apply the publish options that it reports as ignored", async () => {
+Deno.test("a request rejects the publish options that it does not support", async () => {
   const { ask, requests, close } = start();
-  const options = { unique: "u", delayMs: 50, timeoutMs: 5_000 };
-  const warnings = await captureWarnings(() => ask("a", options));
+  const options = { unique: "u", timeoutMs: 5_000 };
+  const asked = ask("a", options);
   await runMicrotasks();
-  assertStringIncludes(warnings.join(), 'in a call to make a request: "unique", "delayMs"');
-  assertEquals(requests()[0]!.options, { ttlMs: 5_000 });
+  assertStringIncludes(asked.error!.message, 'make a request with unknown option "unique"');
+  assertEquals(requests(), []);
   await close();
 });

@@ -37,16 +37,8 @@ export function routedHeaders({ routingKey, headers }: Routed): MessageHeaders |
 }
 
 /**
- * The options whose misspelling throws on a queue. Released versions ignored names such as
- * `routing_key` and `job_id`, so those only cause a warning.
- */
-export function strictOptionNames<Name extends string>(names: readonly Name[]): Name[] {
-  return names.filter((name) => name !== "routingKey" && name !== "jobId");
-}
-
-/**
  * Whether a message is certainly meant for a topic, and so must not go to a plain queue. The prefix
- * alone does not show that: programs from before topics may use plain queues with such names.
+ * alone does not show that: a stored plain queue may have such a name.
  */
 export function isForTopic(queue: string, { routingKey, headers }: Routed): boolean {
   return typeof (routingKey ?? headers?.[ROUTING_KEY_HEADER]) === "string" &&

@@ -28,11 +28,7 @@ import {
   hasCode,
   QueueNotFoundError,
 } from "../common/errors.ts";
-import {
-  checkOptionNames,
-  type OptionNames,
-  rejectUnknownOptions,
-} from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /** The topic does not exist. */
@@ -171,7 +167,7 @@ export async function putTopic(
   given: CreateTopicOptions,
 ): Promise<TopicInfo> {
   const known = [...topicOptionNames, ...waitOptionNames, "acceptExisting"] as const;
-  checkOptionNames<CreateTopicOptions>(`${action} a topic`, given, known, topicOptionNames);
+  checkOptionNames<CreateTopicOptions>(`${action} a topic`, given, known);
   for (const tags of [given.tags, given.changeTags]) {
     if (!Object.hasOwn(tags ?? {}, "__proto__")) continue;
     throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
@@ -193,7 +189,7 @@ export async function deleteTopic(
   options: DeleteTopicOptions,
 ): Promise<void> {
   const known = [...deleteOptionNames, ...waitOptionNames];
-  rejectUnknownOptions("delete a topic", options, known);
+  checkOptionNames("delete a topic", options, known);
   const fields = definedFields(options, deleteOptionNames);
   const removal = topicRequest(core, "delete", { kind: "deleteTopic", topic, ...fields }, options);
   await awaitRemoval(removal, ErrorCode.topicNotFound);
@@ -231,8 +227,7 @@ export async function changeSubscription(
       `Cannot ${kind} with a filter that is not an object: use { routingKey } or { pattern }`,
     );
   }
-  // An ignored filter would match all messages, so every unknown name is an error here.
-  rejectUnknownOptions(kind, options, known);
+  checkOptionNames(kind, options, known);
   const subscription: Subscription = { ...ends, ...definedFields(options, filterNames) };
   const { topic, target } = ends;
   const problem = subscriptionProblem(subscription);

@@ -99,7 +99,7 @@ Deno.test("a message is redelivered if its schema throws", async () => {
   await client.close();
 });
 
-Deno.test("an invalid schema is rejected, but the arguments of older programs are not", async () => {
+Deno.test("an invalid schema is rejected", async () => {
   const { client } = await startClient();
   for (const schema of [undefined, null, {}, "object"]) {
     const use = () => client.queue("orders", { schema } as never);
@@ -110,7 +110,6 @@ Deno.test("an invalid schema is rejected, but the arguments of older programs ar
     TypeError,
     "did you mean schema?",
   );
-  const loose = client as unknown as { queue(...args: unknown[]): { name: string } };
-  assertEquals(["a", "b"].map((...args) => loose.queue(...args).name), ["a", "b"]);
+  assertThrows(() => client.queue("orders", "schema" as never), TypeError, "not an object");
   await client.close();
 });

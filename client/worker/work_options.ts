@@ -130,7 +130,7 @@ export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions> & {
  * @throws {RangeError} when an option is out of range.
  */
 export function checkWorkOptions(options: WorkOptions) {
-  checkOptionNames("start a worker", options, workOptionNames, workOptionNames);
+  checkOptionNames("start a worker", options, workOptionNames);
   const {
     concurrency = 1,
     timeoutMs = Infinity,

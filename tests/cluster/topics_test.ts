@@ -344,10 +344,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     assertEquals(await queuesFor(client, "t", "r"), ["sink"]);
   });
 
-  await t.step("unknown options that released versions ignored still do not throw", async () => {
-    await client.queue("lenient").publish("x", { routing_key: "r" } as object);
-    await client.deleteQueue("lenient", { force: true } as object);
-    await assertFails(client.queue("lenient").info(), ErrorCode.queueNotFound, "lenient");
+  await t.step("a misspelled routing key throws", async () => {
     const misspelled = client.topic("t").publish("x", { routing_key: "r" } as object);
     await assertRejects(() => misspelled, TypeError, "did you mean routingKey?");
   });

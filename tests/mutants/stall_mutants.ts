@@ -12,8 +12,8 @@ export const STALL_MUTANTS: readonly Mutant[] = [
     breaks: "no handler starts after its lease has ended",
     edits: [{
       file: "client/consume/lease_proofs.ts",
-      find: '    if (nowMs < untilMs) return "running";\n',
-      replace: '    if (nowMs < Infinity) return "running";\n',
+      find: "    return nowMs < untilMs || ",
+      replace: "    return nowMs < Infinity || ",
     }],
     foundBy: "cluster",
     needs: ["freezes"],

@@ -48,9 +48,7 @@ export async function manageSchedules(application: Application, client: Client):
           ]),
           ...(random.chance(0.2) ? { delayMs: random.below(2_000) } : {}),
         };
-        // Only `ensure`, and `schedule-0`, which always has them, use these options: adding them to
-        // a schedule that exists without them prints a compatibility warning.
-        const extras = id === "schedule-0" ? { unique: id, ...asked } : what === "add" ? {} : asked;
+        const extras = id === "schedule-0" ? { unique: id, ...asked } : asked;
         const schedule = { body, ...timing, ...extras, ...options };
         if (what === "add") await schedules.add({ id, ...schedule });
         else await schedules.ensure(id, schedule);

@@ -7,7 +7,7 @@
  */
 
 import { Compile, type Validator } from "npm:typebox@1.4.13/schema";
-import { type Extent, invalidateQueue, mayLimit } from "../../../../client/internal.ts";
+import { closestOption, invalidateQueue } from "../../../../client/internal.ts";
 import type { Client, WaitOptions } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
@@ -290,7 +290,53 @@ async function readIgnoredBody(request: HttpRequest): Promise<string | undefined
   return text.length > IGNORED_BYTES_MAX ? undefined : text;
 }
 
-/** Applies the client's rule for unknown options to the fields of a body, at any depth. */
+/** What a destructive call affects: the one thing that it names, or all messages of a queue. */
+type Extent = "one" | "all";
+
+/** Options of other calls and systems that control how a call runs, and select nothing. */
+const harmlessOption =
+  /^(force|ifexists|create|failwhenfull|concurrency|prefetch|(wait|lease|grace)ms|\w*timeout\w*)$/;
+
+/** A dry run, a condition or a selection. */
+const limitingOption = new RegExp(
+  "dry|empty|unused|only|condition|filter|" +
+    "^(if|unless|when|where|expect|except|keep|older|newer|idle|preview|simulate|check|validate)|" +
+    "^((message|queue)?ids?|keys?|partitions?|offsets?|state|status|limit|max|count|" +
+    "before|after|since|until|version|etag|\\d+)$",
+);
+
+/**
+ * Whether ignoring an option could make a call delete or move more than the caller meant. Any name
+ * can be a filter for all messages, but a call on one thing can only be conditional or partial.
+ * Nested fields count at any depth.
+ *
+ * @param known The options that the call applies, whose misspellings also count.
+ * @param ids The ids of the one thing, which an `id` may repeat.
+ */
+function mayLimit(
+  extent: Extent,
+  name: string,
+  value: unknown,
+  known: readonly string[],
+  ids: readonly unknown[] = [],
+): boolean {
+  const seen = new Set<unknown>();
+  const fields: [string, unknown][] = [[name, value]];
+  for (const [name, value] of fields) {
+    if ((value ?? false) === false) continue;
+    if (extent === "one" && name === "id" && ids.includes(value)) continue;
+    const word = name.replaceAll(/[_-]/g, "").toLowerCase();
+    const limits = extent === "all" || limitingOption.test(word) ||
+      closestOption(name, known) !== undefined;
+    if (limits && !harmlessOption.test(word)) return true;
+    if (typeof value !== "object" || seen.has(value)) continue;
+    seen.add(value);
+    for (const field of Object.entries(value as object)) fields.push(field);
+  }
+  return false;
+}
+
+/** Whether a body has a field, at any depth, that may be meant to limit the request. */
 function bodyMayLimit(
   extent: Extent,
   text: string | undefined,
