@@ -85,13 +85,12 @@ export async function viewNodes(
     ),
   );
   dropOtherCluster(statuses, nodes);
-  return nodes.map(({ id, connected }) => {
+  return nodes.map(({ id }) => {
     const address = statuses.get(id)?.address ?? addresses.get(id) ?? null;
     return {
       id,
       address,
       status: statuses.get(id),
-      isConnected: connected,
       // Check which node responded there, because two nodes may advertise the same loopback
       // address.
       isReachable: nodeAt.get(address ?? "") === id,

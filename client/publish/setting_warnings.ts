@@ -1,7 +1,7 @@
 /**
  * Warns of message options that the settings of the queue defeat: a TTL that ends before the delay
  * does, a job id in a queue without records, or a debounce that loses its key's order. They are not
- * rejected, because released versions accept them.
+ * rejected, because the queue's settings can change while a publisher runs.
  *
  * @module
  */

@@ -29,7 +29,7 @@ type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B 
   : false;
 const same = <A, B>(_equal: Equal<A, B>) => {};
 
-/** Programs that were written before queues had type parameters must still compile. */
+/** A program that gives its queues no type parameters must compile. */
 export function before(client: Client): void {
   const queue: Queue = client.queue("jobs");
   const consumer: Consumer = queue.consume();

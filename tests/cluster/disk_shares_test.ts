@@ -217,10 +217,13 @@ Deno.test("the disks of a majority decide the shares, even if the leader's has s
 });
 
 for (
-  const [kept, settings] of [["history", { historyMs: 3_600_000 }], ["results", {
-    resultTtlMs: 3_600_000,
-    resultBytesMax: MIB,
-  }]] as const
+  const [kept, settings] of [
+    ["history", { historyMs: 3_600_000 }],
+    ["results", {
+      resultTtlMs: 3_600_000,
+      resultBytesMax: MIB,
+    }],
+  ] as const
 ) {
   Deno.test(`an empty queue is charged for its ${kept} on disk, and told how to free it`, async () => {
     await using cluster = await TestCluster.start(1, SETTINGS);
@@ -332,7 +335,7 @@ Deno.test("schedules that wait for the disk are reported as late, without hidden
   cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + MIB / 2;
   await cluster.advance(13_000);
   const status = await client.cluster.nodeStatus();
-  const view = { id: 1, address: null, status, isConnected: true, isReachable: true };
+  const view = { id: 1, address: null, status, isReachable: true };
   const findings = findingsOf(healthOf([{ ...view, refusal: undefined }]), 0);
   assertMatch(
     findings.find(({ kind }) => kind === "schedulesLate")?.message ?? "",

@@ -179,7 +179,7 @@ class Rig implements AsyncDisposable {
         await this.stop(id);
         await this.start(id);
       }
-      const reach = { isConnected: true, isReachable: true, refusal: undefined, address: null };
+      const reach = { isReachable: true, refusal: undefined, address: null };
       const views = Array.from(this.cluster.nodes, ([id, node]) => {
         return { id, status: node.status(), ...reach };
       });

@@ -135,7 +135,7 @@ export class Stage implements AsyncDisposable {
 
   problems(): Finding[] {
     const views = Array.from(this.cluster.nodes, ([id, node]) => {
-      const reach = { isConnected: true, isReachable: true, refusal: undefined };
+      const reach = { isReachable: true, refusal: undefined };
       return { id, address: null, status: node.status(), ...reach };
     });
     return findingsOf(healthOf(views), 0);

@@ -250,28 +250,6 @@ export class PublishBatch {
     this.#features |= failWhenFullFeature;
   }
 
-  /** Whether any message has a priority that nodes before 0.4.0 reject. */
-  get hasHighPriority(): boolean {
-    if ((this.#features & Feature.options) === 0) return false;
-    return this.#ends.some((_, at) => this.hasHighPriorityAt(at));
-  }
-
-  /** Like {@linkcode hasHighPriority}, for one message. */
-  hasHighPriorityAt(position: number): boolean {
-    const start = this.#start + (position === 0 ? 0 : this.#ends[position - 1]!);
-    return messagePriority(this.#chunk, start) > COMMAND_BOUNDS.basicPriorityMax;
-  }
-
-  /** Whether any message has a deduplication window. */
-  get hasDedupWindows(): boolean {
-    return this.#dedupWindows !== undefined;
-  }
-
-  /** Whether any message is debounced. */
-  get hasDebounce(): boolean {
-    return (this.#features & Feature.debounce) !== 0;
-  }
-
   /** The deduplication window of a message, if any. */
   dedupWindowAt(position: number): DedupWindowOptions | undefined {
     return this.#dedupWindows?.get(position);

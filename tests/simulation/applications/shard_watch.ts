@@ -8,14 +8,7 @@
 
 import { isForeign } from "../../../format/rules/foreign_ids.ts";
 import type { ByteStream, Dialer } from "../../../lib/runtime/runtime.ts";
-import {
-  frameHeaderBytes,
-  publishDebounced,
-  publishExtended,
-  publishUniqueFor,
-  RequestType,
-  settleByReturn,
-} from "../../../lib/wire/mod.ts";
+import { frameHeaderBytes, RequestType } from "../../../lib/wire/mod.ts";
 import { readU16, readU32, readU64 } from "../../../lib/wire/format/bytes.ts";
 import type { Counters } from "../world/counters.ts";
 
@@ -76,9 +69,8 @@ export class ShardWatch {
 
   #sent(head: Uint8Array): void {
     const type = head[4];
-    const isPublish = type === RequestType.publish || type === publishUniqueFor ||
-      type === publishDebounced || type === publishExtended;
-    const isSettle = type === RequestType.settle || type === settleByReturn;
+    const isPublish = type === RequestType.publish;
+    const isSettle = type === RequestType.settle;
     if (!isPublish && !isSettle) return;
     const consumer = isSettle ? readU32(head, CONSUMER_AT) : undefined;
     const key = `${readU32(head, PARTITION_AT)} ${consumer}`;

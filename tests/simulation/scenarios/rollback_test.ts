@@ -100,7 +100,6 @@ class Stage {
         id,
         address: null,
         status: node?.status(),
-        isConnected: isUp,
         isReachable: isUp,
         refusal: undefined,
       };
