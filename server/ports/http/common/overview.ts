@@ -243,7 +243,7 @@ function assess(
   const health = healthOf(nodes.map(({ id, address, connected: isConnected }) => {
     // The last status of a disconnected node is stale.
     const status = isConnected ? nodeReports.statuses.get(id) : undefined;
-    return { id, address, status, isConnected, isReachable: true, refusal: undefined };
+    return { id, address, status, isReachable: true, refusal: undefined };
   }));
   const detailed = known.map((node, i) => {
     const { state, status } = health.nodes[i]!;
