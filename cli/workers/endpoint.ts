@@ -63,6 +63,16 @@ export interface Endpoint {
 const reservedHeader =
   /^(host|content-length|transfer-encoding|connection|upgrade|webhook-.*|flowmq-.*)$/;
 
+/** The "bad ports" of the Fetch Standard, to which `fetch()` sends no request. */
+// deno-fmt-ignore
+export const BLOCKED_PORTS: readonly number[] = [
+  0, 1, 7, 9, 11, 13, 15, 17, 19, 20, 21, 22, 23, 25, 37, 42, 43, 53, 69, 77, 79, 87, 95, 101, 102,
+  103, 104, 109, 110, 111, 113, 115, 117, 119, 123, 135, 137, 139, 143, 161, 179, 389, 427, 465,
+  512, 513, 514, 515, 526, 530, 531, 532, 540, 548, 554, 556, 563, 587, 601, 636, 989, 990, 993,
+  995, 1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668,
+  6669, 6679, 6697, 10080,
+];
+
 /**
  * Validates the flags, and reads the files that they name. Errors quote neither the URL nor a
  * header value, because both may contain credentials.
@@ -115,7 +125,13 @@ function parseUrl(address: string): URL {
       "the URL of --post cannot contain credentials: use --post-header 'authorization:Basic …'",
     );
   }
-  // Without this check, every job would fail.
+  // Without these checks, every job would fail.
+  if (url.port !== "" && BLOCKED_PORTS.includes(Number(url.port))) {
+    throw new UsageError(
+      `--post cannot use port ${url.port}, which the Fetch Standard blocks: ` +
+        "serve the endpoint on another port",
+    );
+  }
   const host = `${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`;
   if (Deno.permissions.requestSync({ name: "net", host }).state !== "granted") {
     throw new CommandError(`no Deno permission to connect to ${host}: use deno run --allow-net`);

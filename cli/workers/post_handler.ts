@@ -17,6 +17,7 @@ import { type Endpoint, redactor } from "./endpoint.ts";
 import { type JobHandler, type JobRun, ReleaseError } from "./job_handler.ts";
 import { requestHeaders } from "./post_request.ts";
 import { describeResponse, discardBody, readResult, releaseDelayMs } from "./post_response.ts";
+import { untracedFetch } from "./untraced_fetch.ts";
 
 /** The upper end of the range that Standard Webhooks recommends. */
 export const postTimeoutMsDefault = 30_000;
@@ -109,7 +110,7 @@ export class PostHandler implements JobHandler, Disposable {
     signal: AbortSignal,
   ): Promise<unknown> {
     const { job, output } = run;
-    const response = await fetch(this.#endpoint.url, {
+    const response = await untracedFetch(this.#endpoint.url, {
       method: "POST",
       headers,
       body: job.body as Uint8Array<ArrayBuffer>,

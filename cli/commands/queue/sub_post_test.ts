@@ -251,7 +251,7 @@ Deno.test("messages that are throttled or fail individually do not starve health
 Deno.test("an empty secret variable is rejected instead of disabling signatures", async () => {
   for (const name of ["FLOWMQ_POST_SECRET", "FLOWMQ_POST_SECRET_FILE"]) {
     const { code, stderr } = await flowmq(
-      "sub jobs --post http://127.0.0.1:1/ -s 127.0.0.1:1 --timeout 1s".split(" "),
+      "sub jobs --post http://127.0.0.1:2/ -s 127.0.0.1:1 --timeout 1s".split(" "),
       new MemoryTerminal({ variables: { [name]: "" } }),
     );
     assertStringIncludes(stderr.join(), `${name} is empty`);
@@ -316,10 +316,11 @@ Deno.test("--reply sends the response body, and an endless body is cut off", () 
   }));
 
 Deno.test("flowmq sub --post rejects invalid flags without printing credentials", async () => {
-  const post = "--post http://127.0.0.1:1/";
+  const post = "--post http://127.0.0.1:2/";
   const cases: Record<string, string> = {
     "--post ftp://127.0.0.1/private": "needs an HTTP or HTTPS URL",
     "--post http://user:private@127.0.0.1:1/": "cannot contain credentials",
+    "--post http://127.0.0.1:10080/private": "cannot use port 10080",
     [`${post} --post-secret private`]: "secret 1 in --post-secret is invalid",
     [`${post} --post-secret ${secretOf(1)},whsec_private0`]: "secret 2 in --post-secret is invalid",
     [`${post} --post-header private`]: "--post-header has an invalid header",
