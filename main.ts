@@ -7,6 +7,14 @@
 import { ExitCode } from "./cli/terminal/exit_codes.ts";
 import { run } from "./cli/run.ts";
 import { processTerminal } from "./cli/terminal/terminal.ts";
+import { DENO_VERSION, outdatedDenoMessage } from "./lib/runtime/platforms/deno_version.ts";
+
+function exitIfDenoIsOutdated(): void {
+  const message = outdatedDenoMessage(DENO_VERSION);
+  if (message === undefined) return;
+  console.error(`flowmq: ${message}`);
+  Deno.exit(ExitCode.failed);
+}
 
 /** Makes the files that this process creates (messages, logs, secrets) private to their owner. */
 function keepFilesPrivate(): void {
@@ -25,6 +33,7 @@ function trustSystemCas(): void {
 
 /** Runs the command line and exits the process. */
 export async function main(): Promise<never> {
+  exitIfDenoIsOutdated();
   keepFilesPrivate();
   trustSystemCas();
   const terminal = processTerminal(() => Deno.exit(ExitCode.interrupted));

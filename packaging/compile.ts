@@ -11,7 +11,9 @@
 
 import { brotliCompressSync, constants } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
-import { BUFFERS_FLAG, v8Flags } from "../lib/runtime/platforms/v8_flags.ts";
+import { version } from "../format/release/version.ts";
+import { DENO_VERSION } from "../lib/runtime/platforms/deno_version.ts";
+import { v8Flags } from "../lib/runtime/platforms/v8_flags.ts";
 import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import {
@@ -121,7 +123,7 @@ export const RUNTIME_FLAGS: readonly string[] = [
 ];
 
 /**
- * Compiles a bundle to an executable.
+ * Compiles a bundle to an executable, and runs it if it is for this machine.
  *
  * @param target The Deno target, such as `aarch64-apple-darwin`. Defaults to this machine's.
  */
@@ -138,13 +140,32 @@ export async function compile(
     `--output=${output}`,
     `${folder}/main.js`,
   ];
-  // A custom command does not report its version of V8, but it rejects an unknown flag at once.
-  const tuned = args.map((arg) => arg === v8Flags ? `${arg},${BUFFERS_FLAG}` : arg);
-  const warnings = await runCompileCommand(command, tuned).catch((error: Error) => {
-    if (!error.message.includes(`did not recognize flag '${BUFFERS_FLAG}'`)) throw error;
-    return runCompileCommand(command, args);
-  });
+  const previousMs = modifiedMs(output);
+  const warnings = await runCompileCommand(command, args);
   if (warnings !== "") console.error(warnings);
+  if (modifiedMs(output) === previousMs) {
+    throw new CompileError(
+      `${command.path} succeeded, but did not write ${output}. It must honor --output.`,
+    );
+  }
+  if ((target ?? Deno.build.target) === Deno.build.target) await checkExecutable(command, output);
+}
+
+/**
+ * `deno compile` also succeeds with a runtime that ignores the program, or that is too old for it.
+ * Such an executable is deleted, so that it never counts as up to date.
+ */
+async function checkExecutable(command: CompileCommand, path: string): Promise<void> {
+  const run = new Deno.Command(path, { args: ["version"], env: { NO_COLOR: "1" } });
+  const { success, stdout, stderr } = await run.output();
+  const output = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
+  if (success && output.startsWith(`flowmq ${version} `)) return;
+  await Deno.remove(path);
+  throw new CompileError(
+    `The executable from ${command.description} does not run FlowMQ, and was deleted. ` +
+      `Build it with the runtime (denort) of Deno ${DENO_VERSION} or later. ` +
+      `Its "version" command printed:\n\n${output.trimEnd().replaceAll(/^(?=.)/gm, "  ")}`,
+  );
 }
 
 function modifiedMs(path: string): number | undefined {
@@ -155,17 +176,11 @@ async function main(): Promise<void> {
   const command = compileCommand();
   console.error(`Compiling with ${command.description}`);
   const output = `${repositoryRoot}dist/flowmq`;
-  const previousMs = modifiedMs(output);
   const folder = await bundle();
   try {
     await compile(command, folder, output);
   } finally {
     await Deno.remove(folder, { recursive: true });
-  }
-  if (modifiedMs(output) === previousMs) {
-    throw new CompileError(
-      `${command.path} succeeded, but did not write dist/flowmq. It must honor --output.`,
-    );
   }
   const { size } = await Deno.stat(output);
   console.log(`dist/flowmq is ready: ${(size / 2 ** 20).toFixed(0)} MiB`);

@@ -307,22 +307,6 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
   assertEquals(offences, []);
 });
 
-Deno.test("timers are canceled only through a Clock, because Deno 2.6 can run a cleared one", () => {
-  // The lookahead skips the declarations of a clock's method.
-  const globalClear =
-    /(?<![.\w])((globalThis|self|timers)\.)?clear(Timeout|Interval)\b(?!:|\(id: )/;
-  const paths = Object.keys(allowed).filter((folder) => folder !== "dashboard").flatMap(sources)
-    .filter((path) => globalClear.test(withoutComments(Deno.readTextFileSync(root + path))));
-  // The clocks in `tests/runtime_contract/` are built on these.
-  assertEquals(paths, ["lib/runtime/platforms/deno_client_runtime.ts", "testing/real_time.ts"]);
-});
-
-Deno.test("no source uses AbortSignal.any(), which leaks in a long-lived signal", () => {
-  const paths = Object.keys(allowed).flatMap(sources)
-    .filter((path) => withoutComments(Deno.readTextFileSync(root + path)).includes("Signal.any"));
-  assertEquals(paths, [], "use anySignal() from lib/runtime/abort_signals.ts");
-});
-
 Deno.test("the client reports invalid arguments with lib/wire/format/argument_errors.ts", () => {
   const paths = ["client", "wire"].flatMap(sources)
     .filter((path) => /new (Type|Range)Error\(/.test(Deno.readTextFileSync(root + path)));

@@ -10,7 +10,6 @@ import type { Restorer } from "../../server/broker/restore/restoration.ts";
 import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { forEachConcurrently, sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
@@ -49,7 +48,7 @@ export async function runRestore(
   const cluster = new Restoration(coreOf(client));
   const stagedIds = new Set<number>();
   const ended = new AbortController();
-  using stopped = anySignal(signal, ended.signal);
+  const stopped = AbortSignal.any([signal, ended.signal]);
   const renew = async () => {
     while (true) {
       await sleep(clock, RENEW_MS, ended.signal);
@@ -63,19 +62,19 @@ export async function runRestore(
     await restorer.run({
       now: () => cluster.now(),
       async restoreQueue(queue) {
-        stopped.signal.throwIfAborted();
+        stopped.throwIfAborted();
         const staged = await cluster.stageQueue({ ...queue, replace });
         stagedIds.add(staged.id);
         return staged;
       },
       restorePartition(shard, arrival) {
-        stopped.signal.throwIfAborted();
+        stopped.throwIfAborted();
         options.onProgress();
         return cluster.restorePartition(shard, arrival);
       },
       async endRestoration() {
         await options.beforeCommit?.();
-        stopped.signal.throwIfAborted();
+        stopped.throwIfAborted();
         isCommitSent = true;
         const lastQueueId = stagedIds.values().reduce((a, b) => Math.max(a, b), 0);
         return await cluster.commit(id, stagedIds.size, lastQueueId);

@@ -14,7 +14,6 @@ import { Histogram } from "./histogram.ts";
 import type { BenchLoad } from "./load.ts";
 import { nameOf, publishedAtOf } from "./bodies.ts";
 import { shareOf } from "./publishers.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 
 /**
  * Acks count as stalled after this long without one. Longer than any lease or session timeout that
@@ -157,10 +156,10 @@ export class Consumers implements AsyncDisposable {
   /** Ends the wait when acks have stalled or the measurement is aborted. */
   async #stall(over: AbortSignal): Promise<void> {
     const { signal, checker } = this.#context;
-    using either = anySignal(over, signal);
+    const either = AbortSignal.any([over, signal]);
     for (let acked = -1; acked !== this.acked;) {
       acked = this.acked;
-      await sleep(stallMs, either.signal);
+      await sleep(stallMs, either);
       signal.throwIfAborted();
       if (over.aborted) return;
     }

@@ -6,7 +6,6 @@
 
 import { parseServer } from "../../client/internal.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../lib/runtime/runtime.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
@@ -62,12 +61,12 @@ export const ping = clusterCommand({
     const tls = tlsOf(flags);
     const dialer = tls === undefined ? plain : tlsDialer!(tls);
     const deadline = AbortSignal.timeout(flags.timeout);
-    using ended = anySignal(deadline, interrupted);
+    const ended = AbortSignal.any([deadline, interrupted]);
     const answers = await Promise.all(flags.server.map(async (text) => {
       const server = formatAddress(parseServer(text));
       const startMs = performance.now();
       try {
-        await sendPing(dialer, text, ended.signal);
+        await sendPing(dialer, text, ended);
         return { server, answers: true, ms: Math.round(performance.now() - startMs) };
       } catch (error) {
         interrupted.throwIfAborted();

@@ -6,7 +6,6 @@
 
 import { type FieldTable, ReplyCode } from "../../server/ports/amqp/codec/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import type { Clock, Dialer } from "../../lib/runtime/runtime.ts";
 import type { BrokerUrl } from "./broker_url.ts";
 import type { Dialect } from "./dialect.ts";
@@ -135,8 +134,8 @@ export class Broker implements AsyncDisposable {
       const timeout = AbortSignal.timeout(Math.min(timeoutMs, DIAL_TIMEOUT_MS));
       let link: Link;
       try {
-        using ended = anySignal(signal, timeout);
-        const stream = await dialer.connect(address, ended.signal);
+        const ended = AbortSignal.any([signal, timeout]);
+        const stream = await dialer.connect(address, ended);
         link = new Link(stream, name, clock, timeoutMs);
       } catch (error) {
         const reason = (error as Error).message.replace(

@@ -223,7 +223,6 @@ function expiryOf({ startsAtMs, endsAtMs }: Validity, isCaExpiry: boolean): Expi
  * matches.
  */
 async function firstHostOf(cert: string): Promise<string[]> {
-  // Avoids `node:crypto`, which lacks subject alternative names in older versions of Deno.
   const [host] = await hostsOf(certificatesIn(cert)[0]!);
   return host === undefined ? [] : [host.replace("*", "any")];
 }

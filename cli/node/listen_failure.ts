@@ -8,7 +8,7 @@ import type { ListenError } from "../../server/broker/mod.ts";
 import type { Address } from "../../lib/runtime/runtime.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { CommandError, UsageError } from "../terminal/failures.ts";
+import { CommandError } from "../terminal/failures.ts";
 
 const HTTP_PORT_DEFAULT = 7401;
 
@@ -29,8 +29,6 @@ export function listenFailure(
   error: ListenError,
   targets: readonly ListenTarget[],
 ): CommandError {
-  // The runtime does not support this kind of listener, so do not suggest another address.
-  if (error.cause instanceof Deno.errors.NotSupported) return new UsageError(error.cause.message);
   const flag = targets.find(({ address }) => address === error.address)!.flag;
   const isHttpDefault = flag !== "--http" && error.address.port === HTTP_PORT_DEFAULT &&
     error.cause instanceof Deno.errors.AddrInUse;

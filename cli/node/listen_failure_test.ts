@@ -3,7 +3,7 @@ import { ListenError } from "../../server/broker/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { listenFailure } from "./listen_failure.ts";
 
-Deno.test("listenFailure() suggests another address only if that would help", () => {
+Deno.test("listenFailure() names the flag of an address that is in use", () => {
   const address = { hostname: "10.0.0.1", port: 7400 };
   const told = (cause: Error) => {
     const { message, exitCode } = listenFailure(new ListenError(address, cause), [
@@ -16,6 +16,4 @@ Deno.test("listenFailure() suggests another address only if that would help", ()
     "address with --listen",
     ExitCode.addressInUse,
   ]);
-  const reason = "--tls-client-ca requires Deno 2.9.6 or later, but this is Deno 2.9.5";
-  assertEquals(told(new Deno.errors.NotSupported(reason)), [reason, ExitCode.usage]);
 });

@@ -49,7 +49,6 @@ import { formatReadyLine } from "./ready_line.ts";
 import type { StderrLogger } from "./stderr_logger.ts";
 import { aborted, sleep } from "../terminal/waiting.ts";
 import { allChecksPass, liveness } from "../../server/ports/http/health/readiness.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 
 export { RaftTrace } from "../../server/broker/mod.ts";
 
@@ -360,9 +359,9 @@ async function runWatchdog(
 ): Promise<void> {
   const failed = new AbortController();
   void node.failed.then(() => failed.abort());
-  using stopped = anySignal(ended, failed.signal);
-  while (!stopped.signal.aborted) {
+  const stopped = AbortSignal.any([ended, failed.signal]);
+  while (!stopped.aborted) {
     if (allChecksPass(await liveness(node))) tell();
-    await sleep(everyMs, stopped.signal);
+    await sleep(everyMs, stopped);
   }
 }

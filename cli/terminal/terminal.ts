@@ -179,19 +179,6 @@ export class StreamOutput implements Output {
 }
 
 /**
- * Adds a signal listener, and returns false if the platform does not support the signal. On
- * Windows, Deno before 2.8 rejects SIGTERM.
- */
-function listenTo(signal: Deno.Signal, listener: () => void): boolean {
-  try {
-    Deno.addSignalListener(signal, listener);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
-/**
  * Returns this process's terminal. The first SIGINT or SIGTERM interrupts the command, and the
  * second exits the process.
  */
@@ -201,7 +188,8 @@ export function processTerminal(exitImmediately: () => void): Terminal {
     if (controller.signal.aborted) exitImmediately();
     controller.abort(new DOMException("Interrupted", "AbortError"));
   }
-  const signals = (["SIGINT", "SIGTERM"] as const).filter((signal) => listenTo(signal, interrupt));
+  const signals = ["SIGINT", "SIGTERM"] as const;
+  for (const signal of signals) Deno.addSignalListener(signal, interrupt);
   const colors = !Deno.noColor;
   const countTerminals = () => {
     return [Deno.stdin, Deno.stdout, Deno.stderr].filter((one) => one.isTerminal()).length;

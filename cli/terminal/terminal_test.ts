@@ -45,23 +45,6 @@ Deno.test("StreamOutput prevents text from moving the cursor or starting a line"
   assertEquals(JSON.parse(record.all), { name });
 });
 
-Deno.test("processTerminal() tolerates a signal that the platform lacks", () => {
-  const { addSignalListener } = Deno;
-  const heard: string[] = [];
-  // Deno's error on Windows before 2.8.
-  Deno.addSignalListener = (signal, handler) => {
-    if (signal === "SIGTERM") throw new TypeError("Windows only supports ctrl-c (SIGINT)");
-    heard.push(signal);
-    addSignalListener(signal, handler);
-  };
-  try {
-    processTerminal(() => {}).exitOnInterrupt();
-    assertEquals(heard, ["SIGINT"]);
-  } finally {
-    Deno.addSignalListener = addSignalListener;
-  }
-});
-
 Deno.test("a closed pipe on stderr does not end a command, but other write errors do", async () => {
   const failing = (error: Error) =>
     new StreamOutput(

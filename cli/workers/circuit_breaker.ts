@@ -9,7 +9,6 @@
  * @module
  */
 
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { Backoff, NO_LONGER_NEEDED, sleep } from "../../lib/runtime/waiting.ts";
 
@@ -37,8 +36,8 @@ export class CircuitBreaker {
         this.#scheduleProbe();
         break;
       }
-      using wake = anySignal(this.#open.signal, ...signals);
-      await sleep(this.#clock, Math.ceil(waitMs), wake.signal).catch(() => {});
+      const wake = AbortSignal.any([this.#open.signal, ...signals]);
+      await sleep(this.#clock, Math.ceil(waitMs), wake).catch(() => {});
       if (signals.some(({ aborted }) => aborted)) return false;
     }
     return true;

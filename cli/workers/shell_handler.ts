@@ -5,7 +5,6 @@
  */
 
 import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
-import { anySignal } from "../../lib/runtime/abort_signals.ts";
 import { writeDuration } from "../../lib/text/times.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import type { JobHandler } from "./job_handler.ts";
@@ -54,13 +53,19 @@ export function shellHandler(
           throw new Error(`The job timed out after ${timeoutMs} ms`, { cause });
         }
       };
-      using stop = anySignal(signal, timeout.signal);
-      const running = runShellJob(command, job, stop.signal, {
-        stdout: { write },
-        stderr: terminal.stderr,
-        clock: terminal.clock,
-        variableNames: () => terminal.variableNames(),
-      }, { limitMs, onExit });
+      const stop = AbortSignal.any([signal, timeout.signal]);
+      const running = runShellJob(
+        command,
+        job,
+        stop,
+        {
+          stdout: { write },
+          stderr: terminal.stderr,
+          clock: terminal.clock,
+          variableNames: () => terminal.variableNames(),
+        },
+        { limitMs, onExit },
+      );
       const isComplete = await Promise.race([running, abandoned.promise]).catch(
         (error: unknown) => {
           finish(error);

@@ -11,14 +11,14 @@ import { spawn, spawnSync } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
-/** The oldest supported minor version of Deno 2. */
-const minorMin = 6;
+/** The program rejects an older Deno. A test keeps the version equal to `.dvmrc`. */
+const npmPackage = "deno@2.9.11";
+const versionMin = npmPackage.split("@")[1];
 
 /**
  * Prints the path of the Deno binary, because wrapper scripts such as npm's do not forward signals.
  */
 const printPath = ["eval", "--print", "Deno.execPath()"];
-const npmPackage = "deno@2.9.11";
 
 const folder = fileURLToPath(new URL(".", import.meta.url));
 
@@ -36,11 +36,15 @@ function outputOf(program, args, stderr = "ignore") {
 }
 
 function findDeno() {
-  const minor = /^deno 2\.(\d+)/.exec(outputOf("deno", ["--version"]))?.[1];
-  if (minor >= minorMin) return outputOf("deno", printPath);
+  const installed = /^deno (\d+\.\d+\.\d+)/.exec(outputOf("deno", ["--version"]))?.[1];
+  const isNewEnough = installed?.localeCompare(versionMin, "en", { numeric: true }) >= 0;
+  if (isNewEnough) return outputOf("deno", printPath);
   const fetched = outputOf("npx", ["--no", npmPackage, ...printPath]);
   if (fetched !== undefined) return fetched;
-  console.error("flowmq requires Deno. Downloading it from npm (first run only).");
+  const found = installed === undefined ? "" : `, but the PATH has Deno ${installed}`;
+  console.error(
+    `flowmq requires Deno ${versionMin} or later${found}. Downloading it from npm (first run only).`,
+  );
   return outputOf("npx", ["--yes", npmPackage, ...printPath], "inherit");
 }
 

@@ -4,6 +4,7 @@
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { withDirectory } from "../../cli/_testing.ts";
+import { exists } from "../../cli/terminal/paths.ts";
 import { compile } from "../../packaging/compile.ts";
 import {
   type CompileCommand,
@@ -13,7 +14,7 @@ import {
   runCompileCommand,
   START_FROM_SOURCES,
 } from "../../packaging/compile_command.ts";
-import { BUFFERS_FLAG, v8Flags } from "../../lib/runtime/platforms/v8_flags.ts";
+import { version } from "../../format/release/version.ts";
 import { repositoryRoot } from "../paths.ts";
 
 /** Runs `body` with the path of a shell script. */
@@ -48,28 +49,40 @@ Deno.test("a runtime from DENORT_BIN is not reported as the official one", () =>
   assertEquals(description, "deno compile and the runtime /opt/denort (DENORT_BIN)");
 });
 
+/** A compiler that records its arguments, and writes a shell script to `COMPILER output`. */
+function compilerOf(script: string): string {
+  return `printf '%s\\n' "$@" > "$0.args"; printf '#!/bin/sh\\n%s\\n' '${script}' > "$0 output"; ` +
+    'chmod +x "$0 output"';
+}
+
 Deno.test("FLOWMQ_COMPILE_COMMAND is reported, and gets the arguments of deno compile", () =>
-  withScript('printf "%s\\n" "$@" > "$0.args"', async (path) => {
+  // An executable for another platform is not run.
+  withScript(compilerOf("exit 1"), async (path) => {
     assertStringIncludes(custom(path).description, `${path} (FLOWMQ_COMPILE_COMMAND)`);
     const argumentsOf = async (command: CompileCommand): Promise<string[]> => {
-      await compile(command, "bundle", "my output", "aarch64-apple-darwin");
+      await compile(command, "bundle", `${path} output`, "x86_64-pc-windows-msvc");
+      await Deno.remove(`${path} output`);
       return (await Deno.readTextFile(`${path}.args`)).trimEnd().split("\n");
     };
     const args = await argumentsOf(custom(path));
     assertEquals(await argumentsOf(official(path)), ["compile", ...args]);
-    assertEquals(args.slice(-2), ["--output=my output", "bundle/main.js"]);
-    assertEquals(args.includes("--target=aarch64-apple-darwin"), true);
+    assertEquals(args.slice(-2), [`--output=${path} output`, "bundle/main.js"]);
+    assertEquals(args.includes("--target=x86_64-pc-windows-msvc"), true);
   }));
 
-Deno.test("the flag for buffers is left out only if V8 rejects it", async () => {
-  const reject = `echo "error: V8 did not recognize flag '${BUFFERS_FLAG}'" >&2; exit 1`;
-  for (const [onFlag, flags] of [[":", `${v8Flags},${BUFFERS_FLAG}`], [reject, v8Flags]]) {
-    const script = `case "$*" in *${BUFFERS_FLAG}*) ${onFlag};; esac; echo "$@" > "$0.args"`;
-    await withScript(script, async (path) => {
-      await compile(custom(path), "bundle", "output");
-      assertStringIncludes(await Deno.readTextFile(`${path}.args`), ` ${flags} `);
+Deno.test("a build succeeds only if its executable prints the program's version", async () => {
+  const build = (path: string) => compile(custom(path), "bundle", `${path} output`);
+  await withScript(compilerOf(`[ $1 = version ] && echo "flowmq ${version} (deno)"`), build);
+  for (const script of ["echo plain Deno", "echo plain Deno >&2; exit 1"]) {
+    await withScript(compilerOf(script), async (path) => {
+      const error = await assertRejects(() => build(path), CompileError, "does not run FlowMQ");
+      assertStringIncludes(error.message, "plain Deno");
+      assertEquals(exists(`${path} output`), false);
     });
   }
+  await withScript("", async (path) => {
+    await assertRejects(() => build(path), CompileError, "It must honor --output");
+  });
 });
 
 Deno.test("a FLOWMQ_COMPILE_COMMAND that cannot be started is an error, not a fallback", () =>
@@ -89,9 +102,10 @@ Deno.test("a failed FLOWMQ_COMPILE_COMMAND is reported with its exit code and ou
     assertStringIncludes(message, "xz: not found");
   }));
 
-const runtimeUrl = "https://dl.deno.land/release/v2.9.6/denort-x86_64-unknown-linux-gnu.zip";
+const runtimeUrl =
+  `https://dl.deno.land/release/v${Deno.version.deno}/denort-x86_64-unknown-linux-gnu.zip`;
 
-/** The error of Deno 2.9.6 without access to its release server. */
+/** Deno's error without access to its release server. */
 const downloadFailure = `error: Writing deno compile executable to temporary file 'flowmq.tmp'
 
 Caused by:

@@ -1,17 +1,16 @@
 /**
- * The checks of Deno's implementations. As a program, it takes the credentials as JSON.
+ * The checks of Deno's implementations.
  *
  * @module
  */
 
 import { denoUnrefRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
-import { isDenoBefore } from "../../lib/runtime/platforms/deno_version.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import type { Dialer, Listener, ServerTls } from "../../lib/runtime/runtime.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";
 import { type Check, checksOf, diskContract, streamContract, withConnection } from "./contract.ts";
-import { type Credentials, runAndExit, runtimeChecks } from "./real.ts";
+import { type Credentials, runtimeChecks } from "./real.ts";
 
 export function denoChecks(credentials: Credentials): Check[] {
   const runtime = denoNodeRuntime();
@@ -41,9 +40,7 @@ export function denoChecks(credentials: Credentials): Check[] {
   return [
     ...accepted("TCP", runtime.dialer),
     ...accepted("TLS", tlsDialer, credentials),
-    ...isDenoBefore("2.9.6")
-      ? []
-      : accepted("mutual TLS", retryingDialer, { ...credentials, clientCa: ca }),
+    ...accepted("mutual TLS", retryingDialer, { ...credentials, clientCa: ca }),
     ...runtimeChecks("Deno server", runtime, listen, credentials),
     ...runtimeChecks("Deno client", denoUnrefRuntime(), listen, credentials),
     ...checksOf("real disk", diskContract, (check) => {
@@ -53,5 +50,3 @@ export function denoChecks(credentials: Credentials): Check[] {
     }),
   ];
 }
-
-if (import.meta.main) await runAndExit(denoChecks(JSON.parse(Deno.args[0]!)));

@@ -6,7 +6,6 @@
 
 import { Buffer } from "node:buffer";
 import { isJsonObject } from "../../../lib/runtime/realms.ts";
-import { anySignal } from "../../../lib/runtime/abort_signals.ts";
 import type { RabbitMqAccess } from "./access.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
@@ -52,13 +51,13 @@ export function openManagementApi(
     let response: Response;
     let text: string;
     try {
-      using ended = anySignal(signal, AbortSignal.timeout(timeoutMs));
+      const ended = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
       // A redirect could send the password to another host.
       response = await fetch(`${name}/api/${path}`, {
         client,
         headers: { authorization },
         redirect: "manual",
-        signal: ended.signal,
+        signal: ended,
       });
       text = await response.text();
     } catch (cause) {

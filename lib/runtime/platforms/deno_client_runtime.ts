@@ -4,11 +4,9 @@
  * @module
  */
 
-import { abortableDial, denoByteStream, withCancelableWrite } from "./deno_stream.ts";
+import { abortableDial, denoByteStream } from "./deno_stream.ts";
 import { awaitHandshake, startTls } from "./deno_tls.ts";
-import { isDenoBefore } from "./deno_version.ts";
-import { dialFirst, interleaveFamilies, isIpAddress } from "./happy_eyeballs.ts";
-import { nodeDialers } from "./node_dialers.ts";
+import { CLIENT_DENO_MIN, outdatedDenoMessage } from "./deno_version.ts";
 import { permittedDialer } from "./deno_permissions.ts";
 import type { Address, ClientRuntime, Clock, Dialer, TimerId } from "../runtime.ts";
 
@@ -29,8 +27,6 @@ export function systemClock(unref?: (timer: SystemTimer) => void): Clock {
   const pending: Record<TimerId, SystemTimer> = {};
   function start(id: TimerId, callback: () => void, ms: number): TimerId {
     const timer = setTimeout(() => {
-      // Deno 2.6 still fires a timer that was already due when an I/O callback cleared it.
-      if (pending[id] === undefined) return;
       delete pending[id];
       if (ms > timerMsMax) start(id, callback, ms - timerMsMax);
       else callback();
@@ -57,45 +53,19 @@ export const denoClock: Clock = systemClock();
 export const denoUnrefClock: Clock = systemClock((timer) => Deno.unrefTimer(timer));
 
 /**
- * Connects to a host name or IP address. Some Deno versions try only a name's first address, so if
- * that does not respond promptly, the others are resolved and tried.
+ * Connects to an IP address, or to the address of a name that responds first. Nagle's algorithm is
+ * disabled, because small frames are already batched before sending.
  */
 export const denoTcp: Dialer<Deno.TcpConn> = {
-  connect({ hostname, port }, signal) {
-    if (isIpAddress(hostname)) return dialOne({ hostname, port }, signal);
-    return dialFirst(
-      withAddressesOf(hostname),
-      (host, signal) => dialOne({ hostname: host, port }, signal),
-      denoClock,
-      signal,
-    );
+  async connect({ hostname, port }, signal) {
+    signal?.throwIfAborted();
+    const conn = signal === undefined
+      ? await Deno.connect({ hostname, port })
+      : await abortableDial(cancelableConnect({ hostname, port }, signal), signal);
+    conn.setNoDelay(true);
+    return conn;
   },
 };
-
-async function* withAddressesOf(hostname: string): AsyncGenerator<string> {
-  yield hostname;
-  // Skip the DNS lookup without unrestricted network permission, because Deno would prompt for it.
-  const { state } = await Deno.permissions.query({ name: "net" });
-  if (state !== "granted") return;
-  const found = await Promise.all(
-    (["AAAA", "A"] as const).map((kind) => Deno.resolveDns(hostname, kind).catch(() => [])),
-  );
-  yield* interleaveFamilies(found.flat());
-}
-
-/** Dials with Nagle's algorithm disabled. Small frames are already batched before sending. */
-async function dialOne(
-  { hostname, port }: Parameters<Dialer["connect"]>[0],
-  signal: AbortSignal | undefined,
-): Promise<Deno.TcpConn> {
-  signal?.throwIfAborted();
-  // Some Deno versions cannot cancel a dial. The connection is then closed once it opens.
-  const conn = signal === undefined
-    ? await Deno.connect({ hostname, port })
-    : await abortableDial(cancelableConnect({ hostname, port }, signal), signal);
-  conn.setNoDelay(true);
-  return conn;
-}
 
 /**
  * If its signal aborts just as the connection opens, `Deno.connect()` throws and leaks the socket.
@@ -128,20 +98,14 @@ export function denoDialers(
       async connect(address, signal) {
         const conn = await tcp.connect(address, signal);
         prepare(conn);
-        return withCancelableWrite(denoByteStream(conn));
+        return denoByteStream(conn);
       },
     },
     tlsDialer: (settings) => ({
       async connect(address, signal) {
-        if (settings.cert !== undefined && !isIpAddress(address.hostname) && isDenoBefore("2.9")) {
-          // With a client certificate, these Deno versions try only one address of a name. Node's
-          // modules try all.
-          const { tlsDialer } = await nodeDialers();
-          return await tlsDialer(settings).connect(address, signal);
-        }
         const conn = await startTls(tcp, address, settings, signal);
         prepare(conn);
-        return withCancelableWrite(await awaitHandshake(conn, address.hostname, signal));
+        return await awaitHandshake(conn, address.hostname, signal);
       },
     }),
   };
@@ -161,8 +125,11 @@ export function denoClientRuntime(): ClientRuntime {
  *
  * @param servers The addresses that the program configured. Addresses discovered from the cluster
  *   never trigger a permission prompt.
+ * @throws {Error} If this Deno is too old for the client.
  */
 export function denoUnrefRuntime(servers: readonly Address[] = []): ClientRuntime {
+  const outdated = outdatedDenoMessage(CLIENT_DENO_MIN);
+  if (outdated !== undefined) throw new Error(outdated);
   const { dialer, tlsDialer } = denoDialers(denoTcp, (conn) => conn.unref());
   return unrefRuntime({
     dialer: permittedDialer(dialer, servers),

@@ -1,10 +1,9 @@
 /**
- * Makes sure that closing a connection frees its file descriptor.
+ * Makes sure that closing a TLS connection frees its file descriptor.
  *
- * After `close()`, Deno keeps a TLS socket open until its handshake and final writes complete, and
- * Deno 2.6 keeps any socket open while a write is blocked. A client that stays silent or does not
- * read could therefore hold descriptors that no limit counts. On Linux, such sockets are found by
- * address and shut down.
+ * After `close()`, Deno keeps a TLS socket open until its handshake and final writes complete. A
+ * client that stays silent or does not read could therefore hold descriptors that no limit counts.
+ * On Linux, such sockets are found by address and shut down.
  *
  * @module
  */
@@ -13,33 +12,29 @@ import { denoUnrefClock } from "./deno_client_runtime.ts";
 import { canCallLibc, shutDown, socketsOf } from "./deno_libc.ts";
 import { formatAddress } from "../address.ts";
 import type { Address, TimerId } from "../runtime.ts";
-import { isDenoBefore } from "./deno_version.ts";
 
 const SWEEP_MS = 250;
 
 /** How long a closed TLS connection may take to send what it has buffered, in milliseconds. */
 const TLS_FLUSH_MS = 10_000;
 
-/** The connections of one listener that were closed, and may still have a descriptor. */
+/** The TLS connections of one listener that were closed, and may still have a descriptor. */
 export class ClosedSockets {
   readonly #port: number;
-  readonly #graceMs: number;
   readonly #countMax: number;
   /** The shutdown deadline of each connection by remote address, oldest first. */
   readonly #deadlines = new Map<string, number>();
   #timer: TimerId | undefined;
   #isStopped = false;
 
-  private constructor(port: number, graceMs: number, countMax: number) {
+  private constructor(port: number, countMax: number) {
     this.#port = port;
-    this.#graceMs = graceMs;
     this.#countMax = countMax;
   }
 
-  /** Returns `undefined` if `close()` suffices, or if the workaround is unavailable. */
-  static of(port: number, isTls: boolean, countMax: number): ClosedSockets | undefined {
-    if (!isTls && !isDenoBefore("2.9.6") || !canCallLibc()) return undefined;
-    return new ClosedSockets(port, isTls ? TLS_FLUSH_MS : 0, countMax);
+  /** Returns `undefined` if this process cannot call the C library. */
+  static of(port: number, countMax: number): ClosedSockets | undefined {
+    return canCallLibc() ? new ClosedSockets(port, countMax) : undefined;
   }
 
   /**
@@ -50,16 +45,9 @@ export class ClosedSockets {
     this.#deadlines.delete(formatAddress(remote));
   }
 
-  /**
-   * Schedules the shutdown of a closed connection's socket, in case Deno keeps it open. For a plain
-   * connection, pass `lastWrite`: once it settles, the descriptor is free and no shutdown is
-   * needed.
-   */
-  closed(remote: Address, lastWrite?: Promise<unknown>): void {
-    const key = formatAddress(remote);
-    this.#deadlines.set(key, performance.now() + this.#graceMs);
-    const forget = (): void => void this.#deadlines.delete(key);
-    lastWrite?.then(forget, forget);
+  /** Schedules the shutdown of a closed connection's socket, in case Deno keeps it open. */
+  closed(remote: Address): void {
+    this.#deadlines.set(formatAddress(remote), performance.now() + TLS_FLUSH_MS);
     if (this.#deadlines.size >= this.#countMax) this.#sweep();
     this.#sweepLater();
   }

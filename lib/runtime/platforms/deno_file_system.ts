@@ -4,11 +4,8 @@
  * @module
  */
 
-import { capacityOf, type FileSystemCapacity, tryLock } from "./deno_libc.ts";
+import { capacityOf, type FileSystemCapacity } from "./deno_libc.ts";
 import type { DirectoryEntry, FileHandle, FileSystem, OpenOptions } from "../file_system.ts";
-
-/** `tryLockSync()` is missing in older versions of Deno. */
-type LockableFile = Deno.FsFile & { tryLockSync?(exclusive: boolean): boolean };
 
 /** New files and directories are accessible to their owner only. Existing ones keep their modes. */
 const modes = { file: 0o600, directory: 0o700 } as const;
@@ -19,7 +16,7 @@ export function denoFileSystem(): FileSystem {
 
 class DenoFileSystem implements FileSystem {
   open(path: string, options: OpenOptions): FileHandle {
-    return new DenoFileHandle(path, Deno.openSync(path, { ...options, mode: modes.file }));
+    return new DenoFileHandle(Deno.openSync(path, { ...options, mode: modes.file }));
   }
 
   list(path: string): DirectoryEntry[] {
@@ -100,17 +97,10 @@ class DenoFileSystem implements FileSystem {
 
 /** Deno has one file position for reads and writes. It is tracked here to avoid needless seeks. */
 class DenoFileHandle implements FileHandle {
-  readonly #path: string;
-  readonly #file: LockableFile;
+  readonly #file: Deno.FsFile;
   #position = 0;
-  /**
-   * Releases a lock taken through libc. It uses a separate descriptor, so closing the file does not
-   * release it.
-   */
-  #unlock: (() => void) | undefined;
 
-  constructor(path: string, file: Deno.FsFile) {
-    this.#path = path;
+  constructor(file: Deno.FsFile) {
     this.#file = file;
   }
 
@@ -149,29 +139,21 @@ class DenoFileHandle implements FileHandle {
   }
 
   tryLock(): boolean {
-    return this.#tryLock(true);
+    return this.#file.tryLockSync(true);
   }
 
   share(): boolean {
     // On Windows a shared lock would block all writes to the file.
     if (Deno.build.os === "windows") return true;
     try {
-      return this.#tryLock(false);
+      return this.#file.tryLockSync(false);
     } catch {
       // The file system does not support locks, so no node is using this directory.
       return true;
     }
   }
 
-  #tryLock(isExclusive: boolean): boolean {
-    if (this.#file.tryLockSync !== undefined) return this.#file.tryLockSync(isExclusive);
-    this.#unlock ??= tryLock(this.#path, this.#file.statSync().ino, isExclusive);
-    return this.#unlock !== undefined;
-  }
-
   close(): void {
-    this.#unlock?.();
-    this.#unlock = undefined;
     this.#file[Symbol.dispose]();
   }
 

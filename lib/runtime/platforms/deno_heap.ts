@@ -15,7 +15,7 @@ const scope = globalThis as unknown as {
       getHeapStatistics(): Record<"heap_size_limit", number>;
       setFlagsFromString(flags: string): void;
     };
-    getBuiltinModule(name: "vm"): { runInNewContext(code: string): (() => void) | undefined };
+    getBuiltinModule(name: "vm"): { runInNewContext(code: string): () => void };
   };
 };
 
@@ -29,9 +29,9 @@ export function heapBytesMax(): number {
 
 export function collectGarbage(): void {
   if (collect === undefined) {
-    // The flag now applies only to new contexts. Deno 2.6 ignores it.
+    // The flag now applies only to new contexts.
     scope.process.getBuiltinModule("v8").setFlagsFromString("--expose-gc");
-    collect = scope.process.getBuiltinModule("vm").runInNewContext("globalThis.gc") ?? (() => {});
+    collect = scope.process.getBuiltinModule("vm").runInNewContext("globalThis.gc");
   }
   collect();
 }

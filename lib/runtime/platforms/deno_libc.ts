@@ -1,15 +1,12 @@
 /**
- * FFI calls into the Linux C library, for functions missing from older Deno versions, which an
- * executable may be built with.
+ * FFI calls into the Linux C library, for what Deno lacks or loads slowly: socket options, free
+ * space, the allocator, and notifications to systemd.
  *
  * @module
  */
 
 import type { Address, ListenOptions } from "../runtime.ts";
 
-/** These flags are the same on all 64-bit platforms. */
-const openFlags = { readOnly: 0, readWrite: 2, closeOnExec: 0o2000000 } as const;
-const lockFlags = { shared: 1, exclusive: 2, neverWait: 4 } as const;
 /** For UNIX datagram sockets, which Deno supports only behind an unstable flag. */
 const sockets = {
   unix: 1,
@@ -18,7 +15,6 @@ const sockets = {
   noSignal: 0x4000,
   readAndWrite: 2,
 } as const;
-const errors = { noEntry: 2, wouldBlock: 11, isDirectory: 21 } as const;
 
 const levels = { socket: 1, tcp: 6 } as const;
 /** The level and number of each option, from socket(7) and tcp(7). */
@@ -42,9 +38,7 @@ const KEPT_BYTES_MAX = 24n << 20n;
 const statvfsBytes = 256;
 
 const symbols = {
-  open: { parameters: ["buffer", "i32"], result: "i32" },
   close: { parameters: ["i32"], result: "i32" },
-  flock: { parameters: ["i32", "i32"], result: "i32" },
   statvfs: { parameters: ["buffer", "buffer"], result: "i32" },
   socket: { parameters: ["i32", "i32", "i32"], result: "i32" },
   sendto: {
@@ -76,38 +70,6 @@ function lastError(): number {
 
 function toCString(path: string): Uint8Array<ArrayBuffer> {
   return new TextEncoder().encode(`${path}\0`);
-}
-
-/**
- * Tries to lock a file or directory without blocking, like `FsFile.tryLock()`.
- *
- * @param inode The file expected at `path`, which may have been replaced.
- * @returns An unlock function, or `undefined` if another process holds the lock or the file no
- *   longer exists.
- */
-export function tryLock(
-  path: string,
-  inode: number | null,
-  isExclusive: boolean,
-): (() => void) | undefined {
-  const open = (mode: number) => libc().open(toCString(path), mode | openFlags.closeOnExec);
-  let descriptor = open(isExclusive ? openFlags.readWrite : openFlags.readOnly);
-  if (descriptor < 0 && lastError() === errors.isDirectory) descriptor = open(openFlags.readOnly);
-  if (descriptor < 0) {
-    if (lastError() === errors.noEntry) return undefined;
-    throw new Error(`Cannot open ${path} to lock it (os error ${lastError()})`);
-  }
-  const release = () => void libc().close(descriptor);
-  const lock = isExclusive ? lockFlags.exclusive : lockFlags.shared;
-  if (libc().flock(descriptor, lock | lockFlags.neverWait) !== 0) {
-    const error = lastError();
-    release();
-    if (error === errors.wouldBlock) return undefined;
-    throw new Error(`Cannot lock ${path} (os error ${error})`);
-  }
-  if (Deno.statSync(`/proc/self/fd/${descriptor}`).ino === inode) return release;
-  release();
-  return undefined;
 }
 
 /** The capacity of a file system. */

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { statfsSync } from "node:fs";
 import "../../../tests/load_libc.ts";
-import { capacityOf, giveBackMemory, tryLock } from "./deno_libc.ts";
+import { capacityOf, giveBackMemory } from "./deno_libc.ts";
 
 /** A test that needs the C library of Linux. */
 function linuxTest(name: string, body: (path: string) => void): void {
@@ -19,43 +19,7 @@ function linuxTest(name: string, body: (path: string) => void): void {
   });
 }
 
-const inodeOf = (path: string) => Deno.statSync(path).ino;
-
-linuxTest(
-  "tryLock() of libc and of Deno exclude each other and never block",
-  (path) => {
-    const inode = inodeOf(path);
-    const release = tryLock(path, inode, true);
-    using file = Deno.openSync(path, { read: true, write: true });
-    assertEquals([file.tryLockSync(true), file.tryLockSync(false)], [false, false]);
-    assertEquals(tryLock(path, inode, false), undefined);
-    release!();
-    assert(file.tryLockSync(false));
-    assertEquals(tryLock(path, inode, true), undefined);
-    tryLock(path, inode, false)!();
-  },
-);
-
-linuxTest("tryLock() does not lock a different file that now has the same path", (path) => {
-  const inode = inodeOf(path);
-  Deno.renameSync(path, `${path}.old`);
-  assertEquals(tryLock(path, inode, true), undefined);
-  Deno.writeTextFileSync(path, "");
-  assertEquals(tryLock(path, inode, true), undefined);
-  tryLock(path, inodeOf(path), true)!();
-  Deno.removeSync(`${path}.old`);
-});
-
-linuxTest("tryLock() locks directories, too", () => {
-  const path = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
-  const release = tryLock(path, inodeOf(path), true);
-  assertEquals(tryLock(path, inodeOf(path), true), undefined);
-  release!();
-  tryLock(path, inodeOf(path), true)!();
-  Deno.removeSync(path);
-});
-
-linuxTest("roomOf() agrees with Deno", (path) => {
+linuxTest("capacityOf() agrees with Deno", (path) => {
   const { bfree, bavail, files, ffree } = statfsSync(path);
   const room = capacityOf(path);
   // Compare approximately, because other processes write to the disk meanwhile.

@@ -55,11 +55,7 @@ export function denoListen(
   };
   let listener: Deno.Listener<Deno.TcpConn | Deno.TlsConn> | undefined = open(address.port);
   const bound = listener.addr as Deno.NetAddr;
-  const closed = ClosedSockets.of(
-    bound.port,
-    tls !== undefined,
-    options.uncountedMax ?? UNCOUNTED_MAX,
-  );
+  const closed = tls && ClosedSockets.of(bound.port, options.uncountedMax ?? UNCOUNTED_MAX);
   let isClosed = false;
   // Deno cannot change a listener's certificate. So a renewal closes the listener, and `accept()`
   // opens a new one. Existing connections are unaffected.
@@ -116,15 +112,13 @@ function acceptedStream(
     const { hostname, port } = conn.localAddr;
     const { remoteAddr } = conn;
     const stream = isPlain ? denoByteStream(conn) : tlsByteStream(conn);
-    const { close, write } = stream;
+    const { close } = stream;
     let isOpen = true;
-    let lastWrite: Promise<unknown> | undefined;
     closed?.opened(remoteAddr);
-    if (isPlain && closed !== undefined) stream.write = (bytes) => lastWrite = write(bytes);
     return Object.assign(stream, {
       close() {
         close();
-        if (isOpen && (!isPlain || lastWrite !== undefined)) closed?.closed(remoteAddr, lastWrite);
+        if (isOpen) closed?.closed(remoteAddr);
         isOpen = false;
       },
       // A wildcard socket reports IPv4 addresses in IPv4-mapped IPv6 form.

@@ -8,14 +8,10 @@
 import type { Socket } from "node:net";
 import { formatAddress } from "../address.ts";
 import { tuneListener } from "./deno_libc.ts";
-import { isDenoBefore } from "./deno_version.ts";
 import { nodeByteStream } from "./node_stream.ts";
 import type { Renewable } from "../renewable.ts";
 import { RefusedStreamError } from "../refused_stream.ts";
 import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
-
-/** Earlier Deno versions accept clients without a certificate, regardless of the options. */
-const denoMin = "2.9.6";
 
 /** The TLS handshake timeout in milliseconds. */
 const HANDSHAKE_MS_MAX = 10_000;
@@ -28,11 +24,6 @@ export function listenMutualTls(
   tls: Renewable<ServerTls>,
   options: ListenOptions,
 ): Listener {
-  if (isDenoBefore(denoMin)) {
-    const reason =
-      `--tls-client-ca requires Deno ${denoMin} or later, but this is Deno ${Deno.version.deno}`;
-    throw new Deno.errors.NotSupported(reason);
-  }
   // Fail at once if the address is in use. The server would report it only later.
   const probe = Deno.listen({ hostname: requested.hostname, port: requested.port });
   const { hostname, port } = probe.addr;

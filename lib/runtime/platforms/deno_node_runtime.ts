@@ -37,16 +37,14 @@ export function denoNodeRuntime(): NodeRuntime {
 }
 
 async function lookUp(hostname: string): Promise<string[]> {
-  // Imported lazily, because most clusters are configured with IP addresses. On Deno 2.6, the
-  // node:dns/promises version prints a punycode warning.
-  const { lookup } = await import("node:dns");
-  return await new Promise((resolve, reject) => {
-    lookup(hostname, { all: true }, (error, found) => {
-      if (!error) resolve(found.map(({ address }) => address));
-      else if (error.code === "ENOTFOUND") resolve([]);
-      else reject(error);
-    });
-  });
+  // Imported lazily, because most clusters are configured with IP addresses.
+  const { lookup } = await import("node:dns/promises");
+  try {
+    return (await lookup(hostname, { all: true })).map(({ address }) => address);
+  } catch (error) {
+    if ((error as { code?: unknown }).code === "ENOTFOUND") return [];
+    throw error;
+  }
 }
 
 /** The process's open file limit, if the system reports it. */

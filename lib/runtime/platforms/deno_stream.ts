@@ -5,7 +5,6 @@
  */
 
 import type { ByteStream } from "../runtime.ts";
-import { isDenoBefore } from "./deno_version.ts";
 
 /** Wraps a connection in a byte stream, which takes ownership of it. */
 export function denoByteStream(conn: Deno.TcpConn | Deno.TlsConn): ByteStream {
@@ -19,27 +18,6 @@ export function denoByteStream(conn: Deno.TcpConn | Deno.TlsConn): ByteStream {
       if (isClosed) return;
       isClosed = true;
       conn.close();
-    },
-  };
-}
-
-/**
- * Makes `close()` reject a blocked write, which Deno 2.6 leaves pending until the peer reads. The
- * bytes may still be sent, so accepted streams, which write pooled buffers, use `ClosedSockets`.
- */
-export function withCancelableWrite(stream: ByteStream): ByteStream {
-  if (!isDenoBefore("2.9.6")) return stream;
-  let cancel: ((error: Error) => void) | undefined;
-  return {
-    ...stream,
-    write: (bytes) =>
-      new Promise((resolve, reject) => {
-        cancel = reject;
-        stream.write(bytes).then(resolve, reject);
-      }),
-    close() {
-      stream.close();
-      cancel?.(new Deno.errors.Interrupted("The connection was closed"));
     },
   };
 }

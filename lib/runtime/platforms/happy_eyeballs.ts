@@ -1,5 +1,6 @@
 /**
- * Connects to whichever address of a host responds first (Happy Eyeballs, RFC 8305).
+ * Connects to whichever address of a host responds first (Happy Eyeballs, RFC 8305). Deno does that
+ * only for names that it resolves itself, and `name_dialer.ts` explains why a node does not let it.
  *
  * The first address is tried alone. If it fails or does not respond within 250 ms, the next is
  * tried in parallel, and so on. So `localhost` works whether a node listens on `::1` or
@@ -21,11 +22,11 @@ type DialOne<Connection> = (hostname: string, signal: AbortSignal) => Promise<Co
 /**
  * Dials addresses with staggered starts.
  *
- * @param hostnames The addresses in order of preference, consumed lazily.
+ * @param hostnames The addresses in order of preference.
  * @throws The error of the last attempt, if all have failed.
  */
 export async function dialFirst<Connection extends { close(): void }>(
-  hostnames: Iterable<string> | AsyncIterable<string>,
+  hostnames: readonly string[],
   dial: DialOne<Connection>,
   clock: Clock,
   signal?: AbortSignal,
@@ -46,7 +47,7 @@ export async function dialFirst<Connection extends { close(): void }>(
   };
   const tryAll = async () => {
     const attempts: Promise<void>[] = [];
-    for await (const hostname of hostnames) {
+    for (const hostname of hostnames) {
       if (finished.signal.aborted) break;
       const started = attempt(hostname);
       attempts.push(started);

@@ -35,9 +35,8 @@ export async function nodeDialers(): Promise<
     }),
     tlsDialer({ caCerts, ...own }) {
       // Node's `ca` option replaces the default CAs, while Deno adds to them, so include the
-      // defaults. Deno 2.6 exposes only its bundled ones.
-      const known = tls.getCACertificates?.("default") ?? tls.rootCertificates;
-      const ca = caCerts && [...known, ...caCerts];
+      // defaults.
+      const ca = caCerts && [...tls.getCACertificates("default"), ...caCerts];
       let secureContext: ReturnType<typeof tls.createSecureContext> | undefined;
       const { connect } = dialerOf("secureConnect", (host, port) => {
         secureContext ??= tls.createSecureContext({ ...own, ...(ca && { ca }) });

@@ -61,12 +61,6 @@ export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin
   `--fast-properties-soft-limit=${fastFieldsMax},${tieringFlags},${heapFlag}`;
 
 /**
- * Without this flag, the V8 of Deno 2.6 also runs a full collection after every 64 MiB of buffers,
- * although young collections would free them. The V8 of Deno 2.9 rejects the flag.
- */
-export const BUFFERS_FLAG = "--external-memory-accounted-in-global-limit";
-
-/**
  * For tests and simulations, which share the cores and do not mind pauses. Rare collections on one
  * thread take about a tenth less CPU time in total.
  */

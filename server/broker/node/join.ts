@@ -24,7 +24,6 @@ import {
   type ServerReply,
 } from "../../../lib/wire/mod.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
-import { anySignal } from "../../../lib/runtime/abort_signals.ts";
 import type { Address, NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { sleep, untilAborted } from "../../../lib/runtime/waiting.ts";
@@ -211,11 +210,11 @@ async function sendRequest(
     () => timeout.abort(new Error(`timed out after ${REQUEST_TIMEOUT_MS / 1_000} s`)),
     REQUEST_TIMEOUT_MS,
   );
-  using ended = anySignal(signal, timeout.signal);
+  const ended = AbortSignal.any([signal, timeout.signal].filter((one) => one !== undefined));
   const isSecured = tls !== undefined || peerTls !== undefined;
   const chosenDialer = isSecured ? tlsDialer!({ caCerts: peerTls?.current.caCerts ?? [] }) : dialer;
   try {
-    const stream = await chosenDialer.connect(address, ended.signal);
+    const stream = await chosenDialer.connect(address, ended);
     try {
       const writer = new FrameWriter(stream);
       const hello = {
@@ -237,7 +236,7 @@ async function sendRequest(
           reject,
         );
       });
-      return await untilAborted(response, ended.signal);
+      return await untilAborted(response, ended);
     } finally {
       stream.close();
     }

@@ -37,7 +37,7 @@ import {
   type Transport,
 } from "./transport/exchange.ts";
 import { Http1Connection } from "./transport/http1.ts";
-import { hasHttp2, Http2Connection } from "./transport/http2.ts";
+import { Http2Connection } from "./transport/http2.ts";
 import { MemoryLimit } from "./transport/memory.ts";
 import type { HttpResponse } from "./common/response.ts";
 
@@ -121,7 +121,6 @@ class Server implements HttpServer, Transport {
   /** Open connections, each with a promise that resolves when it closes. */
   readonly #connections = new Map<HttpConnection, Promise<unknown>>();
   #timer: TimerId | undefined;
-  #hasWarnedOfHttp2 = false;
 
   constructor(node: RunningNode, runtime: Runtime, options: HttpOptions) {
     const { listen, tls, origins = [], names = [], log } = options;
@@ -164,7 +163,7 @@ class Server implements HttpServer, Transport {
     }, new OriginGuard({ origins, names, isOpen: () => node.isOpen }));
     const port = node.listen("http", listen, (connection) => this.#serveConnection(connection), {
       tls,
-      alpnProtocols: hasHttp2 ? ["http/1.1", "h2"] : ["http/1.1"],
+      alpnProtocols: ["http/1.1", "h2"],
       unsentBytesMax: UNSENT_BYTES_MAX,
     });
     this.address = port.address;
@@ -242,13 +241,6 @@ class Server implements HttpServer, Transport {
     const http1 = new Http1Connection(connection, this);
     const stream = await this.#track(connection, http1, http1.run());
     if (stream === undefined) return http1.failure;
-    if (!hasHttp2 && !this.#hasWarnedOfHttp2) {
-      this.#hasWarnedOfHttp2 = true;
-      this.#options.log.warn(
-        `An HTTP/2 client was disconnected: this executable runs on Deno ${Deno.version.deno}. ` +
-          "Use HTTP/1.1, or build it with Deno 2.9.6 or later",
-      );
-    }
     const http2 = new Http2Connection(stream, connection, this);
     return await this.#track(connection, http2, http2.run());
   }

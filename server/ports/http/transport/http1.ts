@@ -2,9 +2,9 @@
  * An HTTP/1.1 connection: reads requests one at a time, only as fast as their handlers take them,
  * and writes responses.
  *
- * `Deno.serve()` accepts any number of connections and buffers without limits, and `node:http` is
- * built on it in older versions of Deno. So the port reads its own sockets, and a library parses
- * chunked bodies and every head that `common_head.ts` does not accept.
+ * `Deno.serve()` accepts any number of connections and buffers without limits. So the port reads
+ * its own sockets, and a library parses chunked bodies and every head that `common_head.ts` does
+ * not accept.
  *
  * @module
  */
@@ -74,7 +74,6 @@ export class Http1Connection implements HttpConnection, Channel {
   /** Bytes that were read but not yet parsed. */
   #input: Uint8Array = NO_BYTES;
   #reading: Promise<void> | undefined;
-  #failWrite: ((error: Error) => void) | undefined;
   #isNew = true;
   #isEnded = false;
   #isDraining = false;
@@ -163,7 +162,6 @@ export class Http1Connection implements HttpConnection, Channel {
     if (this.#drainTimer !== undefined) this.#transport.clock.clearTimeout(this.#drainTimer);
     this.#keepsAlive = false;
     this.#stream.close();
-    this.#failWrite?.(DISCONNECTED);
     this.#end();
   }
 
@@ -240,20 +238,14 @@ export class Http1Connection implements HttpConnection, Channel {
     return all;
   }
 
-  /**
-   * Rejects when the connection is destroyed: on Deno 2.6, a blocked write outlives its socket's
-   * `close()`.
-   */
-  #writeAll(bytes: Uint8Array): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#failWrite = reject;
-      const writeFrom = (at: number): void => {
-        if (at === bytes.length) return resolve();
-        this.#stream.write(at === 0 ? bytes : bytes.subarray(at))
-          .then((count) => writeFrom(at + count)).catch(() => reject(DISCONNECTED));
-      };
-      writeFrom(0);
-    });
+  async #writeAll(bytes: Uint8Array): Promise<void> {
+    try {
+      for (let at = 0; at < bytes.length;) {
+        at += await this.#stream.write(at === 0 ? bytes : bytes.subarray(at));
+      }
+    } catch {
+      throw DISCONNECTED;
+    }
   }
 
   /**

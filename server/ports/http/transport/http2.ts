@@ -7,7 +7,6 @@
 
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { PortConnection } from "../../../broker/mod.ts";
-import { isDenoBefore } from "../../../../lib/runtime/platforms/deno_version.ts";
 import type { AcceptedStream } from "../../../../lib/runtime/runtime.ts";
 import { LimitError } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -21,12 +20,7 @@ import {
 } from "./exchange.ts";
 import { requestUrl } from "./head.ts";
 
-/**
- * In earlier versions of Deno, `node:http2` cannot serve a stream that it has not accepted itself.
- */
-export const hasHttp2: boolean = !isDenoBefore("2.9.6");
-
-/** The limit of concurrent streams per connection, which is the same as in 0.3.0. */
+/** The limit of concurrent streams per connection. */
 const STREAMS_MAX = 200;
 
 /**
@@ -65,8 +59,7 @@ export class Http2Connection implements HttpConnection {
       account.hold(SESSION_BYTES);
       // From its login on, the session is charged with the connection instead of the buffers.
       this.#connection.charge.set(SESSION_BYTES);
-      if (hasHttp2) await this.#open(() => this.#connection.owner && account.close());
-      else this.destroy();
+      await this.#open(() => this.#connection.owner && account.close());
       await this.#ended.promise;
     } catch (error) {
       if (error instanceof LimitError) this.#transport.rejected(error);
