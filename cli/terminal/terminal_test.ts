@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { formatTable } from "./format.ts";
 import { MemoryOutput } from "./_memory_terminal.ts";
-import { ignoringClosedPipe, processTerminal, type Sink, StreamOutput } from "./terminal.ts";
+import { ignoringClosedPipe, type Sink, StreamOutput } from "./terminal.ts";
 
 Deno.test("StreamOutput waits for a full pipe that is in non-blocking mode", async () => {
   const taken: number[] = [];
