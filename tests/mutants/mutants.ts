@@ -21,11 +21,13 @@ import { SCHEDULE_MUTANTS } from "./schedule_mutants.ts";
 import { STALL_MUTANTS } from "./stall_mutants.ts";
 import { STEADY_STATE_MUTANTS } from "./steady_state_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
+import { STORED_DATA_MUTANTS } from "./stored_data_mutants.ts";
 import { TOPIC_MUTANTS } from "./topic_mutants.ts";
 
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...STORAGE_MUTANTS,
+  ...STORED_DATA_MUTANTS,
   ...QUEUE_MUTANTS,
   ...LIFECYCLE_MUTANTS,
   ...SCHEDULE_MUTANTS,

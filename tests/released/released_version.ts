@@ -68,12 +68,18 @@ export function shellCommandOf({ program }: Release): string {
 }
 
 async function release(version: string, commit: string): Promise<Release> {
+  const level = LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0);
+  return { version, level, ...await checkOutRelease(commit) };
+}
+
+/** Extracts a commit from the git history. */
+export async function checkOutRelease(
+  commit: string,
+): Promise<Pick<Release, "root" | "program" | "client">> {
   const root = await checkOut(commit);
   const config = `--config=${root}deno.json`;
   const args = ["run", "--quiet", "--allow-all", v8Flags, config, `${root}main.ts`];
   return {
-    version,
-    level: LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0),
     root,
     program: { path: Deno.execPath(), args },
     client: () => import(`file://${root}mod.ts`),
