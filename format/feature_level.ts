@@ -15,6 +15,12 @@ export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6
 /** The highest level that this version understands. */
 export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
 
+/**
+ * The lowest level at which a shard serves (`server/broker/shard/level_gate.ts`). Only the state
+ * machine and the readers of stored data check for the features up to this level.
+ */
+export const BASE_LEVEL = 6;
+
 /** The level that each feature needs. A released entry never changes. */
 export const FEATURES = {
   /** `raiseLevel`, and the level in snapshots. */

@@ -4,9 +4,6 @@
  * @module
  */
 
-import { FEATURES } from "./feature_level.ts";
-import { COMMAND_BOUNDS } from "./limits.ts";
-
 /**
  * When a schedule is due: by a cron expression in a time zone, or at a fixed interval. The leader
  * computes due times; the state machine only compares them.
@@ -40,12 +37,6 @@ export interface ScheduledMessage {
   readonly unique?: string;
   /** With `unique`: deduplicate only until that message is delivered. */
   readonly uniqueUntil?: "delivery";
-}
-
-/** The feature level that a schedule with this message requires. */
-export function levelOfScheduled({ delayMs, unique, priority = 0 }: ScheduledMessage): number {
-  if (priority > COMMAND_BOUNDS.basicPriorityMax) return FEATURES.highPriorities;
-  return delayMs === undefined && unique === undefined ? 0 : FEATURES.scheduleUpdates;
 }
 
 /** A schedule of a partition. Immutable: updates replace the object. */

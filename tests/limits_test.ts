@@ -30,7 +30,6 @@ import {
   frameBytesMax,
   frameHeaderBytes,
   helloBytesMax,
-  legacyLimits,
   messageTimeMsMax,
   peerFrameBytesMax,
   reasonBytesMax,
@@ -70,7 +69,6 @@ Deno.test("a frame holds the largest batch of a client, and an ack that publishe
     COMMAND_BOUNDS;
   const { batchBytesMax, batchCountSoft, settleCountSoft } = clientLimits;
   assert(batchCountSoft <= batchCountMax && settleCountSoft <= settleCountMax);
-  const { frameBytesMax } = legacyLimits;
   assert(1_024 + 4 * batchCountMax + batchBytesMax <= frameBytesMax);
   const targetBytes = queueNameBytesMax + 10;
   const ackBytes = 12 * settleCountMax + settlePublishCountMax * (4 + targetBytes);
@@ -123,7 +121,7 @@ Deno.test("a frame holds all users, as they are listed and copied", () => {
   const user = { name: "\uffff".repeat(100), allow, tokens: new Array(tokensMax).fill(token) };
   const users = new Array(MACHINE_LIMITS.users).fill(user);
   const frame = encodeReply({ kind: "userList", users }, 0, 1);
-  assert(frame.length + 1_024 <= legacyLimits.frameBytesMax);
+  assert(frame.length + 1_024 <= frameBytesMax);
 });
 
 Deno.test("the client's limits are within those of the queue machine", () => {

@@ -8,10 +8,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { AUDITED_KINDS, REQUESTS } from "../server/broker/dispatch/request_table.ts";
 import { commands } from "../cli/commands/mod.ts";
-import { type CommandDeclaration, COMMANDS } from "../format/command_table.ts";
-import { LEVEL_VERSIONS } from "../format/feature_level.ts";
 import { VERBS } from "../format/rules/permissions.ts";
-import { type ClientRequest, RequestType, versionFor } from "../lib/wire/mod.ts";
 import { repositoryRoot } from "./paths.ts";
 
 /** The rows of the Markdown table whose first two columns have these headings. */
@@ -56,11 +53,4 @@ Deno.test("docs/reference/fields.md lists exactly the audited requests", () => {
   const [, list] = page.match(/^The audited actions are:\n\n([^]*?)\n\n/m)!;
   const names = list!.match(/(?<=`)\w+(?=`)/g)!;
   assertEquals(new Set(names.filter((name) => name !== "secureAdmin")), new Set(AUDITED_KINDS));
-});
-
-Deno.test("a request needs the feature of the log command that has its name", () => {
-  for (const [kind, { level = 0 }] of Object.entries<CommandDeclaration>(COMMANDS)) {
-    if (level === 0 || !(kind in RequestType)) continue;
-    assertEquals(versionFor(kind as ClientRequest["kind"]), LEVEL_VERSIONS[level], kind);
-  }
 });

@@ -2,13 +2,11 @@
  * The progress of a rolling upgrade: node versions, the current feature level and what blocks the
  * next one.
  *
- * Versions 0.1.0 and 0.2.0 do not report their feature level, so it is derived from the version.
- *
  * @module
  */
 
 import type { NodeStatus } from "../../mod.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../../format/feature_level.ts";
+import { LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import type { NodeView } from "../../lib/health/cluster_health.ts";
 import { formatNodeIds } from "../../lib/text/counts.ts";
 
@@ -36,12 +34,6 @@ export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });
 }
 
-/** The highest feature level that a node supports. */
-function maxFeatureLevelOf({ version, featureLevelMax }: NodeStatus): number {
-  return featureLevelMax ??
-    LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0);
-}
-
 export function isOverBudget({ stateBytes = 0, stateBytesMax = Infinity }: NodeStatus): boolean {
   return stateBytes > stateBytesMax;
 }
@@ -52,7 +44,7 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
     .sort((a, b) => compareVersions(a.version, b.version));
   const byVersion = Map.groupBy(statuses, ({ version }) => version);
   const level = levelOf(statuses);
-  const newest = Math.max(0, ...statuses.map(maxFeatureLevelOf));
+  const newest = Math.max(0, ...statuses.map(({ featureLevelMax = 0 }) => featureLevelMax));
   const next = level !== undefined && level < newest ? newest : undefined;
   return {
     nodesOf: new Map(Array.from(byVersion, ([version, nodes]) => [
@@ -63,10 +55,9 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
     next,
     delays: next === undefined ? [] : views.flatMap(({ id: node, status }): UpgradeBlocker[] => {
       if (status === undefined) return [{ node, why: "away" }];
-      if (maxFeatureLevelOf(status) < next) return [{ node, why: "too old" }];
+      if ((status.featureLevelMax ?? 0) < next) return [{ node, why: "too old" }];
       if (status.holdsUpgrade) return [{ node, why: "holds it off" }];
-      const defers = isOverBudget(status) && compareVersions(status.version, "0.6.0") >= 0;
-      return defers ? [{ node, why: "over budget" }] : [];
+      return isOverBudget(status) ? [{ node, why: "over budget" }] : [];
     }),
   };
 }
@@ -138,12 +129,10 @@ export function describeUpgradeBlockers({ next, delays }: ClusterVersions): stri
  * How to get past unreachable nodes that block the next feature level; `undefined` if there are
  * none.
  */
-export function lostNodeAdvice({ delays, level = 0 }: ClusterVersions): string | undefined {
+export function lostNodeAdvice({ delays }: ClusterVersions): string | undefined {
   const unreachableIds = delays.filter(({ why }) => why === "away").map(({ node }) => node);
   if (unreachableIds.length === 0) return undefined;
   const finish = `flowmq cluster upgrade finish --lost ${unreachableIds.join(",")}`;
-  const steps = hasFeature(level, "members")
-    ? `flowmq cluster replace or remove first, or ${finish}`
-    : `${finish}, and then flowmq cluster replace or remove`;
-  return `To continue without ${formatNodeIds(unreachableIds)}, run ${steps}.`;
+  return `To continue without ${formatNodeIds(unreachableIds)}, run flowmq cluster ` +
+    `replace or remove first, or ${finish}.`;
 }

@@ -7,9 +7,9 @@ import { connectionWarnings, memoryWarnings, upgradeProblems } from "./upgrade_c
 /** The status fields that a node reports. */
 type Word = Partial<NodeStatus> & { readonly level?: number };
 
-const at1: Word = { version: "0.3.0", featureLevelMax: 2, level: 1 };
-const at2: Word = { ...at1, level: 2 };
-const old: Word = { version: "0.2.0" };
+const at5: Word = { version: "0.7.0", featureLevelMax: 6, level: 5 };
+const at6: Word = { ...at5, level: 6 };
+const old: Word = { version: "0.6.0", featureLevelMax: 5, level: 5 };
 
 /** Builds healthy nodes, with `undefined` for an unreachable one. The first node is the leader. */
 function viewsOf(words: readonly (Word | undefined)[]): NodeView[] {
@@ -45,22 +45,22 @@ function viewsOf(words: readonly (Word | undefined)[]): NodeView[] {
 
 Deno.test("the status reports the upgrade progress and the nodes that block the next feature level", () => {
   const cases: [words: (Word | undefined)[], versions: string, delays: string[]][] = [
-    [[at2, at2, at2], "version 0.3.0, feature level 2", []],
-    [[at2, at2, undefined], "version 0.3.0, feature level 2", []],
-    [[old, old, old], "version 0.2.0", []],
-    [[at1, at1, at1], "version 0.3.0, feature level 1", []],
-    [[at1, old, at1], "versions 0.2.0 (node 2), 0.3.0 (nodes 1 and 3), feature level 1", [
-      "Feature level 2 is blocked by node 2, until it runs FlowMQ 0.3.0 or later.",
+    [[at6, at6, at6], "version 0.7.0, feature level 6", []],
+    [[at6, at6, undefined], "version 0.7.0, feature level 6", []],
+    [[old, old, old], "version 0.6.0, feature level 5", []],
+    [[at5, at5, at5], "version 0.7.0, feature level 5", []],
+    [[at5, old, at5], "versions 0.6.0 (node 2), 0.7.0 (nodes 1 and 3), feature level 5", [
+      "Feature level 6 is blocked by node 2, until it runs FlowMQ 0.7.0 or later.",
     ]],
     [
-      [at1, { version: "0.10.0", featureLevelMax: 2 }, undefined],
-      "versions 0.3.0 (node 1), 0.10.0 (node 2), feature level 1",
+      [at5, { version: "0.10.0", featureLevelMax: 6 }, undefined],
+      "versions 0.7.0 (node 1), 0.10.0 (node 2), feature level 5",
       [
-        "Feature level 2 is blocked by unreachable node 3.",
+        "Feature level 6 is blocked by unreachable node 3.",
       ],
     ],
-    [[at1, { ...at1, holdsUpgrade: true }, at1], "version 0.3.0, feature level 1", [
-      "Feature level 2 is deferred by node 2 (--hold-upgrade), so a rollback is still possible. " +
+    [[at5, { ...at5, holdsUpgrade: true }, at5], "version 0.7.0, feature level 5", [
+      "Feature level 6 is deferred by node 2 (--hold-upgrade), so a rollback is still possible. " +
       "To finalize the upgrade, run: flowmq cluster upgrade finish",
     ]],
   ];
@@ -70,39 +70,43 @@ Deno.test("the status reports the upgrade progress and the nodes that block the 
   }
 });
 
-Deno.test("every problem that blocks an upgrade is reported", () => {
-  const problemsOf = (...words: (Word | undefined)[]) => {
-    const views = viewsOf(words);
-    return upgradeProblems("0.3.0", healthOf(views), versionsOf(views));
-  };
-  assertEquals(problemsOf(old, old, old), []);
-  assertEquals(problemsOf(at1, old, old), []);
-  assertEquals(problemsOf(old), []);
-  assertEquals(problemsOf(at1, old, undefined), [
-    "node 3 is down: start it first",
-    "restarting another node would lose the quorum and make the cluster unavailable",
+function problemsOf(...words: (Word | undefined)[]): string[] {
+  const views = viewsOf(words);
+  return upgradeProblems("0.8.0", healthOf(views), versionsOf(views));
+}
+
+Deno.test("the upgrade check fails unless the cluster is finalized at the base level", () => {
+  assertEquals(problemsOf(at6, at6, { ...at6, version: "0.8.0" }), []);
+  assertEquals(problemsOf(at6, at6, { ...at6, holdsUpgrade: true }), []);
+  assertEquals(problemsOf(at5, at5, at5), [
+    "the upgrade to 0.7.0 is not finalized (feature level 5): run flowmq cluster upgrade finish",
   ]);
-  assertEquals(problemsOf(old, old, old, old, undefined), ["node 5 is down: start it first"]);
-  assertEquals(problemsOf(old, { ...old, isDiskLow: true }, old), [
-    "the disk of node 2 is nearly full: free up space",
-  ]);
-  assertEquals(problemsOf(old, { version: "0.0.9" }, old), [
-    "node 2 with version 0.0.9 cannot be upgraded to 0.3.0 directly: upgrade to 0.1.0 first",
-  ]);
-  assertEquals(problemsOf({ version: "9.0.0", featureLevelMax: 90, level: 90 }, old, old), [
-    "node 1 with version 9.0.0 would be downgraded: this flowmq is 0.3.0, so run the check with " +
-    "a newer one",
-    "version 0.3.0 is too old for the cluster's data (feature level 90)",
+  assertEquals(problemsOf(old, at5, { version: "0.1.0" }), [
+    "nodes 1 and 3 cannot be upgraded to 0.8.0 one at a time, which needs 0.7.0 or later",
   ]);
 });
 
-Deno.test("the upgrade check warns of queues that are or may be above their memory budget", () => {
+Deno.test("every problem that blocks an upgrade is reported", () => {
+  assertEquals(problemsOf(at6), []);
+  assertEquals(problemsOf(at6, at6, undefined), [
+    "node 3 is down: start it first",
+    "restarting another node would lose the quorum and make the cluster unavailable",
+  ]);
+  assertEquals(problemsOf(at6, at6, at6, at6, undefined), ["node 5 is down: start it first"]);
+  assertEquals(problemsOf(at6, { ...at6, isDiskLow: true }, at6), [
+    "the disk of node 2 is nearly full: free up space",
+  ]);
+  assertEquals(problemsOf({ version: "9.0.0", featureLevelMax: 90, level: 90 }, at6, at6), [
+    "node 1 with version 9.0.0 would be downgraded: this flowmq is 0.8.0, so run the check with " +
+    "a newer one",
+    "version 0.8.0 is too old for the cluster's data (feature level 90)",
+  ]);
+});
+
+Deno.test("the upgrade check warns of queues that are above their memory budget", () => {
   const warningOf = (word: Word): string => memoryWarnings(healthOf(viewsOf([word]))).join();
-  const memoryBytes = 200 << 20;
-  assertEquals(warningOf({ ...old, memoryBytes: 90 << 20 }), "");
-  assertMatch(warningOf({ ...old, memoryBytes }), /limit below 800(\.0)? MiB/);
-  assertEquals(warningOf({ memoryBytes, stateBytes: 5, stateBytesMax: 5 }), "");
-  assertMatch(warningOf({ memoryBytes, stateBytes: 6, stateBytesMax: 5 }), /^Queues use 6 /);
+  assertEquals(warningOf({ stateBytes: 5, stateBytesMax: 5 }), "");
+  assertMatch(warningOf({ stateBytes: 6, stateBytesMax: 5 }), /^Queues use 6 /);
 });
 
 Deno.test("the upgrade check warns of connections that the new version would refuse", () => {

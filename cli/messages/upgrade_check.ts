@@ -4,11 +4,10 @@
  * @module
  */
 
-import { hasFeature, LEVEL_VERSIONS } from "../../format/feature_level.ts";
+import { BASE_LEVEL, LEVEL_VERSIONS } from "../../format/feature_level.ts";
 import { DEFAULT_LIMITS as LIMITS } from "../../format/limits.ts";
 import type { QueueReport } from "../../mod.ts";
 import { CLIENTS_MAX } from "../../server/broker/common/config.ts";
-import { PROGRESS_BYTES } from "../../server/queue/features/job_table.ts";
 import { formatCount, formatMany } from "../terminal/format.ts";
 import type { ClusterHealth, NodeHealth } from "../../lib/health/cluster_health.ts";
 import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
@@ -22,9 +21,6 @@ import {
 } from "../../server/broker/common/memory_budgets.ts";
 import { CONNECTION_BYTES } from "../../server/broker/listeners/connection_ledger.ts";
 
-/** The oldest version that can be upgraded directly to this one. */
-const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
-
 /** Why a node in each of these states blocks the upgrade. */
 const reasons: Partial<Record<NodeHealth["state"], string>> = {
   "catching up": "is catching up: wait until it is up to date",
@@ -36,13 +32,41 @@ const reasons: Partial<Record<NodeHealth["state"], string>> = {
   "down": "is down: start it first",
 };
 
+/** Whether nodes of a version cannot be peers of this one. */
+export function isTooOld(version: string): boolean {
+  return compareVersions(version, LEVEL_VERSIONS[BASE_LEVEL]!) < 0;
+}
+
+/** The upgrade of a cluster that has no rolling upgrade to this version. */
+export const FULL_STOP_STEPS: readonly string[] = [
+  "To upgrade this cluster, stop all of its nodes:",
+  "1. Stop every node, and copy its data directory. The upgrade cannot be rolled back otherwise.",
+  "2. Install the new version on every node.",
+  "3. Start all nodes, and wait until flowmq cluster status exits with 0.",
+];
+
 /** Returns one sentence for each problem that blocks an upgrade to `version`. */
 export function upgradeProblems(
   version: string,
   { nodes, leaderless, gaps, faultTolerance }: ClusterHealth,
   { nodesOf, level = 0 }: ClusterVersions,
 ): string[] {
+  const old = [...nodesOf].flatMap(([other, ids]) => isTooOld(other) ? ids : []);
+  if (old.length > 0) {
+    return [
+      `${
+        formatNodeIds(old.sort((a, b) => a - b))
+      } cannot be upgraded to ${version} one at a time, ` +
+      `which needs ${LEVEL_VERSIONS[BASE_LEVEL]} or later`,
+    ];
+  }
   const problems: string[] = [];
+  if (level < BASE_LEVEL) {
+    problems.push(
+      `the upgrade to ${LEVEL_VERSIONS[BASE_LEVEL]} is not finalized (feature level ${level}): ` +
+        "run flowmq cluster upgrade finish",
+    );
+  }
   for (const { id, state, obstacle, status } of nodes) {
     const reason = reasons[state];
     if (reason !== undefined) {
@@ -64,12 +88,6 @@ export function upgradeProblems(
     );
   }
   for (const [other, ids] of nodesOf) {
-    if (compareVersions(other, OLDEST_VERSION) < 0) {
-      problems.push(
-        `${formatNodeIds(ids)} with version ${other} cannot be upgraded to ${version} directly: ` +
-          `upgrade to ${OLDEST_VERSION} first`,
-      );
-    }
     if (compareVersions(other, version) > 0) {
       problems.push(
         `${
@@ -87,31 +105,14 @@ export function upgradeProblems(
   return problems;
 }
 
-/** An idle node of a version without a memory budget uses up to this much. */
-const IDLE_BYTES = 128 << 20;
-
-/** The budget for queues is at least a quarter of any memory limit from 512 MiB on. */
-const LIMIT_PER_BUDGET = 4;
-
-/** Warns if queues are above their memory budget, or may be once the nodes have one. */
+/** Warns if queues are above their memory budget. */
 export function memoryWarnings({ nodes }: ClusterHealth): string[] {
-  const statuses = nodes.flatMap(({ status }) => status ?? []);
-  const effect = "Above the budget, publishes wait and the upgrade is not finalized automatically.";
-  const over = statuses.find(isOverBudget);
-  if (over !== undefined) {
-    return [
-      `Queues use ${formatBytes(over.stateBytes!)} of memory, and their budget is ` +
-      `${formatBytes(over.stateBytesMax!)}. ${effect} Drain them, or raise --memory-limit.`,
-    ];
-  }
-  // Versions before 0.5.0 report neither their state nor their limit.
-  const old = statuses.filter(({ stateBytes }) => stateBytes === undefined);
-  const bytes = Math.max(0, ...old.map(({ memoryBytes }) => memoryBytes));
-  if (bytes <= IDLE_BYTES) return [];
+  const over = nodes.flatMap(({ status }) => status ?? []).find(isOverBudget);
+  if (over === undefined) return [];
   return [
-    `A node uses ${formatBytes(bytes)} of memory. With a memory limit below ` +
-    `${formatBytes(LIMIT_PER_BUDGET * bytes)}, its queues may exceed the new version's budget. ` +
-    `${effect} Check the limit of its container or machine.`,
+    `Queues use ${formatBytes(over.stateBytes!)} of memory, and their budget is ` +
+    `${formatBytes(over.stateBytesMax!)}. Above the budget, publishes wait and an upgrade is not ` +
+    "finalized automatically. Drain them, or raise --memory-limit.",
   ];
 }
 
@@ -201,28 +202,16 @@ export function warningsByLimit({ health, connections, queues }: Load): Record<s
     const fix = `Drain its queues, or raise --${resource}-quota or --max-${resource}`;
     return nearLimitWarnings(resource, fix, uses, formatBytes);
   };
-  const jobs = queues.filter(({ settings }) => settings.resultTtlMs > 0)
-    .reduce((sum, one) => sum + one.leased, 0);
-  const isReserved = shards.some((one) => hasFeature(one.featureLevel ?? 0, "reservedSteps"));
-  const withJobs = nodes.map(({ stateBytes = 0, stateBytesMax = Infinity }): Use => [
-    `With ${formatMany(jobs, "running job")}, the cluster`,
-    stateBytes + jobs * PROGRESS_BYTES,
-    stateBytesMax,
-  ]);
   const ports = connections.map(({ nodeId, protocol }) => `Node ${nodeId} (${protocol})`);
   const consumersMax = LIMITS.consumersPerPartition;
   const consumers = parts.map((one): Use => [`Queue "${one.name}"`, one.consumers, consumersMax]);
   const consumerCount = queues.reduce((sum, one) => sum + one.consumers, 0);
   const sessions = shards.map((one): Use => [`Shard ${one.id}`, one.sessions, LIMITS.sessions]);
   const partitions = counted(parts.map(({ shard }) => `Shard ${shard}`), LIMITS.partitionsPerShard);
-  const lowerPrefetch = "Lower the prefetch of workers, or raise --memory-limit";
   const fullShare = "A queue is at its share of the disks. Drain it, or enlarge the disks.";
   const isWaiting = shards.some(({ diskUse }) => diskUse?.isAnyWaiting);
   return {
     memory: [...memoryWarnings(health), ...ofTenants("memory")],
-    leaseReserves: isReserved || jobs === 0
-      ? []
-      : nearLimitWarnings("memory", lowerPrefetch, withJobs, formatBytes),
     disk: [...ofTenants("disk"), ...isWaiting ? [fullShare] : []],
     connections: [
       ...connectionWarnings(health, connections, consumerCount),

@@ -16,13 +16,13 @@ interface Reports {
   readonly connectionCount?: number;
 }
 
-/** Checks one lightly loaded node at feature level 5, with these fields in its reports. */
+/** Checks one lightly loaded node, with these fields in its reports. */
 function check(reports: Reports): Record<string, string[]> {
   const { node, shard, queue, partition, queueCount = 1, connectionCount = 1 } = reports;
-  const shards = [{ id: 0, sessions: 1, featureLevel: 5, ...shard }];
+  const shards = [{ id: 0, sessions: 1, ...shard }];
   const status = { memoryBytes: MIB, stateBytes: MIB, stateBytesMax: 48 * MIB, shards, ...node };
   const partitions = [{ shard: 0, consumers: 1, ...partition }];
-  const report = { name: "a", settings: { resultTtlMs: 0 }, leased: 1, consumers: 1, partitions };
+  const report = { name: "a", consumers: 1, partitions };
   return warningsByLimit({
     health: { nodes: [{ id: 1, status }] } as unknown as ClusterHealth,
     connections: Array(connectionCount).fill({ nodeId: 1, protocol: "native" }),
@@ -33,13 +33,10 @@ function check(reports: Reports): Record<string, string[]> {
 const quota = (resource: string) => ({
   node: { quotas: [{ policy: "shop", resource, used: 95 * MIB, quota: 0, limit: 100 * MIB }] },
 });
-const runningJobs = { settings: { resultTtlMs: 1 }, leased: 40_000 };
 
 const LOADS: readonly [row: string, Reports, RegExp][] = [
   ["memory", { node: { stateBytes: 49 * MIB } }, /^Queues use 49/],
   ["memory", quota("memory"), /^Policy "shop" .* memory, with 95.* of 100/],
-  ["leaseReserves", { queue: runningJobs }, /^With 40,000 running jobs.* near .*--memory-limit/],
-  ["leaseReserves", { queue: { ...runningJobs, leased: 45_000 } }, / would exceed its limit /],
   ["disk", quota("disk"), /^Policy "shop" .* disk.* --disk-quota or --max-disk/],
   ["disk", { shard: { diskUse: { isAnyWaiting: true } } }, /share of the disks/],
   ["connections", { connectionCount: 9_500 }, /^Node 1 .* 9,500 of 10,000/],
@@ -55,19 +52,14 @@ Deno.test("each row of the upgrade check warns of a load near its limit, and not
   for (const [row, reports, warning] of LOADS) assertMatch(check(reports)[row]!.join(), warning);
 });
 
-Deno.test("the upgrade check adds no reserve for leases that have none, or are already charged", () => {
-  assertEquals(check({ queue: { leased: 40_000 } }).leaseReserves, []);
-  assertEquals(check({ queue: runningJobs, shard: { featureLevel: 6 } }).leaseReserves, []);
-});
-
 const NO_REFUSAL = "It refuses no work: it is a time or a slice, or old rows are evicted";
-const PACES = "It only slows deliveries, and older versions rejected work at the same number";
-const BACKPRESSURE = "It is backpressure, which comes and goes with the load in older versions too";
+const PACES = "It only slows deliveries, and rejects no work";
+const BACKPRESSURE = "It is backpressure, which comes and goes with the load in any version";
 const UNREPORTED = "The status and the queue reports of a running cluster do not have its use";
 
 /**
- * The row that evaluates a limit, or why there is none. `unchanged` is its value in 0.5.0 and
- * 0.6.0, so the running cluster is already within it.
+ * The row that evaluates a limit, or why there is none. `unchanged` is its value in the
+ * previous release, so the running cluster is already within it.
  */
 type Coverage =
   | { readonly row: string }

@@ -85,6 +85,7 @@ export { COMMANDS, declarationOf } from "../../format/command_table.ts";
 export * from "../../format/commands.ts";
 export type { Deliveries, Effects, RevokedLogins } from "./messages/effects.ts";
 export {
+  BASE_LEVEL,
   type Feature,
   FEATURE_LEVEL,
   FEATURES,
@@ -119,7 +120,6 @@ export { areReplyQueueSettings, isReplyQueue } from "../../format/reply_queue.ts
 export type { Duplicate, ProducerPosition, Reply } from "../../format/replies.ts";
 export type * from "../../format/redrive.ts";
 export type * from "../../format/schedule.ts";
-export { levelOfScheduled } from "../../format/schedule.ts";
 export type { SessionInfo } from "./sessions/session_table.ts";
 export { isSameSchedule, scheduleTimingProblem } from "./machine/schedule_commands.ts";
 export type { Subscription, TopicInfo } from "../../format/topic.ts";

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import {
   type BatchStatus,
   type Client,
@@ -294,29 +294,4 @@ Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
   assertEquals((await ask("GET /v1/queues/done/batches/0/1")).state, "replaced");
   await ask("POST /v1/queues/done/batches/0/2:cancel");
   assertEquals(await create(), { status: 200, id: "done/0/2", duplicate: true });
-});
-
-Deno.test("the job features name the required version until the upgrade is finalized", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
-  cluster.ignoreStalls();
-  await using client = await cluster.connect();
-  await Promise.all(["jobs", "members", "debounced"].map((name) => client.createQueue(name)));
-  const batchTicket = `${"0".repeat(32)}:jobs/0/0`;
-  const wait = { timeoutMs: 500 };
-  // Concurrently, because some are retried until their timeout.
-  await Promise.all([
-    () => client.batches.create({ completion: { queue: "jobs" } }),
-    () => client.batches.open(batchTicket).seal({ count: 0 }),
-    () => client.batches.status("jobs/0/0"),
-    () => client.batches.list("jobs"),
-    () => client.batches.cancel(batchTicket),
-    () => client.queue("members").publish("member", { batchTicket, ...wait }),
-    () => client.queue("debounced").publish("last", { unique: "a", debounceMs: 5, ...wait }),
-    () => client.cancelJob("jobs/0/0", wait),
-    () => client.editQueue("jobs", { resultTtlMs: 60_000, ...wait }),
-    () => client.editQueue("jobs", { maxConcurrency: 5, ...wait }),
-  ].map(async (attempt) => {
-    const error = await assertRejects(attempt, Error);
-    assertMatch(`${error} ${error.cause}`, /FlowMQ 0\.4\.0/, `${attempt}: ${error} ${error.cause}`);
-  }));
 });

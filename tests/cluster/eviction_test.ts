@@ -265,14 +265,3 @@ Deno.test("a new leader evicts a stalled queue, and the count survives restarts"
   assertEquals((await cluster.advanceDuring(topic.info())).evictions, 1);
   assertEquals(await targetsOf(client), ["bank.ledger"]);
 });
-
-Deno.test("a cluster below level 6 rejects evictStalled, and does not advise it", async () => {
-  await using cluster = await TestCluster.start(1, { ...SMALL, holdsUpgrade: true, heldLevel: 5 });
-  await until("it has level 5", () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel === 5);
-  await using client = await cluster.connect();
-  const topic = await setUp(client, {});
-  await assertRejects(() => client.topics.edit(TOPIC, { evictStalled: true }), Error, "0.7.0");
-  await topic.subscribe("shop.feed");
-  await fill(cluster, client);
-  assertMatch((await topic.info()).backpressure!, /copies that wait$/);
-});

@@ -115,36 +115,6 @@ Deno.test("SQS DeleteMessage of a canceled job succeeds, and the job stays cance
   await assertRejects(() => client.cancelJob(undefined!), TypeError, "invalid id");
 });
 
-Deno.test("job settings fail at once while the upgrade is deferred", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
-  await using client = await cluster.connect();
-  await client.createQueue("jobs");
-  for (const settings of [{ resultTtlMs: 1_000 }, { maxConcurrency: 1 }]) {
-    const edit = () => client.editQueue("jobs", settings);
-    await assertRejects(edit, FlowMQError, "flowmq cluster upgrade finish");
-  }
-});
-
-Deno.test("commands name a deferred upgrade as the cause, and exit with 5", async () => {
-  await withNode(async (call) => {
-    await call("pub jobs first");
-    const ticket = `${"0".repeat(32)}:jobs/0/0`;
-    for (
-      const command of [
-        "pub jobs x --unique u --debounce 1s",
-        `pub jobs x --join ${ticket}`,
-        "job cancel jobs/0/0",
-        "batch create jobs",
-        "msg promote jobs/0/0",
-      ]
-    ) {
-      const { code, stderr } = await call(command);
-      assertMatch(stderr.join(), /--hold-upgrade.*flowmq cluster upgrade finish/, command);
-      assertEquals(code, 5, command);
-    }
-  }, { holdsUpgrade: true, heldLevel: 2 });
-});
-
 Deno.test("the error for a missing record mentions that records were enabled later", async () => {
   await withNode(async (call) => {
     await call("pub jobs first");

@@ -1,12 +1,11 @@
 /** Messages with a body of 16 MiB. `deno task gate run large` follows one through more parts. */
 
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { MESSAGE_BYTES_MAX } from "../../server/broker/common/config.ts";
-import { MessageTooLargeError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
-import { TestClient, TestCluster } from "./test_cluster.ts";
+import { TestClient } from "./test_cluster.ts";
 
 const body = Buffer.alloc(16 << 20, "0123456789a");
 
@@ -31,16 +30,4 @@ Deno.test("an AMQP message of 16 MiB is relayed, but not to a client that cannot
   await until("it is delivered", () => received.length > 0);
   assert(body.equals(received[0]!.content));
   assertEquals(received[0]!.properties.headers, headers);
-});
-
-Deno.test("messages above 8 MiB are rejected below feature level 4", async () => {
-  const settings = { holdsUpgrade: true, heldLevel: 3, messageBytesMax: MESSAGE_BYTES_MAX };
-  await using cluster = await TestCluster.start(1, settings);
-  await using client = await cluster.connect();
-  const queue = client.queue("large");
-  for (const bytes of [body, body.subarray(0, (8 << 20) + 1)]) {
-    await assertRejects(() => queue.publish(bytes), MessageTooLargeError, "over 8388608 bytes");
-  }
-  await queue.publish("small");
-  assertEquals((await queue.info()).ready, 1);
 });

@@ -5,7 +5,6 @@
  */
 
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
-import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { type Delivery, LeaseExpiredError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -28,21 +27,15 @@ Deno.test("the signal of a purged job aborts, and the worker counts it as lost",
 });
 
 for (
-  const { name, order, leaseMs, level = FEATURE_LEVEL, expectedMs } of [
+  const { name, order, leaseMs, expectedMs } of [
     { name: "follows an earlier change", order: "edit, attach, start", expectedMs: 6_000 },
     { name: "follows a change while it is idle", order: "attach, edit, start", expectedMs: 6_000 },
     { name: "follows a change while a job runs", order: "attach, start, edit", expectedMs: 6_000 },
     { name: "keeps its own", order: "attach, start, edit", leaseMs: 9_000, expectedMs: 9_000 },
-    { name: "is unchanged at level 5", order: "attach, start, edit", level: 5, expectedMs: 60_000 },
   ]
 ) {
   Deno.test(`the lease duration of a worker ${name}`, async () => {
-    const held = level < FEATURE_LEVEL && { holdsUpgrade: true, heldLevel: level };
-    await using cluster = await TestCluster.start(1, { shards: 1, ...held });
-    await until(
-      "the level is reached",
-      () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel === level,
-    );
+    await using cluster = await TestCluster.start(1, { shards: 1 });
     await using admin = await cluster.connect();
     await admin.createQueue("jobs", { leaseMs: 60_000 });
     // The session timeout limits a proof, and would cause extensions of its own.

@@ -98,27 +98,6 @@ Deno.test("members that one tenant's acks add neither block nor fail another's b
   assertEquals((await client.batches.wait(bank.id)).state, "completed");
 });
 
-Deno.test("at feature level 4, one queue cannot take all the memory for custom job ids", async () => {
-  await using cluster = await TestCluster.start(1, {
-    shards: 1,
-    limits: { machine: { jobRecordBytes: 8_000 } },
-    holdsUpgrade: true,
-    heldLevel: 4,
-  });
-  await using client = await cluster.connect();
-  for (const name of ["large", "small"]) await client.createQueue(name, { resultTtlMs: 60_000 });
-  const add = (queue: string, i: number) =>
-    cluster.advanceDuring(client.queue(queue).publish("x", { jobId: `job-${i}`, timeoutMs: 500 }));
-  const [count, message] = await fill((i) => add("large", i));
-  assertStringIncludes(
-    message,
-    'Queue "large" has used its share of the memory for custom job ids',
-  );
-  assert(count > 20, `${count}`);
-  for (const i of [0, 1]) await add("small", i);
-  await client.queue("large").publish("without an id");
-});
-
 const WAITS = {
   "long polls": (partitionId: number, waitId: number) =>
     ({ kind: "awaitMessages", waitId, partitions: [partitionId], waitMs: 5_000 }) as const,

@@ -270,7 +270,7 @@ Deno.test("a pinned state keeps its messages while newer snapshots are taken", a
   await rig.compact(client, keepsOnly(BATCHES));
 });
 
-Deno.test("no entry is trimmed while a node of 0.6.0 could read it", async () => {
+Deno.test("no entry is trimmed below feature level 6", async () => {
   await using rig = await Rig.start(1, { holdsUpgrade: true, heldLevel: 5 });
   await using client = await rig.cluster.connect();
   await rig.leaveDelayed(client);

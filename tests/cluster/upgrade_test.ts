@@ -1,20 +1,22 @@
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { membersOf } from "../../server/broker/cluster/_testing.ts";
 import { silentLogger } from "../../server/broker/common/logger.ts";
 import { version } from "../../format/release/version.ts";
 import { PeerNetwork } from "../../server/broker/peers/peer_network.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
-import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../server/queue/mod.ts";
+import { BASE_LEVEL, FEATURE_LEVEL, FEATURES, LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { encodePeerState } from "../../lib/wire/mod.ts";
+import { coreOf } from "../../client/client.ts";
+import type { WaitOptions } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("one node defers finalization, and commands report that, until an admin finalizes the upgrade", async () => {
   let started = 0;
   await using cluster = await TestCluster.start(3, { shards: 3, threads: 2 }, () => {
-    return Promise.resolve({ holdsUpgrade: ++started === 2, heldLevel: 1 });
+    return Promise.resolve({ holdsUpgrade: ++started === 2, heldLevel: FEATURE_LEVEL - 1 });
   });
   await cluster.leader();
   const call = (words: string, node = 1) => {
@@ -26,7 +28,7 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   );
   await until("the shards have the held level", async () => {
     return (await call("cluster status")).stdout.includes(
-      `\nversion ${version}, feature level 1\n`,
+      `\nversion ${version}, feature level ${FEATURE_LEVEL - 1}\n`,
     );
   });
   const held = new RegExp(
@@ -35,17 +37,8 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   );
   assertMatch((await call("cluster status")).stdout, held);
   const check = await call("cluster upgrade check");
-  assertEquals(check.code, ExitCode.ok, check.stdout);
-  assertMatch(check.stdout, held);
-
-  await using client = await cluster.connect();
-  await client.createQueue("jobs");
-  for (const options of [{ priority: 10 }, { failWhenFull: true }]) {
-    await assertRejects(() => client.queue("jobs").publish("x", options), Error, "0.4.0");
-  }
-  const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
-  const promotion = await call(`msg promote ${id}`);
-  assertMatch(promotion.stderr.join(), /cannot promote \S+: this needs FlowMQ 0\.4\.0, but/);
+  assertEquals(check.code, ExitCode.failed, check.stdout);
+  assertMatch(check.stdout, /is not finalized.*flowmq cluster upgrade finish/s);
 
   await cluster.stopNode(3);
   const missing = await call("cluster upgrade finish");
@@ -70,58 +63,32 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   await cluster.startNode(2);
   await until("a node with the flag does not hold it off again", isFinished);
   assertMatch((await call("cluster upgrade finish")).stdout, /^nothing to finalize/);
-  await client.queue("jobs").publish("once", { unique: "a", uniqueForMs: 60_000 });
-  assertEquals(await client.promoteMessage(id), "promoted");
+  assertEquals((await call("cluster upgrade check")).code, ExitCode.ok);
 });
 
-Deno.test("while finalization is deferred, each new feature fails with the version that it needs", async () => {
-  await using cluster = await TestCluster.start(1, {
-    shards: 3,
-    holdsUpgrade: true,
-    heldLevel: 1,
-  });
-  cluster.ignoreStalls();
+Deno.test("a command or setting above the feature level is retried until the upgrade is finalized", async () => {
+  const heldLevel = FEATURES.cooldowns - 1;
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel });
   await using client = await cluster.connect();
   await client.createQueue("jobs");
-  const early = await assertRejects(() => {
-    return client.queue("jobs").publish("once", {
-      unique: "a",
-      uniqueForMs: 60_000,
-      timeoutMs: 500,
-    });
-  }) as Error;
-  assertMatch(`${early.message} ${early.cause}`, /Finalize it with: .* upgrade finish/);
-  const debounced = { unique: "b", debounceMs: 5, timeoutMs: 500 };
-  await assertRejects(() => client.queue("jobs").publish("last", debounced), Error, "0.4.0");
-  const limited = await assertRejects(() =>
-    client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
-  ) as Error;
-  assertMatch(limited.message, /0\.4\.0/);
-  const wait = { timeoutMs: 200 };
-  const settings = [
-    { autoDelete: true },
-    { maxReady: 0 },
-    { maxReadyBytes: 0 },
-    { maxPriority: 0 },
-    { singleActiveConsumer: true },
-    { deadLetterTopic: "dead" },
-    { deadLetterForward: "other" },
-    { deadLetterRoutingKey: "" },
-    { discardDeadLetters: true },
-    { deadLetterOverflow: true },
+  const { id: partitionId, shard } =
+    (await coreOf(client).shards.request("find", { kind: "findQueue", name: "jobs" }, {})).queue
+      .partitions[0]!;
+  const calls: ((options: WaitOptions) => Promise<unknown>)[] = [
+    (options) => client.editQueue("jobs", { keyHeader: "tenant", ...options }),
+    (options) =>
+      coreOf(client).shards.request("lift", { kind: "liftCooldowns", partitionId }, options, shard),
   ];
-  await Promise.all([
-    () => client.topics.create("news", wait),
-    () => client.topic("news").subscribe("jobs", wait),
-    () => client.createQueue("mine", { temporary: true, ...wait }),
-    () => client.deleteQueue("jobs", { ifUnused: true, ...wait }),
-    () => client.queue("jobs").consume({ exclusive: true }).next(),
-    ...settings.map((one) => () => client.editQueue("jobs", { ...one, ...wait })),
-    ...settings.map((one) => () => client.createQueue("new", { ...one, ...wait })),
-  ].map((call: () => Promise<unknown>) => assertRejects(call, Error, "0.4.0")));
+  for (const call of calls) {
+    const error = await assertRejects(() => cluster.advanceDuring(call({ timeoutMs: 300 })), Error);
+    assertMatch(`${error} ${error.cause}`, /Finalize it with: flowmq cluster upgrade finish/);
+  }
+  const retried = calls.map((call) => call({}));
+  await client.cluster.finishUpgrade();
+  await Promise.all(retried);
 });
 
-Deno.test("a node that is too old for the stored data is rejected, and logs the fix", async () => {
+Deno.test("a node below the base level is rejected, and both nodes log the fix", async () => {
   await using cluster = await TestCluster.start(3);
   const [first, third] = [cluster.nodes.get(1)!, cluster.nodes.get(3)!];
   const has = (level: number) =>
@@ -150,14 +117,16 @@ Deno.test("a node that is too old for the stored data is rejected, and logs the 
     {
       received: () => {},
       connectionChanged(event, peer) {
-        if (event === "connected") old.send(peer, [encodePeerState({ ...nodeState, level: 1 })]);
+        if (event === "connected") {
+          old.send(peer, [encodePeerState({ ...nodeState, level: BASE_LEVEL - 1 })]);
+        }
       },
     },
     { ...silentLogger, warn: (_, fields) => reasons.push(fields?.reason) },
   );
   old.start(runtime.listen(peerAddress), membersOf(3, 1), () => [first.peerAddress]);
-  const why = "Node 3 runs a version that is too old for the cluster's data: " +
-    `upgrade it to FlowMQ ${LEVEL_VERSIONS[FEATURE_LEVEL]} or later`;
+  const why = `Node 3 runs a version older than FlowMQ ${LEVEL_VERSIONS[BASE_LEVEL]}, which has ` +
+    "no rolling upgrade to this version: stop all nodes, upgrade them, and start them";
   await until("it is told why", () => reasons.includes(why));
   await old.close();
   assertEquals(first.status().peers!.find(({ nodeId }) => nodeId === 3)!.obstacle, why);
@@ -168,8 +137,7 @@ Deno.test("a node that is too old for the stored data is rejected, and logs the 
 
 for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as const) {
   Deno.test(`a cluster of ${nodes} above its memory budget defers finalization until a ${remedy}`, async () => {
-    // The level is two behind, so that a rollback to an older release must stay possible too.
-    const heldLevel = FEATURE_LEVEL - 2;
+    const heldLevel = FEATURE_LEVEL - 1;
     const settings = { shards: 2, threads, holdsUpgrade: true, heldLevel };
     await using cluster = await TestCluster.start(nodes, settings);
     if (threads === 1) cluster.ignoreStalls();
@@ -190,9 +158,8 @@ for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as co
       (await client.cluster.nodeStatus()).shards.every(({ featureLevel }) =>
         featureLevel === level
       );
-    await until("the check passes with a warning", async () => {
-      const { code, stdout } = await call("cluster upgrade check");
-      return code === ExitCode.ok && stdout.includes("Warning: Queues use");
+    await until("the check warns", async () => {
+      return (await call("cluster upgrade check")).stdout.includes("Warning: Queues use");
     });
     const { uptimeMs } = await client.cluster.nodeStatus();
     await until("leaders have had time to raise the level", async () => {
@@ -205,3 +172,23 @@ for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as co
     await until("the upgrade is final", () => isAt(FEATURE_LEVEL));
   });
 }
+
+Deno.test("the raise to the base level does not wait for the memory budget", async () => {
+  await using cluster = await TestCluster.start(1, {
+    holdsUpgrade: true,
+    heldLevel: BASE_LEVEL - 1,
+  });
+  await using before = await cluster.connect();
+  await before.createQueue("large", { order: "key" });
+  await before.queue("large").publishBatch(
+    Array.from({ length: 30_000 }, (_, i) => ({ body: "a", key: `${i}` })),
+  );
+  await before.close();
+  await cluster.stopNode(1);
+  await cluster.startNode(1, { heldLevel: BASE_LEVEL, memoryLimitBytes: 8 << 20 });
+  await using client = await cluster.connect();
+  assertEquals((await client.queue("large").info()).ready, 30_000);
+  const { stateBytes, stateBytesMax, shards } = await client.cluster.nodeStatus();
+  assert(stateBytes! > stateBytesMax!);
+  assertEquals(shards[0]!.featureLevel, BASE_LEVEL);
+});

@@ -19,18 +19,18 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     foundBy: "cluster",
   },
   {
-    name: "groups-settles-before-the-upgrade",
-    breaks: "the log has no command that a node of the previous release cannot apply",
+    name: "serves-old-data-without-a-snapshot",
+    breaks: "no start after an upgrade replays entries from below the base level",
     edits: [{
-      file: "server/broker/shard/shard.ts",
-      find: 'hasFeature(level, "settleGroups"),',
-      replace: "true,",
+      file: "server/broker/shard/level_gate.ts",
+      find: "return this.#isOpen = !this.#snapshots.isRequiredPending;",
+      replace: "return this.#isOpen = true;",
     }],
     foundBy: {
-      file: "tests/simulation/scenarios/upgrade_test.ts",
-      name: "settles are grouped only",
+      file: "tests/simulation/scenarios/base_level_test.ts",
+      name: "power cuts at any time between the raise and its snapshot",
     },
-    why: "few of its runs settle concurrently before an upgrade",
+    why: "the log is complete without the snapshot, so no invariant of the simulator breaks",
   },
   {
     name: "answers-a-read-without-asking-raft",

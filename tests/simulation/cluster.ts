@@ -50,7 +50,6 @@ import { Random } from "./world/random.ts";
 import { TimeChecker } from "./checkers/time_checker.ts";
 import { startThread } from "./world/threads.ts";
 import { Machine, type Process, type World } from "./world/world.ts";
-import { FEATURE_LEVEL } from "../../server/queue/mod.ts";
 
 /** The configuration of a simulated cluster. */
 export interface ClusterSettings {
@@ -149,8 +148,8 @@ export class SimulatedNode {
 
   /** Whether it is started with `--hold-upgrade`. */
   holdsUpgrade = false;
-  /** The level that it then keeps. */
-  heldLevel = FEATURE_LEVEL - 1;
+  /** See `NodeConfig`. */
+  heldLevel: number | undefined;
   /**
    * Whether it is started with the initial members in `--cluster` even after a disk replacement.
    */
@@ -299,7 +298,7 @@ export class SimulatedNode {
         ? { adminTokenHash: hashToken(ADMIN_TOKEN), peerSecret: "secret" }
         : {}),
       holdsUpgrade: this.holdsUpgrade,
-      heldLevel: this.heldLevel,
+      ...(this.heldLevel !== undefined && { heldLevel: this.heldLevel }),
       bootstrapDelayMs: this.bootstrapDelayMs,
       adminRequest: () => this.#adminRequest,
       log: traceLogger(world, this.id),

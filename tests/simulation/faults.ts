@@ -10,6 +10,7 @@
  * @module
  */
 
+import { BASE_LEVEL } from "../../format/feature_level.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import { IDENTITY_FAULTS } from "./identity_faults.ts";
 import { NO_FRAME_FAULTS } from "./world/frame_shuffler.ts";
@@ -222,6 +223,7 @@ export class Nemesis {
   readonly cluster: SimulatedCluster;
   readonly random: Random;
   readonly #victims: FaultTargets;
+  readonly #startsOld: boolean;
   readonly #kinds: { readonly fault: Fault; readonly meanMs: number }[] = [];
   readonly #outageMsMax: number;
   /** The minority of nodes whose disks may lose synced data. */
@@ -256,36 +258,30 @@ export class Nemesis {
       };
     }
     if (random.chance(0.5)) network.lateBytesChance = random.next();
-    // Sometimes start on an old version, but not with a single node: it picks its format without
-    // consulting peers, so old nodes could not join it.
-    if (random.chance(0.15) && cluster.nodes.length > 1) {
-      network.frameFaults = { ...network.frameFaults, areOld: true };
+    // Sometimes the first messages are stored below the base level.
+    this.#startsOld = random.chance(1);
+    if (this.#startsOld) {
+      const old = { holdsUpgrade: true, heldLevel: BASE_LEVEL - 1 };
+      for (const node of cluster.nodes) Object.assign(node, old);
     }
   }
 
   start(): void {
     for (const kind of this.#kinds) this.#plan(kind.fault, kind.meanMs);
-    if (this.cluster.network.frameFaults.areOld) {
-      this.later(this.random.magnitude(500, 10_000), () => this.#upgrade([...this.cluster.nodes]));
+    if (this.#startsOld) {
+      this.later(this.random.magnitude(500, 10_000), () => this.#upgrade());
     }
   }
 
-  /** Performs a rolling upgrade. Nodes announce the new feature level once all are upgraded. */
-  #upgrade([node, ...others]: SimulatedNode[]): void {
-    const { network, nodes, world } = this.cluster;
-    if (node === undefined) {
-      // No journal may exist yet: a node may still be rolled back to the old version, which cannot
-      // read one.
-      if (nodes.length > 1 && nodes.some(({ journalCount }) => journalCount > 0)) {
-        world.violated("journals wait for the last new node", "there is one");
-      }
-      this.note("all nodes are new", "fault: clusters upgraded");
-      network.frameFaults = { ...network.frameFaults, areOld: false };
-      return void network.resetSome(() => true);
+  /** Stops all nodes, and starts them one by one with a higher base level. */
+  #upgrade(): void {
+    this.note("all nodes are upgraded", "fault: clusters upgraded");
+    for (const node of this.cluster.nodes) {
+      Object.assign(node, { holdsUpgrade: false, heldLevel: undefined });
+      if (!node.alive) continue;
+      node.kill();
+      this.later(this.random.magnitude(10, 2_000), () => node.start());
     }
-    if (node.alive) node.kill();
-    node.start();
-    this.later(this.random.magnitude(50, 2_000), () => this.#upgrade(others));
   }
 
   /** Stops injecting faults and repairs everything except the nodes in `broken`. */
@@ -295,6 +291,7 @@ export class Nemesis {
     network.healAll();
     network.settings = HEALTHY_NETWORK;
     network.frameFaults = NO_FRAME_FAULTS;
+    if (nodes[0]!.heldLevel !== undefined) this.#upgrade();
     for (const node of nodes) {
       if (broken.includes(node)) {
         this.#break(node);
@@ -312,7 +309,8 @@ export class Nemesis {
 
   /** Whether the seed has drawn no fault that could keep a client from a leader. */
   get isHarmless(): boolean {
-    return this.#kinds.length === 0 && this.cluster.network.frameFaults === NO_FRAME_FAULTS;
+    return this.#kinds.length === 0 && !this.#startsOld &&
+      this.cluster.network.frameFaults === NO_FRAME_FAULTS;
   }
 
   /** The machines of all nodes and clients. */

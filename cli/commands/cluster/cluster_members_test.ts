@@ -179,7 +179,10 @@ Deno.test("a drain is incomplete while a shard has no known leader", () => {
 });
 
 Deno.test("a node that is lost during a deferred upgrade can be removed, and the upgrade stays deferred", async () => {
-  await using cluster = await TestCluster.start(3, { holdsUpgrade: true });
+  await using cluster = await TestCluster.start(3, {
+    holdsUpgrade: true,
+    heldLevel: FEATURE_LEVEL - 1,
+  });
   const call = callOn(cluster);
   assertEquals((await call("remove 3 --dry-run")).code, ExitCode.ok);
   await cluster.stopNode(3);
@@ -194,18 +197,17 @@ Deno.test("a node that is lost during a deferred upgrade can be removed, and the
   );
 });
 
-Deno.test("upgrade finish --lost skips a node that was lost before there was a member list", async () => {
+Deno.test("upgrade finish --lost skips a lost node", async () => {
   await using cluster = await TestCluster.start(3, {
     holdsUpgrade: true,
-    heldLevel: 1,
+    heldLevel: FEATURE_LEVEL - 1,
     shards: 2,
   });
   const call = callOn(cluster);
   await cluster.leader();
   await cluster.stopNode(3);
-  await until("all shards have a leader", async () => {
-    const { stderr } = await call("remove 3 --timeout 500ms");
-    return /--hold-upgrade.*upgrade finish --lost 3/.test(stderr.join("\n"));
+  await until("the lost node blocks the upgrade", async () => {
+    return (await call("upgrade finish")).stderr.join().includes("upgrade finish --lost 3");
   });
   assertEquals((await call("upgrade finish --lost 2")).code, ExitCode.refused);
   const { code, stdout } = await call("upgrade finish --lost 3");

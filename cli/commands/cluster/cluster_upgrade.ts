@@ -18,6 +18,8 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import {
+  FULL_STOP_STEPS,
+  isTooOld,
   isUnavailableDuringRestart,
   memoryWarnings,
   upgradeProblems,
@@ -64,6 +66,8 @@ const clusterUpgradeCheck = clusterCommand({
   description: [
     "Run this with the new flowmq executable before upgrading each node. It changes nothing. " +
     "The exit code is 0 if nothing blocks the upgrade to its version, and 1 otherwise.",
+    "A rolling upgrade needs a finalized cluster. For one that is too old, the command prints " +
+    "the steps of an upgrade that stops all nodes.",
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
     "It also warns if the current load is near the new version's limits on memory, disk space, " +
@@ -78,7 +82,7 @@ const clusterUpgradeCheck = clusterCommand({
     const { health, versions, old, warnings } = await withCluster(async (client) => {
       const { health, versions } = await inspectCluster(client, flags.server);
       const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
-      const isUpgrade = old.length > 0 || versions.next !== undefined;
+      const isUpgrade = (old.length > 0 || versions.next !== undefined) && !old.some(isTooOld);
       return {
         health,
         versions,
@@ -87,19 +91,20 @@ const clusterUpgradeCheck = clusterCommand({
       };
     });
     const obstacles = upgradeProblems(version, health, versions);
-    const notes = [
+    const needsFullStop = old.some(isTooOld);
+    const notes = needsFullStop ? [...FULL_STOP_STEPS] : [
       ...warnings.map((text) => `Warning: ${text}`),
       ...describeUpgradeBlockers(versions),
     ];
     const [before, newest] = LEVEL_VERSIONS.slice(-2);
-    if (old.some((one) => compareVersions(one, newest!) < 0)) {
+    if (!needsFullStop && old.some((one) => compareVersions(one, newest!) < 0)) {
       notes.push(
         `Once all nodes run ${newest} or later, a downgrade to an earlier version is impossible. ` +
           `With --hold-upgrade on one node, all can be downgraded to ${before} until ` +
           "flowmq cluster upgrade finish.",
       );
     }
-    if (old.length > 0 && isUnavailableDuringRestart(health)) {
+    if (!needsFullStop && old.length > 0 && isUnavailableDuringRestart(health)) {
       notes.push("The cluster has too few nodes to stay available while one restarts.");
     }
     const isClear = obstacles.length === 0;
@@ -186,10 +191,11 @@ const clusterUpgradeFinish = clusterCommand({
           ExitCode.refused,
         );
       }
-      await coreOf(client).shards.request("finish the upgrade", {
-        kind: "finishUpgrade",
-        ...(lost.length > 0 && { lost }),
-      }, {});
+      await coreOf(client).shards.request(
+        "finish the upgrade",
+        { kind: "finishUpgrade", ...(lost.length > 0 && { lost }) },
+        {},
+      );
       const { next, level } = versions;
       if (next === undefined) {
         return {

@@ -18,12 +18,6 @@ export { COMMAND_BOUNDS };
  */
 export const frameBytesMax = 24 * 1024 * 1024;
 
-/** The limits of nodes and clients before 0.5.0. A larger frame would end their connection. */
-export const legacyLimits = {
-  frameBytesMax: 16 * 1024 * 1024,
-  messageBytesMax: 8 * 1024 * 1024,
-} as const;
-
 /** The limit for a frame between brokers: a relayed client frame plus its envelope. */
 export const peerFrameBytesMax = frameBytesMax + 64 * 1024;
 

@@ -164,8 +164,6 @@ const nodeState = {
    * absent.
    */
   "understands?": uint,
-  /** The node's clock in milliseconds since 1970, for 0.2.0 nodes. Not sent by version 0.1.0. */
-  "clockMs?": uint,
   /** Identifies this run of the process; 0 until its replicas are running. */
   life: uint,
   /**

@@ -3,13 +3,13 @@
  *
  * ```text
  *  0 u64 connectionId | 8 u8 direction (0 to the leader, 1 back) | 9 u8 1 if the client is a node
- * 10 u8 1 if the client reads large frames | 11 u8 × 5 reserved, 0
+ * 10 u8 1 (the client reads frames of any valid size) | 11 u8 × 5 reserved, 0
  * 16 relayFrame: a complete client frame; relayLogin: the SHA-256 of the client's token, in hex;
  *    relayRoom: u8 1 if the client can accept more deliveries, else 0
  * 17 relayRoom, optional: u32 bytes of credit. To the leader, a grant; back, a request for one
  * ```
  *
- * Before 0.5.0, nodes ignore the credit. A leader requests credit only after a first grant.
+ * A leader requests credit only after a first grant.
  *
  * @module
  */
@@ -28,10 +28,8 @@ export interface RelayAddress {
    * `true` for a frame from the node that the client is connected to, `false` for one back to it.
    */
   readonly toLeader: boolean;
-  /** Whether the client is the relaying node's own internal client. Not sent by version 0.1.0. */
+  /** Whether the client is the relaying node's own internal client. */
   readonly isNode?: boolean;
-  /** See `largeFrames` in the hello. Set only in relayed requests. */
-  readonly readsLargeFrames?: boolean;
 }
 
 const headBytes = 16;
@@ -79,7 +77,8 @@ function encodeRelay(type: number, relay: RelayAddress, following: number): Uint
   writeU64(frame, frameHeaderBytes, relay.connectionId);
   frame[frameHeaderBytes + 8] = relay.toLeader ? 0 : 1;
   if (relay.isNode) frame[frameHeaderBytes + 9] = 1;
-  if (relay.readsLargeFrames) frame[frameHeaderBytes + 10] = 1;
+  // A peer at the base level may still limit the frames of a client without this flag.
+  frame[frameHeaderBytes + 10] = 1;
   return frame;
 }
 
@@ -92,13 +91,10 @@ export function decodeRelayAddress(payload: Uint8Array): RelayAddress {
   if (payload.length < headBytes || payload[8]! > 1) {
     throw new MalformedFrameError(`Cannot read a relay frame of ${payload.length} bytes`);
   }
-  const isNode = payload[9] === 1;
-  const readsLargeFrames = payload[10] === 1;
   return {
     connectionId: readU64(payload, 0),
     toLeader: payload[8] === 0,
-    isNode,
-    readsLargeFrames,
+    isNode: payload[9] === 1,
   };
 }
 

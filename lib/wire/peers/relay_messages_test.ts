@@ -20,7 +20,6 @@ Deno.test("relay frames carry a whole client frame in either direction", () => {
       connectionId: 2 ** 40,
       toLeader,
       isNode: toLeader,
-      readsLargeFrames: !toLeader,
     };
     const frame = decodeFrame(
       concatBytes([encodeRelayHead(relay, clientFrame.length), clientFrame]),
@@ -31,10 +30,10 @@ Deno.test("relay frames carry a whole client frame in either direction", () => {
     assertEquals([inner.type, inner.shard, inner.correlationId], [20, 3, 77]);
     assertEquals(inner.payload, new Uint8Array([1, 2, 3]));
     const close = decodeFrame(encodeRelayClose(relay));
-    assertEquals([close.type, decodeRelayAddress(close.payload)], [
-      PeerFrameType.relayClose,
-      relay,
-    ]);
+    assertEquals(
+      [close.type, decodeRelayAddress(close.payload)],
+      [PeerFrameType.relayClose, relay],
+    );
   }
 });
 
@@ -45,7 +44,6 @@ Deno.test("a relay login carries the token hash", () => {
     connectionId: 7,
     toLeader: true,
     isNode: false,
-    readsLargeFrames: false,
   });
   assertEquals(relayedLogin(payload), "5d".repeat(32));
 });

@@ -10,7 +10,7 @@
  */
 
 import { backoffMs } from "../../queue/messages/backoff.ts";
-import { type Command, hasFeature } from "../../queue/mod.ts";
+import type { Command } from "../../queue/mod.ts";
 import {
   decodeSettle,
   encodeSettle,
@@ -69,8 +69,6 @@ export class RefusedAcks {
   }
 
   add(ack: Leases, step: Step = "ack"): void {
-    // Older nodes have no release.
-    if (!hasFeature(this.#shard.machine.level, "sessionlessLeases")) return;
     const { sessionId, consumerId, partitionId } = ack;
     for (const [at, key] of keysOf(ack).entries()) {
       const known = this.#byLease.get(key);

@@ -115,7 +115,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   wait:         ["overloaded",     [NONE,   NONE,    NONE,  DRAINS, USER,      NONE,         NONE,     NONE,  YES]],
   // Leases beyond a partition's minimum. With one share, a backlog could leave no memory for them.
   lease:        ["overloaded",     [DRAINS, DRAINS,  NONE,  YES,    QUEUE_X2,  NONE,         NONE,     NONE,  NONE]],
-  // Optional data, which is left out (errors) or, below feature level 6, refused (progress).
+  // Optional data, such as the errors of jobs, which is left out.
   record:       ["jobRecordsFull", [NONE,   NONE,    NONE,  YES,    QUEUE,     STATE,        NONE,     NONE,  NONE]],
   // Deliveries that make their partition grow, by retries or checkpoints. They slow down.
   delivery:     ["overloaded",     [NONE,   NONE,    NONE,  YES,    QUEUE_X8,  JOB_DATA,     NONE,     NONE,  YES]],

@@ -102,7 +102,7 @@ export function* selectedParts(
   let isWanted = false;
   let copies: PendingCopies | undefined;
   for (const part of parts) {
-    // Version 0.3.0 reads the backups of lower levels, and would reject these transfers.
+    // A snapshot below this level cannot have these transfers.
     if (part.kind === "shard" && hasFeature(part.level ?? 0, "atomicRestores")) {
       copies = new PendingCopies((id, queue) => !partitionIds.has(id) && isSelected(queue));
     }

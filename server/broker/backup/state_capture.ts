@@ -8,7 +8,7 @@
  * @module
  */
 
-import { hasFeature, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
+import type { ShardMachine, SnapshotPart } from "../../queue/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { type RecordEntry, recordSpans, type ShardStore } from "../../../storage/mod.ts";
 import { concatBytes, emptyBytes, encodePart } from "../../../lib/wire/mod.ts";
@@ -160,16 +160,14 @@ function* partsWithoutKeys(parts: Iterable<SnapshotPart>): Generator<SnapshotPar
 }
 
 function inTransitFrom(machine: ShardMachine, isChosen: QueueSelector = () => true): number {
-  const hasAllCopies = hasFeature(machine.level, "atomicRestores");
   let total = 0;
   for (const { target, transfers } of machine.outbox.lanes) {
     if (isChosen(target.queue)) total += transfers.size;
     else for (const one of transfers.values()) if (isSelectedTransfer(one, isChosen)) total++;
   }
   for (const { source: { queueName }, target, count } of machine.pendingCopies()) {
-    const isIncluded = isChosen(target.queue)
-      ? hasAllCopies || isChosen(queueName)
-      : isChosen(queueName) && topicNameOf(queueName) !== undefined;
+    const isIncluded = isChosen(target.queue) ||
+      isChosen(queueName) && topicNameOf(queueName) !== undefined;
     if (isIncluded) total += count;
   }
   return total;

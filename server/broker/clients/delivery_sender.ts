@@ -19,6 +19,7 @@ import {
   DeliverBuilder,
   encodeCommand,
   encodePush,
+  frameBytesMax,
   settleCountMax,
 } from "../../../lib/wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
@@ -28,7 +29,6 @@ import { FramePool } from "./frame_pool.ts";
 import { LeaseNotices } from "./lease_notices.ts";
 import { MessageCopier } from "./message_copier.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
 import type { SilentConsumers } from "./silent_consumers.ts";
 import { READ_SLICE_MS } from "../common/message_reader.ts";
 import { TimeShares } from "../common/slices.ts";
@@ -74,54 +74,12 @@ interface Barrier {
   readonly sessionIds: readonly number[];
 }
 
-/** The most errors that wait for one client. A consumer whose error is lost gets a new one. */
-const ERRORS_MAX = 1_024;
-
 function keyOf({ sessionId, consumerId, partitionId }: ConsumerRef): string {
   return `${sessionId}/${consumerId}/${partitionId}`;
 }
 
-/**
- * Ends the consumers of clients before 0.5.0 at a message that is too large for their frames.
- *
- * The only error that such a client passes on to a running consumer is that of an attach. So the
- * leader detaches the consumer, makes the client reattach its session, and rejects that consumer.
- * Its messages are released without a failed attempt, and other consumers get them.
- */
-class OutdatedConsumers {
-  readonly #shard: RunningShard;
-  readonly #errors = new WeakMap<ClientLink, Map<string, string>>();
-
-  constructor(shard: RunningShard) {
-    this.#shard = shard;
-  }
-
-  end(link: ClientLink, consumer: ConsumerRef, message: string): void {
-    const { sessionId, consumerId, partitionId } = consumer;
-    let errors = this.#errors.get(link);
-    if (errors === undefined || errors.size >= ERRORS_MAX) {
-      this.#errors.set(link, errors = new Map());
-    }
-    errors.set(keyOf(consumer), message);
-    const command = encodeCommand({ kind: "detachConsumer", sessionId, consumerId, partitionId });
-    this.#shard.propose(command, () => {
-      const notice = { kind: "sessionEnded", sessionId, reason: "messageTooLarge" } as const;
-      link.send(encodePush(notice, this.#shard.id));
-    });
-  }
-
-  /** The error for a consumer's attach, if it was ended. */
-  takeError(link: ClientLink, consumer: ConsumerRef): string | undefined {
-    const errors = this.#errors.get(link);
-    const message = errors?.get(keyOf(consumer));
-    errors?.delete(keyOf(consumer));
-    return message;
-  }
-}
-
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
-  readonly outdated: OutdatedConsumers;
   readonly leaseNotices: LeaseNotices;
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
@@ -152,7 +110,6 @@ export class DeliverySender {
     this.#readTimes = new TimeShares(clock, READ_SLICE_MS);
     this.#shard = shard;
     this.#bindings = bindings;
-    this.outdated = new OutdatedConsumers(shard);
     this.leaseNotices = new LeaseNotices(shard);
   }
 
@@ -433,14 +390,11 @@ export class DeliverySender {
       if (this.#withhold(link, copier.pauseBefore(batch.entryIndex(batch.next)))) return false;
       const firstBytes = this.#sizeOfNext(batch, copier);
       if (firstBytes === undefined) return true;
-      const readableBytes = frameBytesMaxOf(link) - FRAMING_BYTES;
-      if (firstBytes > readableBytes) {
-        const what = `Message ${batch.offset(batch.next)}`;
-        this.outdated.end(link, batch, describeUnreadable(what, firstBytes));
-        return true;
-      }
       const { credit } = link;
-      const bytesMax = Math.min(credit?.bytesFor(firstBytes) ?? Infinity, readableBytes);
+      const bytesMax = Math.min(
+        credit?.bytesFor(firstBytes) ?? Infinity,
+        frameBytesMax - FRAMING_BYTES,
+      );
       if (bytesMax === 0) {
         this.#resumeAfter(this.#withheld, link, () => credit!.whenAvailable(firstBytes));
         return false;

@@ -7,7 +7,7 @@
 
 import { isReplyQueue, sourceQueueOf } from "../../queue/mod.ts";
 import { isReplyQueueOf } from "../../../format/reply_queue.ts";
-import { isGrantable, type Verb, VERBS } from "../../../format/rules/permissions.ts";
+import { type Verb, VERBS } from "../../../format/rules/permissions.ts";
 
 /** A permission that a user lacks. Any one of the verbs is enough. */
 export type MissingPermission =
@@ -27,7 +27,7 @@ const ACTIONS: { readonly [V in Verb]: string } = {
   admin: "administer",
 };
 
-export function denialText(user: string, missing: MissingPermission, level: number): string {
+export function denialText(user: string, missing: MissingPermission): string {
   const text = (action: string, required: string) =>
     `User ${user} is not allowed to ${action}: this requires ${required}`;
   if ("on" in missing) {
@@ -39,8 +39,7 @@ export function denialText(user: string, missing: MissingPermission, level: numb
   const target = queue === undefined ? "the cluster" : JSON.stringify(queue);
   const action = `${isAny ? "access" : ACTIONS[verbs[0]!]} ${target}`;
   if (queue === undefined) {
-    const names = verbs.map((verb) => isGrantable(verb, level) ? verb : "admin");
-    return text(action, `the permission ${names.join(" or ")}`);
+    return text(action, `the permission ${verbs.join(" or ")}`);
   }
   if (isReplyQueue(queue)) {
     // No pattern covers a reply queue: see `AccessTable.allows()`.
@@ -49,10 +48,10 @@ export function denialText(user: string, missing: MissingPermission, level: numb
       return text(action, "the permission admin, because it is a reply queue");
     }
     const on = "the queue that receives the requests";
-    return denialText(user, { verbs: ["publish"], action: "receive replies", on }, level);
+    return denialText(user, { verbs: ["publish"], action: "receive replies", on });
   }
   const examples = sourceQueueOf(queue) === queue ? ["publish", "consume"] : ["consume"];
-  const names = (isAny ? examples : verbs).filter((verb) => isGrantable(verb, level))
+  const names = (isAny ? examples : verbs)
     .map((verb) => `${verb}=${queue}`);
   return text(action, `${isAny ? "a permission such as" : "the permission"} ${names.join(" or ")}`);
 }

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { hasFeature } from "../../../format/feature_level.ts";
 import { deliveredLeaseShareMin, encodePush } from "../../../lib/wire/mod.ts";
 import type { ConsumerRef } from "../../queue/messages/effects.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -25,11 +24,6 @@ export class LeaseNotices {
     if (!this.#reported.has(link)) this.#reported.set(link, new WeakMap());
   }
 
-  /** A notice also tells the client that it can rely on the result of an extension. */
-  get isAvailable(): boolean {
-    return hasFeature(this.#shard.machine.level, "strictExtensions");
-  }
-
   /**
    * Reports the queue's lease duration to a consumer that follows it, unless the client knows it.
    * This cannot wait for a delivery, because the client must extend its running jobs in time.
@@ -37,7 +31,7 @@ export class LeaseNotices {
   sendDuration(link: ClientLink | undefined, consumer: ConsumerRef, knownMs?: number): void {
     const { sessionId, consumerId, partitionId } = consumer;
     const reported = link && this.#reported.get(link);
-    if (reported === undefined || !this.isAvailable) return;
+    if (reported === undefined) return;
     const lease = this.#shard.machine.partition(partitionId)?.followedLease(sessionId, consumerId);
     if (lease === undefined || lease.leaseMs === (reported.get(lease.holder) ?? knownMs)) return;
     const { holder, leaseMs } = lease;
@@ -50,7 +44,7 @@ export class LeaseNotices {
   sending(link: ClientLink, batch: DeliveryBatch, first: number): void {
     const reported = this.#reported.get(link);
     const { machine, id: shard } = this.#shard;
-    if (reported === undefined || !this.isAvailable) return;
+    if (reported === undefined) return;
     const { consumerId, partitionId } = batch;
     const partition = machine.partition(partitionId);
     if (partition === undefined) return;

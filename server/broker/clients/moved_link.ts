@@ -105,10 +105,6 @@ export class MovedLink implements ClientLink {
     return this.#client.tokenHash;
   }
 
-  get readsLargeFrames(): boolean | undefined {
-    return this.#client.readsLargeFrames;
-  }
-
   get waitingBytes(): number {
     return this.#client.waitingBytes;
   }

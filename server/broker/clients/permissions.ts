@@ -121,7 +121,7 @@ export function denialOf(
     const message = `Partition ${missing.partitionId} not found in this shard`;
     return { name: "partitionNotFound", message };
   }
-  const message = denialText(user, missing, machine.level);
+  const message = denialText(user, missing);
   return { name: "permissionDenied", message };
 }
 

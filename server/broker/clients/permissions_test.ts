@@ -8,7 +8,6 @@ import { type ClientRequest, replyQueueOf, RequestType } from "../../../lib/wire
 import { encodePublishCommand } from "../../../lib/wire/commands/_publish_command.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
 import { orders, requestsOf, settleAndPublish } from "../requests/_testing.ts";
-import { denialText } from "./denial_text.ts";
 import * as permissions from "./permissions.ts";
 
 /** The partition of the queue payments. */
@@ -318,11 +317,10 @@ Deno.test("a session belongs to its user, and one from before users were enabled
     const ask = (owner: string) => {
       return denialOf("publish", requestsOf(sessions.get(owner)!)[kind], machine)?.name;
     };
-    assertEquals([ask("publish"), ask("admin"), ask("")], [
-      undefined,
-      "sessionNotFound",
-      undefined,
-    ]);
+    assertEquals(
+      [ask("publish"), ask("admin"), ask("")],
+      [undefined, "sessionNotFound", undefined],
+    );
   }
   // The next session gets this ID, and its owner is not known yet.
   const next = requestsOf(machine.appliedIndex + 1).attachSession;
@@ -507,10 +505,10 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     const request = { kind: "createQueue", name: own, settings, acceptExisting: false } as const;
     return denialOf("publish", request, machine)?.name;
   };
-  assertEquals([make({}), make({ ...settings, maxMessages: 1 })], [
-    "permissionDenied",
-    "permissionDenied",
-  ]);
+  assertEquals(
+    [make({}), make({ ...settings, maxMessages: 1 })],
+    ["permissionDenied", "permissionDenied"],
+  );
 });
 
 Deno.test("granting the permission that a denial names removes that denial, for every request", () => {
@@ -542,12 +540,4 @@ Deno.test("granting the permission that a denial names removes that denial, for 
       }
     }
   }
-});
-
-Deno.test("a denial does not name the cancel permission before it can be granted", () => {
-  const missing = { verbs: ["cancel", "manage"], queue: "jobs" } as const;
-  assertEquals([3, 4].map((level) => denialText("ann", missing, level).split(": ")[1]), [
-    "this requires the permission manage=jobs",
-    "this requires the permission cancel=jobs or manage=jobs",
-  ]);
 });

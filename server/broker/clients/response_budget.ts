@@ -68,7 +68,7 @@ export class ResponseBudget {
   }
 
   send(link: ClientLink, frame: Frame, reply: ServerReply): void {
-    const bytes = encodeResponse(link, frame, reply);
+    const bytes = encodeResponse(frame, reply);
     link.send(bytes);
     if (bytes.length < CHARGED_BYTES_MIN) return;
     const { length } = bytes;

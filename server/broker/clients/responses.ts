@@ -13,7 +13,6 @@ import {
   type ErrorName,
   type Frame,
   frameBytesMax,
-  legacyLimits,
   MalformedFrameError,
   type ReplyOf,
   type ServerReply,
@@ -31,28 +30,15 @@ export type Applied = Outcome & { readonly kind: "applied" };
 /** The maximum number of partitions per request. */
 export const STATS_COUNT_MAX = 10_000;
 
-/** The largest frame that a client reads. */
-export function frameBytesMaxOf(link: ClientLink): number {
-  return link.readsLargeFrames ? frameBytesMax : legacyLimits.frameBytesMax;
-}
-
-/** Why a client before 0.5.0 cannot get a message or a response. */
-export function describeUnreadable(what: string, bytes: number): string {
-  return `${what} has ${bytes} bytes, but this client reads at most 16 MiB. ` +
-    "Upgrade it to FlowMQ 0.5.0 or later";
-}
-
 export function respond(link: ClientLink, frame: Frame, reply: ServerReply): void {
-  link.send(encodeResponse(link, frame, reply));
+  link.send(encodeResponse(frame, reply));
 }
 
 /** Encodes a reply, or an error if the reply is too large for a frame. */
-export function encodeResponse(link: ClientLink, frame: Frame, reply: ServerReply): Uint8Array {
+export function encodeResponse(frame: Frame, reply: ServerReply): Uint8Array {
   const bytes = encodeReply(reply, frame.shard, frame.correlationId);
-  if (bytes.length <= frameBytesMaxOf(link)) return bytes;
-  const message = bytes.length <= frameBytesMax
-    ? describeUnreadable("The response", bytes.length)
-    : `The response is ${bytes.length} bytes, which exceeds the maximum frame size`;
+  if (bytes.length <= frameBytesMax) return bytes;
+  const message = `The response is ${bytes.length} bytes, which exceeds the maximum frame size`;
   const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
   return encodeError(error, frame.shard, frame.correlationId);
 }
@@ -106,6 +92,12 @@ export function rejectStarting(
     ? `Node ${nodeId} is starting`
     : `Node ${nodeId} is waiting for node ${waitsFor.join(", ")}: ` +
       "a new cluster needs all of its initial members to bootstrap";
+  rejectRequest(link, frame, "noLeader", message);
+}
+
+/** Rejects a request to a leader whose level gate is closed. Clients retry it. */
+export function rejectNotServing(link: ClientLink, frame: Frame): void {
+  const message = `Shard ${frame.shard} is starting: it is raising its feature level`;
   rejectRequest(link, frame, "noLeader", message);
 }
 

@@ -30,8 +30,6 @@ export interface ClientLink {
   readonly tokenHash?: string | undefined;
   /** Whether the client is a cluster node, which has all permissions. */
   readonly isNode?: boolean;
-  /** Whether the client reads frames above 16 MiB. Versions before 0.5.0 do not. */
-  readonly readsLargeFrames?: boolean | undefined;
   /** The local address that the client connected to, if known. */
   readonly localAddress?: string | undefined;
   /** Sends a complete frame, in one piece or two; drops it when the link is closed. */

@@ -9,7 +9,7 @@ import type { NodeId } from "../../../raft/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import type { PeerState } from "../../../lib/wire/mod.ts";
 import { ClusterClock } from "./cluster_clock.ts";
-import { FeatureLevels, supportedLevelOf } from "./feature_levels.ts";
+import { FeatureLevels } from "./feature_levels.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Members } from "./members.ts";
 import { ClusterCapacity } from "./cluster_capacity.ts";
@@ -52,15 +52,11 @@ export class ClusterView {
 
   /** Handles a peer's node state. */
   onNodeState(from: NodeId, nodeState: PeerState): void {
-    const { isDiskLow, diskRoomBytes, clockMs = 0 } = nodeState;
+    const { isDiskLow, diskRoomBytes } = nodeState;
     this.capacity.record(from, isDiskLow, diskRoomBytes);
     this.capacity.recordMemory(from, nodeState.isMemoryLow, nodeState.stateBytesMax);
     this.levels.record(from, nodeState);
     this.#announced.set(from, nodeState);
-    // Newer versions are polled for their clock instead, so that the age of the reading is known.
-    if (supportedLevelOf(nodeState) < 2) {
-      this.clusterClock.recordOffsets(from, { clockMs: clockMs - this.clusterClock.clockMs });
-    }
   }
 
   /** The client ports of a peer's threads, if it has several. */

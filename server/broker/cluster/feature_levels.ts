@@ -1,13 +1,14 @@
 /**
- * Computes the feature level that all nodes accept (`format/feature_level.ts`).
+ * Computes the feature level that all nodes accept (`format/feature_level.ts`), and decides which
+ * peers are too old.
  *
  * A node's level is valid only while it is connected, because it may return with an older version.
  * A disconnected node that is joining or leaving is not waited for, nor is any for a level that a
  * shard has already reached: if it returns too old, its peers reject it.
  *
- * A node with `--hold-upgrade` supports the newest level but announces the previous one. That holds
- * back all peers, even versions that do not know the flag. Once any log has the newest level, a
- * rollback is impossible, and the node announces that level.
+ * A node with `--hold-upgrade` supports the newest level but announces the previous one, which holds
+ * back all peers. Once any log has the newest level, a rollback is impossible, and the node
+ * announces that level.
  *
  * @module
  */
@@ -15,22 +16,47 @@
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { PeerState } from "../../../lib/wire/mod.ts";
+import { baseLevelOf, type NodeConfig } from "../common/config.ts";
 import type { KnownMembers } from "./members.ts";
 
 /** The level that a node announces. */
 export type AnnouncedLevel = Pick<PeerState, "level" | "understands">;
 
-/**
- * The level that a node advertises, given whether it defers the upgrade and the levels of its
- * shards.
- */
+/** The level that a node announces, given the highest level that its shards have `reached`. */
 export function announcedLevel(
-  holds: boolean,
-  levels: Iterable<number>,
-  heldLevel: number = FEATURE_LEVEL - 1,
+  config: Pick<NodeConfig, "holdsUpgrade" | "heldLevel">,
+  reached: number,
 ): AnnouncedLevel {
-  if (!holds || Math.max(0, ...levels) >= FEATURE_LEVEL) return { level: FEATURE_LEVEL };
-  return { level: heldLevel, understands: FEATURE_LEVEL };
+  const { holdsUpgrade, heldLevel = FEATURE_LEVEL - 1 } = config;
+  const level = Math.max(heldLevel, baseLevelOf(config), reached);
+  if (!holdsUpgrade || level >= FEATURE_LEVEL) return { level: FEATURE_LEVEL };
+  return { level, understands: FEATURE_LEVEL };
+}
+
+/**
+ * The reason to reject a peer; `undefined` if it is compatible.
+ *
+ * A peer that defers the base level still allows a rollback, which this node would end by raising
+ * the level. Once a shard has `reached` that level, such a peer has only not replayed its log yet.
+ */
+export function whyTooOld(
+  node: NodeId,
+  announced: AnnouncedLevel,
+  baseLevel: number,
+  reached: number,
+): string | undefined {
+  const supported = supportedLevelOf(announced);
+  if (supported < baseLevel) {
+    return `Node ${node} runs a version older than FlowMQ ${LEVEL_VERSIONS[baseLevel]}, which ` +
+      "has no rolling upgrade to this version: stop all nodes, upgrade them, and start them";
+  }
+  if (supported < reached) {
+    return `Node ${node} runs a version that is too old for the cluster's data: upgrade it to ` +
+      `FlowMQ ${LEVEL_VERSIONS[reached]} or later`;
+  }
+  if (Math.max(announced.level, reached) >= baseLevel) return undefined;
+  return `Node ${node} defers the upgrade to FlowMQ ${LEVEL_VERSIONS[baseLevel]} ` +
+    "(--hold-upgrade). Finalize it before the next upgrade, with: flowmq cluster upgrade finish";
 }
 
 /** The feature levels of all nodes. */
@@ -76,6 +102,11 @@ export class FeatureLevels {
     return Math.min(this.#own(), ...levels);
   }
 
+  /** Whether every member is connected, unless it is joining or leaving. */
+  get areAllConnected(): boolean {
+    return this.#counted.every((node) => this.#peerLevels.has(node));
+  }
+
   /** The other nodes whose level counts. */
   get #counted(): readonly NodeId[] {
     const { others, list } = this.#members;
@@ -105,6 +136,6 @@ export class FeatureLevels {
 }
 
 /** The highest level that a node supports, even if it defers finalization. */
-export function supportedLevelOf({ level, understands = level }: AnnouncedLevel): number {
+function supportedLevelOf({ level, understands = level }: AnnouncedLevel): number {
   return understands;
 }

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { BASE_LEVEL, FEATURE_LEVEL } from "../../queue/mod.ts";
 import { membersOf } from "./_testing.ts";
-import { announcedLevel, FeatureLevels } from "./feature_levels.ts";
+import { announcedLevel, FeatureLevels, whyTooOld } from "./feature_levels.ts";
 
 const newest = { level: FEATURE_LEVEL };
 
@@ -33,11 +33,12 @@ Deno.test("a single node has its own level", () => {
 });
 
 Deno.test("any node can defer the newest level, until a log has it", () => {
-  const held = announcedLevel(true, [0, FEATURE_LEVEL - 1]);
+  const holding = { holdsUpgrade: true, heldLevel: FEATURE_LEVEL - 1 };
+  const held = announcedLevel(holding, 0);
   assertEquals(held, { level: FEATURE_LEVEL - 1, understands: FEATURE_LEVEL });
-  assertEquals(announcedLevel(true, []), held);
-  assertEquals(announcedLevel(true, [FEATURE_LEVEL - 1, FEATURE_LEVEL]), newest);
-  assertEquals(announcedLevel(false, [0]), newest);
+  assertEquals(announcedLevel(holding, FEATURE_LEVEL - 1), held);
+  assertEquals(announcedLevel(holding, FEATURE_LEVEL), newest);
+  assertEquals(announcedLevel({ ...holding, holdsUpgrade: false }, 0), newest);
 
   const others = new FeatureLevels(membersOf(1, 2), () => FEATURE_LEVEL);
   others.record(2, held);
@@ -46,4 +47,28 @@ Deno.test("any node can defer the newest level, until a log has it", () => {
   const own = new FeatureLevels(membersOf(1, 2), () => held.level);
   own.record(2, newest);
   assertEquals(own.common, FEATURE_LEVEL - 1);
+});
+
+Deno.test("--hold-upgrade never announces less than the base level", () => {
+  assertEquals(announcedLevel({ holdsUpgrade: true }, 0).level, BASE_LEVEL);
+});
+
+Deno.test("a peer that does not support the base level is too old, whatever the data", () => {
+  for (const reached of [0, BASE_LEVEL]) {
+    for (const announced of [{ level: 0 }, { level: 5 }, { level: 4, understands: 5 }]) {
+      assertMatch(whyTooOld(2, announced, BASE_LEVEL, reached)!, /^Node 2 .* stop all nodes/);
+    }
+    assertEquals(whyTooOld(2, { level: BASE_LEVEL }, BASE_LEVEL, reached), undefined);
+  }
+});
+
+Deno.test("a peer that defers the base level is accepted only once a shard has that level", () => {
+  const held = { level: BASE_LEVEL - 1, understands: BASE_LEVEL };
+  assertMatch(whyTooOld(2, held, BASE_LEVEL, BASE_LEVEL - 1)!, /flowmq cluster upgrade finish$/);
+  assertEquals(whyTooOld(2, held, BASE_LEVEL, BASE_LEVEL), undefined);
+});
+
+Deno.test("a peer is too old if it does not support the level that a shard has reached", () => {
+  assertMatch(whyTooOld(2, { level: 5 }, 5, 6)!, /upgrade it to FlowMQ 0\.7\.0 or later$/);
+  assertEquals(whyTooOld(2, { level: 5 }, 5, 5), undefined);
 });

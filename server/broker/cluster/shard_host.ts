@@ -58,6 +58,8 @@ export interface ShardHost {
 
   readonly members: Members;
   readonly clusterClock: ClusterClock;
+  /** The feature level from which shards serve. */
+  readonly baseLevel: number;
   /** The feature levels of all nodes. */
   readonly levels: FeatureLevels;
   readonly upgradeGate: UpgradeGate;

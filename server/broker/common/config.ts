@@ -4,6 +4,7 @@
  * @module
  */
 
+import { BASE_LEVEL } from "../../../format/feature_level.ts";
 import type { MachineLimits } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import type { SegmentedLogOptions } from "../../../storage/mod.ts";
@@ -148,12 +149,13 @@ export interface NodeConfig {
   readonly memoryLimitBytes?: number;
   /**
    * Keeps the cluster at the previous feature level until a client calls `finishUpgrade`.
-   * One node is enough. It does not lower a level that the log already has.
+   * One node is enough. It keeps no level below `BASE_LEVEL`, or below one that a log already has.
    */
   readonly holdsUpgrade?: boolean;
   /**
-   * The level that `holdsUpgrade` keeps; tests use it to imitate older releases.
-   * @default {the previous level}
+   * For tests: replaces the base level, and is the level that `holdsUpgrade` keeps. They use it to
+   * store data at a lower level, and to run an upgrade while no level is newer than the base level.
+   * All nodes need the same value.
    */
   readonly heldLevel?: number;
   readonly raft?: Partial<RaftTimings>;
@@ -427,4 +429,9 @@ export function certificateTimes(
     ...first.isCaExpiry && { isCaExpiry: true },
     certificateOverdueAtMs: Math.min(...all.map((one) => one.overdueAtMs ?? one.endsAtMs)),
   };
+}
+
+/** The feature level from which the node's shards serve. */
+export function baseLevelOf({ heldLevel = BASE_LEVEL }: Pick<NodeConfig, "heldLevel">): number {
+  return heldLevel;
 }

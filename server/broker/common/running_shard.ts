@@ -75,9 +75,11 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly leader: NodeId;
   /** Whether this node leads, and so accepts proposals. */
   readonly leading: boolean;
+  /** Whether the state has the base feature level: see `server/broker/shard/level_gate.ts`. */
+  readonly isServing: boolean;
   /**
-   * Whether this node leads and has applied all entries of earlier terms. Until then its state may
-   * lack changes that clients have seen.
+   * Whether this node leads, is serving, and has applied all entries of earlier terms. Until then
+   * its state may lack changes that clients have seen.
    */
   readonly hasBegunTerm: boolean;
   /** Whether this node's vote is being written to disk. */

@@ -82,7 +82,6 @@ export class ClientConnection implements ClientLink {
   readonly keepsNoFrames = true;
   readonly localAddress: string | undefined;
   tokenHash: string | undefined;
-  readsLargeFrames = false;
   readonly credit: SendBuffer;
   readonly #account: BufferAccount;
   readonly #stream: AcceptedStream;
@@ -287,7 +286,6 @@ export class ClientConnection implements ClientLink {
         ErrorCode.unsupportedProtocol,
       );
     }
-    this.readsLargeFrames = hello.largeFrames === true;
     if (hello.token !== undefined) this.tokenHash = this.#events.logins.hashOf(hello.token);
     this.#clientName = hello.clientName;
     if (this.#events.logins.accepts(this.tokenHash)) this.#sendWelcome(frame.correlationId);

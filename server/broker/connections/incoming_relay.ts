@@ -58,7 +58,6 @@ class RelayedLink implements ClientLink {
   readonly relayed: boolean;
   readonly isNode: boolean;
   tokenHash: string | undefined;
-  readsLargeFrames: boolean | undefined;
   closed = false;
   /** Set by the first grant. Older nodes send none. */
   credit: GrantedCredit | undefined;
@@ -168,7 +167,6 @@ export class IncomingRelay {
     const link = this.#link(node, address);
     // This node has ended the relay, and the frame was sent before the other node learned of that.
     if (link.closed) return;
-    link.readsLargeFrames = address.readsLargeFrames;
     const frame = decodeFrame(bytes);
     try {
       this.#host.request(link, frame);

@@ -19,6 +19,7 @@ function node({ adminTokenHash, hostname = "0.0.0.0" }: {
   const shard = {
     machine,
     leading: true,
+    isServing: true,
     hasBegunTerm: true,
     leader: 1,
     status: () => ({ commitIndex: 1, appliedIndex: 1 }),
@@ -36,25 +37,28 @@ function node({ adminTokenHash, hostname = "0.0.0.0" }: {
   let index = 0;
   machine.apply({ index: ++index, term: 1, timestampMs: 0 }, { kind: "raiseLevel", level: 1 });
   const addUser = (name: string, token: string, endsAtMs?: number, secret?: string) => {
-    machine.apply({ index: ++index, term: 1, timestampMs: 0 }, {
-      kind: "setUser",
-      name,
-      create: true,
-      allow: ["admin"],
-      addToken: {
-        hash: hashToken(token),
-        createdAtMs: 0,
-        ...(endsAtMs === undefined ? {} : { endsAtMs }),
-        ...(secret === undefined ? {} : { secret }),
+    machine.apply(
+      { index: ++index, term: 1, timestampMs: 0 },
+      {
+        kind: "setUser",
+        name,
+        create: true,
+        allow: ["admin"],
+        addToken: {
+          hash: hashToken(token),
+          createdAtMs: 0,
+          ...(endsAtMs === undefined ? {} : { endsAtMs }),
+          ...(secret === undefined ? {} : { secret }),
+        },
       },
-    });
+    );
   };
   const setPassword = (name: string, password: string) => {
     const apply = machine.apply.bind(machine);
-    apply({ index: ++index, term: 1, timestampMs: 0 }, {
-      kind: "raiseLevel",
-      level: FEATURE_LEVEL,
-    });
+    apply(
+      { index: ++index, term: 1, timestampMs: 0 },
+      { kind: "raiseLevel", level: FEATURE_LEVEL },
+    );
     const passwordHash = hashPassword(password, new Uint8Array(4));
     const addToken = { hash: String(index).padStart(64, "0"), createdAtMs: 0, passwordHash };
     const command = { kind: "setUser", name, create: false, addToken } as const;

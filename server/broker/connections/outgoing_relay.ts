@@ -12,14 +12,11 @@ import {
   encodeRelayHead,
   encodeRelayLogin,
   type Frame,
-  legacyLimits,
 } from "../../../lib/wire/mod.ts";
-import { rejectTooLarge } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { EXEMPT_BYTES } from "../listeners/buffer_pool.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
-import { hasFeature } from "../../queue/mod.ts";
 
 /**
  * Above this backlog of relayed requests, the node stops reading from the clients that sent them.
@@ -28,7 +25,6 @@ const REQUEST_BYTES_MAX = 4 << 20;
 
 export class OutgoingRelay {
   readonly #connections: RelayConnections;
-  readonly #levels: RelayHost["levels"];
   #nextId: number;
   readonly #idOf = new Map<ClientLink, number>();
   readonly #linkOf = new Map<number, ClientLink>();
@@ -44,9 +40,8 @@ export class OutgoingRelay {
   /** Clients whose deliveries are paused because of their backlog. */
   readonly #slow = new Set<ClientLink>();
 
-  constructor({ connections, levels, random }: RelayHost) {
+  constructor({ connections, random }: RelayHost) {
     this.#connections = connections;
-    this.#levels = levels;
     this.#nextId = 1 + Math.floor(random() * 2 ** 48);
   }
 
@@ -68,15 +63,6 @@ export class OutgoingRelay {
         Math.max(WAITING_BYTES_MAX.relayed, 2 * this.#largestBytes)
     ) {
       return false;
-    }
-    if (frame.payload.length > legacyLimits.frameBytesMax) {
-      const level = this.#levels.of(to);
-      if (level === undefined) return false;
-      if (!hasFeature(level, "largeMessages")) {
-        // The frame would end the peer stream, and with it the relays of all clients.
-        rejectTooLarge(link, frame, 0, legacyLimits);
-        return true;
-      }
     }
     // Responses use the stream that the other node dials. Without it they would be lost, and with
     // no stream to break, the client would wait forever.
@@ -100,8 +86,8 @@ export class OutgoingRelay {
       this.#sendCredit(id, to, EXEMPT_BYTES);
     }
     const { bytes } = frame;
-    const { isNode = false, readsLargeFrames = false } = link;
-    const address = { connectionId: id, toLeader: true, isNode, readsLargeFrames };
+    const { isNode = false } = link;
+    const address = { connectionId: id, toLeader: true, isNode };
     this.#largestBytes = Math.max(this.#largestBytes, bytes.length);
     const head = encodeRelayHead(address, bytes.length);
     if (!this.#connections.send(to, [head, bytes])) return false;
@@ -125,21 +111,12 @@ export class OutgoingRelay {
   }
 
   #sendCredit(connectionId: number, to: NodeId, bytes: number): void {
-    if ((this.#levels.of(to) ?? 0) === 0) return;
     this.#connections.send(to, [encodeRelayCredit({ connectionId, toLeader: true }, bytes)]);
   }
 
-  /**
-   * Sends the client's token hash to a node, if that node supports logins. Returns `false` if its
-   * feature level is not known yet or the send fails.
-   */
+  /** Sends the client's token hash to a node. Returns `false` if the send fails. */
   #sendLogin({ tokenHash }: ClientLink, id: number, to: NodeId): boolean {
-    if (tokenHash === undefined) return true;
-    const level = this.#levels.of(to);
-    if (level === undefined) return false;
-    // A cluster with a node at level 0 has no users.
-    return !hasFeature(level, "users") ||
-      this.#connections.send(to, [encodeRelayLogin(id, tokenHash)]);
+    return tokenHash === undefined || this.#connections.send(to, [encodeRelayLogin(id, tokenHash)]);
   }
 
   /** Backpressure for a client whose requests are relayed; `undefined` if it can continue. */
@@ -172,9 +149,7 @@ export class OutgoingRelay {
     const id = this.#idOf.get(link);
     if (id === undefined) return;
     for (const node of new Set(this.#nodesOf.get(link)!.values())) {
-      if ((this.#levels.of(node) ?? 0) > 0) {
-        this.#connections.send(node, [encodeRelayCapacity(id, canSend)]);
-      }
+      this.#connections.send(node, [encodeRelayCapacity(id, canSend)]);
     }
   }
 

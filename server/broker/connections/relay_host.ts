@@ -21,8 +21,6 @@ export interface RelayConnections extends PeerSender {
 /** The nodes or threads at the other end of the relays. */
 export interface RelayEnds {
   readonly connections: RelayConnections;
-  /** The highest feature level that an end supports; `undefined` until it has announced one. */
-  readonly levels: { of(end: NodeId): number | undefined };
   /** Whether requests that arrive over this relay must not be relayed again. */
   readonly isLastHop: boolean;
 }

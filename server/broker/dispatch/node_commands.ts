@@ -4,7 +4,7 @@
  * @module
  */
 
-import { declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
+import { declarationOf, type Reply } from "../../queue/mod.ts";
 import {
   commandPartitionId,
   decodeCborMap,
@@ -43,15 +43,6 @@ export function proposeForNode(
     );
   }
   if (shard.backups.defer(() => proposeForNode(link, frame, shard, host))) return;
-  const isHashed = command.kind === "inheritTexts" && command.isHashed;
-  const hasAwaitedKeys = command.kind === "inheritTexts" && command.awaitedKeys !== undefined;
-  if (
-    isHashed && !hasFeature(shard.machine.level, "windowFingerprints") ||
-    hasAwaitedKeys && !hasFeature(shard.machine.level, "awaitedKeys")
-  ) {
-    const refused = `Shard ${shard.id} has not finished its upgrade`;
-    return link.send(encodeCommandReply(frame.correlationId, { refused }));
-  }
   const demand = demandOfNode(command, shard.machine);
   // Otherwise every retry would write its messages to the log, even on a low disk.
   const isFull = command.kind === "transfer" && shard.hasBegunTerm &&
@@ -73,7 +64,7 @@ export function proposeForNode(
     shard.machine.arrived(command.partitionId).length > 0;
   const release = demand && shard.admission.hold(demand);
   const payload = command.kind === "createQueue"
-    ? encodeCommand({ ...command, ...placementOf({ host, shard }) })
+    ? encodeCommand({ ...command, ...placementOf({ host }) })
     : frame.payload;
   shard.propose(payload, (outcome) => {
     release?.();
@@ -108,11 +99,10 @@ export function proposeForNode(
 }
 
 /** Rejects a demand, or asks for a smaller transfer that would be admitted. The sender retries. */
-function rejectionOf({ admission, machine }: Shard, demand: Demand): CommandResponse | undefined {
+function rejectionOf({ admission }: Shard, demand: Demand): CommandResponse | undefined {
   if (admission.preview(demand) === undefined) return undefined;
   const { source, count = 1, bytes = 0 } = demand;
-  // An older reconciler would ignore the capacity.
-  const canSplit = source === "transfer" && hasFeature(machine.level, "exactTransfers");
+  const canSplit = source === "transfer";
   let part = demand;
   for (let capacity = count >>> 1; canSplit && capacity > 0; capacity >>>= 1) {
     part = { ...demand, count: capacity, bytes: Math.ceil(bytes * capacity / count) };

@@ -3,20 +3,17 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq } from "../../../cli/_testing.ts";
 import { coreOf } from "../../../client/internal.ts";
-import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import type { ClientRequest } from "../../../lib/wire/mod.ts";
 import { type Client, FlowMQError } from "../../../mod.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { skipEntry } from "../recovery/skip_entry.ts";
-import { RecoveryError } from "../recovery/survivor.ts";
 import { requestsOf } from "../requests/_testing.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
 
 const MESSAGES = 1_500;
 const UNUSED_MS = 60_000;
-const LEVELS = [5, FEATURE_LEVEL];
 
 /** One node with two shards. */
 class Scene implements AsyncDisposable {
@@ -24,17 +21,16 @@ class Scene implements AsyncDisposable {
   cluster!: TestCluster;
   client!: Client;
 
-  static async start(level: number): Promise<Scene> {
+  static async start(): Promise<Scene> {
     const scene = new Scene();
     const ignore = () => {};
     const opened = (one: RunningShard) => void scene.#shards.set(one.id, one);
     scene.cluster = await TestCluster.start(1, {
       shards: 2,
       observer: { opened, ready: ignore, durable: ignore, applied: ignore },
-      ...level < FEATURE_LEVEL && { holdsUpgrade: true, heldLevel: level },
     });
     scene.client = await scene.cluster.connect();
-    await scene.cluster.advanceUntil("the level", () => scene.machine(0).level === level);
+    await scene.cluster.advanceUntil("shard 0 serves", () => scene.#shards.get(0)!.hasBegunTerm);
     return scene;
   }
 
@@ -120,82 +116,79 @@ function aimedAt(name: string, partitionId: number): ClientRequest[] {
   }) as ClientRequest[];
 }
 
-for (const level of LEVELS) {
-  for (const [name, shard] of [["jobs", 0], ["jobs", 1], ["topic:events", 0]] as const) {
-    Deno.test(`every request and timer spares a quarantined ${name} in shard ${shard}, at level ${level}`, async () => {
-      await using scene = await Scene.start(level);
-      const { cluster, client } = scene;
-      if (name === "jobs") {
-        await scene.placeNext(shard);
-        await client.createQueue(name, { removeUnusedMs: UNUSED_MS });
-        await scene.publish(name);
-        await client.queue(name).receive();
-      } else await scene.fillTopic();
-      const place = scene.locate(name);
-      assertEquals(place.shard, shard);
-      scene.quarantine(name);
-
-      for (const request of aimedAt(name, place.id)) {
-        for (const to of new Set([0, shard])) await scene.send(request, to);
-        const { state, partitions } = scene.machine(0).catalog!.find(name) ?? {};
-        assertEquals([state, partitions], ["ready", [place]], request.kind);
-        scene.checkSnapshots();
-      }
-      // This outlasts the sessions, the lease, the idle period and the lease of a restore.
-      await cluster.advance(10 * UNUSED_MS);
-      scene.checkSnapshots();
-      const status = await scene.run("cluster", "status");
-      assertStringIncludes(status, "1 of 1 node up");
-      assertStringIncludes(status, "is quarantined");
-
-      await scene.run("quarantine", "lift", `--shard=${shard}`);
-      const holder = name === "jobs" ? name : "mails";
-      if (holder === "mails") await client.editQueue(holder, { maxMessages: 0 });
-      else await cluster.advance(UNUSED_MS * 0.8);
-      await cluster.advanceUntil("all messages are there", () => {
-        const { shard, id } = scene.locate(holder);
-        const { ready, delayed, leased } = scene.machine(shard).stats(id)!;
-        return ready + delayed + leased === MESSAGES;
-      });
-    });
-  }
-
-  Deno.test(`a restore does not replace a queue that is quarantined after its staging, at level ${level}`, async () => {
-    await using scene = await Scene.start(level);
-    await scene.placeNext(1);
-    await scene.publish("jobs");
-    const place = scene.locate("jobs");
-    const { stageQueue, commitRestoration, endRestoration } = requestsOf(0, "jobs");
-    await scene.send(stageQueue, 0);
-    const lastQueueId = scene.machine(0).catalog!.numbers.nextQueueId - 1;
-    assertEquals(scene.machine(0).catalog!.restorations.size, 1);
-    scene.quarantine("jobs");
-    await scene.send({ ...commitRestoration, lastQueueId } as ClientRequest, 0);
-    await scene.send(endRestoration, 0);
-    assertEquals(scene.locate("jobs"), place);
-  });
-
-  Deno.test(`a refused deletion after the skipped entry does not delete its topic, at level ${level}`, async () => {
-    await using scene = await Scene.start(level);
+for (const [name, shard] of [["jobs", 0], ["jobs", 1], ["topic:events", 0]] as const) {
+  Deno.test(`every request and timer spares a quarantined ${name} in shard ${shard}`, async () => {
+    await using scene = await Scene.start();
     const { cluster, client } = scene;
-    await scene.fillTopic();
-    const { index, term } = await client.topic("events").publish("last");
-    await assertRejects(() => client.topics.delete("events"), FlowMQError, "copies");
-    const request = { shard: 0, index, term, quarantine: scene.locate("topic:events").id };
-    await cluster.stopNode(1);
-    const runtime = { files: cluster.disk(1), random: Math.random, processId: 1 };
-    const skip = () =>
-      skipEntry(runtime, { directory: "/data", node: 1 }, { ...request, force: true }, () => "");
-    if (level === 5) return void await assertRejects(skip, RecoveryError, "--drop-partition");
-    await skip();
-    await cluster.startNode(1);
-    assertStringIncludes(await scene.run("topic", "rm", "events", "--force"), "is quarantined");
+    if (name === "jobs") {
+      await scene.placeNext(shard);
+      await client.createQueue(name, { removeUnusedMs: UNUSED_MS });
+      await scene.publish(name);
+      await client.queue(name).receive();
+    } else await scene.fillTopic();
+    const place = scene.locate(name);
+    assertEquals(place.shard, shard);
+    scene.quarantine(name);
+
+    for (const request of aimedAt(name, place.id)) {
+      for (const to of new Set([0, shard])) await scene.send(request, to);
+      const { state, partitions } = scene.machine(0).catalog!.find(name) ?? {};
+      assertEquals([state, partitions], ["ready", [place]], request.kind);
+      scene.checkSnapshots();
+    }
+    // This outlasts the sessions, the lease, the idle period and the lease of a restore.
+    await cluster.advance(10 * UNUSED_MS);
+    scene.checkSnapshots();
+    const status = await scene.run("cluster", "status");
+    assertStringIncludes(status, "1 of 1 node up");
+    assertStringIncludes(status, "is quarantined");
+
+    await scene.run("quarantine", "lift", `--shard=${shard}`);
+    const holder = name === "jobs" ? name : "mails";
+    if (holder === "mails") await client.editQueue(holder, { maxMessages: 0 });
+    else await cluster.advance(UNUSED_MS * 0.8);
+    await cluster.advanceUntil("all messages are there", () => {
+      const { shard, id } = scene.locate(holder);
+      const { ready, delayed, leased } = scene.machine(shard).stats(id)!;
+      return ready + delayed + leased === MESSAGES;
+    });
   });
 }
 
+Deno.test(`a restore does not replace a queue that is quarantined after its staging`, async () => {
+  await using scene = await Scene.start();
+  await scene.placeNext(1);
+  await scene.publish("jobs");
+  const place = scene.locate("jobs");
+  const { stageQueue, commitRestoration, endRestoration } = requestsOf(0, "jobs");
+  await scene.send(stageQueue, 0);
+  const lastQueueId = scene.machine(0).catalog!.numbers.nextQueueId - 1;
+  assertEquals(scene.machine(0).catalog!.restorations.size, 1);
+  scene.quarantine("jobs");
+  await scene.send({ ...commitRestoration, lastQueueId } as ClientRequest, 0);
+  await scene.send(endRestoration, 0);
+  assertEquals(scene.locate("jobs"), place);
+});
+
+Deno.test(`a refused deletion after the skipped entry does not delete its topic`, async () => {
+  await using scene = await Scene.start();
+  const { cluster, client } = scene;
+  await scene.fillTopic();
+  const { index, term } = await client.topic("events").publish("last");
+  await assertRejects(() => client.topics.delete("events"), FlowMQError, "copies");
+  const request = { shard: 0, index, term, quarantine: scene.locate("topic:events").id };
+  await cluster.stopNode(1);
+  const runtime = { files: cluster.disk(1), random: Math.random, processId: 1 };
+  const skip = () =>
+    skipEntry(runtime, { directory: "/data", node: 1 }, { ...request, force: true }, () => "");
+  await skip();
+  await cluster.startNode(1);
+  assertStringIncludes(await scene.run("topic", "rm", "events", "--force"), "is quarantined");
+});
+
 for (const shard of [0, 1]) {
   Deno.test(`a quarantined temporary queue in shard ${shard} can be exported until the lift`, async () => {
-    await using scene = await Scene.start(FEATURE_LEVEL);
+    await using scene = await Scene.start();
     await scene.placeNext(shard);
     {
       await using owner = await scene.cluster.connect();
@@ -213,7 +206,7 @@ for (const shard of [0, 1]) {
 }
 
 Deno.test("queue info and explain report a quarantined partition by its number", async () => {
-  await using scene = await Scene.start(FEATURE_LEVEL);
+  await using scene = await Scene.start();
   await scene.client.queue("jobs").publish("x");
   scene.quarantine("jobs");
   assertStringIncludes(await scene.run("queue", "info", "jobs"), "partition 0 is quarantined");

@@ -1,14 +1,13 @@
 /**
  * Enforces a request's declaration on the leader of its shard, in this order: the permission, the
- * quarantine, the precheck, and the feature that it needs. Then its handler runs.
+ * quarantine, and the precheck. Then its handler runs.
  *
  * @module
  */
 
 import { topicTarget } from "../../../format/topic.ts";
-import { FEATURES, hasFeature } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
-import { type ClientRequest, featureOf, type Frame } from "../../../lib/wire/mod.ts";
+import type { ClientRequest, Frame } from "../../../lib/wire/mod.ts";
 import { partitionOf } from "../clients/moved_partitions.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { ResponseBudget } from "../clients/response_budget.ts";
@@ -20,12 +19,7 @@ import {
   rejectWithReply,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import {
-  featureLevelMessage,
-  rejectUnsupported,
-  type ServingHost,
-  ShardCall,
-} from "../requests/shard_call.ts";
+import { type ServingHost, ShardCall } from "../requests/shard_call.ts";
 import { serveUnchangedTopic } from "../requests/topic_requests.ts";
 import { isForQueue, serveUnchangedQueue } from "../requests/unchanged_queue.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -72,7 +66,7 @@ export class RequestDispatcher {
     shard: Shard,
     request: ClientRequest,
   ): ShardCall | undefined {
-    const { permission, changes, precheck, belowLevel } = REQUESTS[request.kind];
+    const { permission, changes, precheck } = REQUESTS[request.kind];
     const call = new ShardCall(
       link,
       frame,
@@ -86,13 +80,7 @@ export class RequestDispatcher {
       this.#host.outages?.isQuarantined(shard.machine.catalog?.find(name)?.partitions ?? [])
     );
     if (frozen !== undefined) return void call.rejectWithReply(quarantinedQueueReply(frozen));
-    if (precheck?.(call, request)) return undefined;
-    const feature = featureOf(request.kind);
-    if (feature === undefined || hasFeature(shard.machine.level, feature)) return call;
-    if (belowLevel === "served" || belowLevel === "atProposal") return call;
-    if (belowLevel === "unknown") rejectUnsupported(link, frame, shard, feature);
-    else call.reject("overloaded", featureLevelMessage(FEATURES[feature], shard));
-    return undefined;
+    return precheck?.(call, request) ? undefined : call;
   }
 
   /**

@@ -1,12 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { FEATURES, queueSettings, ShardMachine } from "../../queue/mod.ts";
+import { COMMANDS, FEATURE_LEVEL, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { ManualClock } from "../../../lib/runtime/_testing.ts";
 import {
   type ClientRequest,
   decodeFrame,
   decodeReply,
   encodeRequest,
-  featureOf,
 } from "../../../lib/wire/mod.ts";
 import { Authorizer } from "../clients/authorizer.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -16,7 +15,6 @@ import type { ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import { ShardClients } from "../shard/shard_clients.ts";
 import { RequestDispatcher } from "./request_dispatcher.ts";
-import { REQUESTS } from "./request_table.ts";
 
 /**
  * What the leader of a shard at `level` does with a request: its reads, proposals and responses.
@@ -41,8 +39,12 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
     hasBegunTerm: true,
     pollGuard: { polled() {} },
     machine,
-    clusterFacts: { includes: (wanted: number) => wanted <= level },
-    admission: { admit: () => undefined, leasesAllowed: (_: number, count: number) => count },
+    clusterFacts: { isUpgradeDeferred: true },
+    admission: {
+      admit: () => undefined,
+      hold: () => undefined,
+      leasesAllowed: (_: number, count: number) => count,
+    },
     access: { isOpen: true, whenOpen: (next: () => void) => next() },
     read(done: (isCurrent: boolean) => void) {
       steps.push("read");
@@ -71,92 +73,18 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
 
 const samples = requestsOf(1);
 
-/** The requests that a leader serves and that need a feature, with the last level that lacks it. */
-const gated = Object.values(samples).flatMap((request) => {
-  const feature = featureOf(request.kind);
-  return feature && REQUESTS[request.kind].serve ? { request, level: FEATURES[feature] - 1 } : [];
-});
+const { level: promotionLevel } = COMMANDS.promoteMessage;
 
-Deno.test("below its feature level, a request is rejected with the error that it was released with", () => {
-  const rejected: Record<string, string[]> = {};
-  for (const { request, level } of gated) {
-    // The sample of `restorePartition` has no valid command.
-    if (REQUESTS[request.kind].belowLevel === "served" || request.kind === "restorePartition") {
-      continue;
-    }
-    (rejected[stepsOf(request, level)] ??= []).push(request.kind);
-  }
-  for (const kinds of Object.values(rejected)) kinds.sort();
-  assertEquals(rejected, {
-    "read, overloaded": ["drainNode", "joinCluster", "receive", "removeNode"],
-    overloaded: [
-      "abortRestoration",
-      "commitRestoration",
-      "endRestoration",
-      "recordBackup",
-      "restoreQueue",
-      "restoreUsers",
-      "setUserWithKey",
-      "stageQueue",
-    ],
-    unknownRequest: [
-      "cancelBatch",
-      "cancelJob",
-      "cancelRedrive",
-      "controlConsumer",
-      "createBatch",
-      "createTemporaryQueue",
-      "createTopic",
-      "deletePolicy",
-      "deleteTopic",
-      "emptyPartition",
-      "ensureSchedule",
-      "exportSchedules",
-      "findBatch",
-      "findCustomJob",
-      "findJobInTransit",
-      "findTopic",
-      "liftCooldowns",
-      "liftQuarantine",
-      "listBatchMembers",
-      "listBatches",
-      "listMemberPlaces",
-      "listPolicies",
-      "listSubscriptions",
-      "listTopics",
-      "promoteMessage",
-      "purgeIncoming",
-      "removeProducers",
-      "reportProgress",
-      "retirePartition",
-      "route",
-      "saveCheckpoint",
-      "sealBatch",
-      "setCooldown",
-      "setPolicy",
-      "setPolicyWithQuotas",
-      "setUserWithLimits",
-      "setUserWithPassword",
-      "shortenWindows",
-      "startRedrive",
-      "startSelectiveRedrive",
-      "subscribe",
-      "unsubscribe",
-    ],
-  });
-});
-
-Deno.test("a request that is declared as served gets its response below its feature level", () => {
-  assertEquals(stepsOf(samples.findJob, FEATURES.jobRecords - 1), "read, jobFound");
-  assertEquals(stepsOf(samples.listMembers, FEATURES.members - 1), "read, memberListReply");
+Deno.test("a request is rejected with a retryable error while the shard lacks its command's level", () => {
+  assertEquals(stepsOf(samples.promoteMessage, promotionLevel - 1), "overloaded");
+  assertEquals(stepsOf(samples.promoteMessage, promotionLevel), "proposal");
 });
 
 Deno.test("the permission is checked before the feature level", () => {
-  for (const { request, level } of gated) {
-    assertEquals(stepsOf(request, level, { hasUsers: true }), "read, loginRequired", request.kind);
-  }
+  const steps = stepsOf(samples.promoteMessage, promotionLevel - 1, { hasUsers: true });
+  assertEquals(steps, "read, loginRequired");
 });
 
-Deno.test("a precheck runs before the feature check", () => {
-  assertEquals(stepsOf(samples.findTopic, FEATURES.topics - 1, { id: 1 }), "invalidArgument");
+Deno.test("a precheck runs before the handler", () => {
+  assertEquals(stepsOf(samples.findTopic, FEATURE_LEVEL, { id: 1 }), "invalidArgument");
 });

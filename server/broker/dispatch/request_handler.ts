@@ -12,10 +12,9 @@ import {
   MalformedFrameError,
   RequestType,
 } from "../../../lib/wire/mod.ts";
-import { rejectRequest, respond } from "../clients/responses.ts";
+import { rejectNotServing, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";
-import { rejectLargeFrame } from "../requests/large_messages.ts";
 import type { ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
@@ -86,11 +85,11 @@ export class RequestHandler {
     if (shard?.leading !== true || isForNode(frame) || !isOpenTo(link, frame.shard, shardCount())) {
       return passOn(link, frame, shard);
     }
+    if (!shard.isServing) return rejectNotServing(link, frame);
     if (frame.type === InternalFrameType.command) {
       return proposeForNode(link, frame, shard, this.#host);
     }
     if (isFromNode) return serveLastUses(link, frame, shard);
-    if (rejectLargeFrame(link, frame, shard)) return;
     const request = readRequest(link, frame);
     if (request !== undefined) this.#dispatcher.serve(link, frame, shard, request);
   }

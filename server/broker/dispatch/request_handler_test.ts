@@ -29,6 +29,7 @@ function fullQueue(hasBegunTerm: boolean) {
   const rejection = { kind: "refused", reason: "queueFull", message: "It is full" };
   const shard = {
     leading: true,
+    isServing: true,
     hasBegunTerm,
     full: false,
     configuration: {},
@@ -104,6 +105,7 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
+    isServing: true,
     pollGuard: { polled() {} },
     machine: {
       memory: { sessions: new Map() },

@@ -12,7 +12,7 @@ import {
   type QueueInfo,
   type QueueSettings,
 } from "../../queue/mod.ts";
-import { legacyLimits, utf8Length } from "../../../lib/wire/mod.ts";
+import { frameBytesMax, utf8Length } from "../../../lib/wire/mod.ts";
 
 /** One page of queues, sorted by name. */
 export interface QueuePage {
@@ -25,7 +25,7 @@ export interface QueuePage {
 const PAGE_BYTES = 256 << 10;
 
 /** A client that does not paginate gets as much as fits into a frame. */
-const LIST_BYTES = legacyLimits.frameBytesMax - 1_024;
+const LIST_BYTES = frameBytesMax - 1_024;
 
 /**
  * Upper bounds on the encoded size of a queue's fixed fields, of each setting, and of each

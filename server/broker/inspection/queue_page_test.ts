@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { type QueueInfo, queueSettings } from "../../queue/mod.ts";
-import { encodeReply, legacyLimits, replyQueueOf } from "../../../lib/wire/mod.ts";
+import { encodeReply, frameBytesMax, replyQueueOf } from "../../../lib/wire/mod.ts";
 import { queuePage } from "./queue_page.ts";
 
 const number = Number.MAX_SAFE_INTEGER;
@@ -55,7 +55,6 @@ Deno.test("queuePage() gives clients without pagination one full frame, with all
     assertEquals(page.queues[0], queues[0]);
     assertEquals(page.next, page.queues.at(-1)?.name);
     const { length } = encodeReply({ kind: "queueList", ...page }, 0, 1);
-    const { frameBytesMax } = legacyLimits;
     assertEquals(length > frameBytesMax / 2 && length <= frameBytesMax, true, `${length} bytes`);
   }
 });

@@ -75,13 +75,6 @@ export class LocalShards {
     return [...runner().list(), ...threads?.list() ?? []];
   }
 
-  /** The feature level of each shard. */
-  *levels(): Generator<number> {
-    const { runner, threads } = this.#owner;
-    for (const { machine } of runner().list()) yield machine.level;
-    for (const shard of threads?.list() ?? []) yield shard.status().featureLevel ?? 0;
-  }
-
   /** Transfers the leadership of one shard. */
   transfer(shard: number, to: NodeId): void {
     const { runner, threads } = this.#owner;

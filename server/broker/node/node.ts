@@ -23,6 +23,7 @@ import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
 import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import { Bootstrap, waitForBootstrap } from "../cluster/bootstrap.ts";
+import { type AnnouncedLevel, announcedLevel } from "../cluster/feature_levels.ts";
 import { Members } from "../cluster/members.ts";
 import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { checkConfig, clusterIdsOf, type NodeConfig } from "../common/config.ts";
@@ -47,7 +48,6 @@ import type { NodeReport } from "./node_report.ts";
 import { NodeRequests } from "./node_requests.ts";
 import type { RunningNode } from "./running_node.ts";
 import { LocalMembership, ownPeerAddress } from "./local_membership.ts";
-import { LocalLevel } from "./local_level.ts";
 import { LocalShards } from "./local_shards.ts";
 import type { LocalNodeState } from "../peers/node_state_announcer.ts";
 import { lastEntryAtMs } from "../recovery/survivor.ts";
@@ -165,7 +165,7 @@ class Node implements RunningNode {
   readonly #admins: Admins;
   readonly #report: NodeReport;
   readonly #failure: NodeFailure;
-  readonly #level: LocalLevel;
+  #level: AnnouncedLevel;
 
   readonly #thread: NodeThread;
   readonly #threads: ShardThreads | undefined;
@@ -284,16 +284,11 @@ class Node implements RunningNode {
     });
     this.#ownShards = ownShards;
     const shardCount = () => ownShards.activeCount;
-    const level = new LocalLevel(
-      config.holdsUpgrade === true,
-      () => ownShards.levels(),
-      config.heldLevel,
-    );
-    this.#level = level;
+    this.#level = announcedLevel(config, 0);
     const thread = new NodeThread(config, runtime, {
       thread: 0,
       log,
-      level: () => level.announced.level,
+      level: () => this.#level.level,
       listen,
       cluster: identity,
       members,
@@ -320,8 +315,8 @@ class Node implements RunningNode {
       fail,
     });
     this.#thread = thread;
-    const { logins, internal: client, clusterView: { clusterClock, levels } } = thread;
-    this.#nodeRelays = thread.relay({ connections: peers, levels, isLastHop: true });
+    const { logins, internal: client, clusterView: { clusterClock } } = thread;
+    this.#nodeRelays = thread.relay({ connections: peers, isLastHop: true });
     this.#threadRelays = threads && thread.relay({
       ...betweenThreads((to) => threads.connectionTo(to)),
       isLastHop: false,
@@ -340,7 +335,7 @@ class Node implements RunningNode {
       peerListen: peerListener.address,
       shardCount,
       waitsFor: () => this.#missingNodes,
-      level: () => level.announced.level,
+      level: () => this.#level.level,
       httpPort: () => this.#httpPort,
       split: () => this.#split.report,
     });
@@ -374,7 +369,7 @@ class Node implements RunningNode {
       fetchMembers: () => this.#joinCheck.findOwn(),
       end,
     });
-    const receivers = { thread, threads, relays: this.#nodeRelays, split: this.#split, level };
+    const receivers = { thread, threads, relays: this.#nodeRelays, split: this.#split };
     this.#peers.start(peerListener, receivers, formerEntry(config, directory.meta)?.peerAddress);
   }
 
@@ -438,7 +433,9 @@ class Node implements RunningNode {
     rounds.every(PROBE_MS, () => this.#split.probeFormerMembers());
     if (lookAt !== undefined) rounds.every(LIST_CHECK_MS, () => void this.#joinCheck.check());
     rounds.every(CLOCK_ANNOUNCE_MS, () => announcer.announce());
-    if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
+    if (this.#level.understands !== undefined) {
+      rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
+    }
     this.#thread.start();
     this.#threads?.run();
   }
@@ -497,7 +494,9 @@ class Node implements RunningNode {
 
   /** Once the upgrade is finalized, announces that this node no longer defers it. */
   #checkLevel(): void {
-    if (!this.#level.check()) return;
+    const announced = announcedLevel(this.#config, this.#thread.highestLevel);
+    if (announced.level === this.#level.level) return;
+    this.#level = announced;
     this.#thread.announcer.announce();
     this.#threads?.announce();
   }
@@ -605,7 +604,7 @@ class Node implements RunningNode {
       ...this.#bootstrap.state,
       ...(this.#members.list && { members: this.#members.list }),
       reached: this.#peers.network.reached,
-      ...this.#level.announced,
+      ...this.#level,
       ...this.#split.announced,
       ...this.#start,
       ...this.#threads?.ports,

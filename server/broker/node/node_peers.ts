@@ -23,7 +23,6 @@ import type { PeerEvent } from "../shard/shard_runner.ts";
 import type { NodeThread } from "../threads/node_thread.ts";
 import type { ShardThreads } from "../threads/shard_threads.ts";
 import type { ClusterSplit } from "./cluster_split.ts";
-import type { LocalLevel } from "./local_level.ts";
 import type { NodeFailure } from "./node_failure.ts";
 
 export interface PeersHost {
@@ -52,7 +51,6 @@ export interface PeerReceivers {
   readonly threads: ShardThreads | undefined;
   readonly relays: Relays;
   readonly split: ClusterSplit;
-  readonly level: LocalLevel;
 }
 
 export class NodePeers {
@@ -138,10 +136,11 @@ export class NodePeers {
   }
 
   #onNodeState(from: NodeId, { payload }: Frame): void {
-    const { level, split, thread, threads } = this.#receivers;
+    const { split, thread, threads } = this.#receivers;
     const nodeState = decodePeerState(payload);
-    const tooOld = level.whyTooOld(from, nodeState);
-    if (tooOld !== undefined && this.network.rejectPeer(from, tooOld)) return;
+    const tooOld = thread.whyTooOld(from, nodeState);
+    // The node state is the first frame of a connection, so none of a rejected peer reaches a shard.
+    if (tooOld !== undefined) return this.network.rejectPeer(from, tooOld);
     this.#host.bootstrap.onNodeState(from, nodeState);
     this.#host.members.adoptIfNewer(nodeState.members);
     for (const { node, address } of nodeState.reached ?? []) this.#hint(node, address);

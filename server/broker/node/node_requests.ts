@@ -112,7 +112,9 @@ export class NodeRequests {
     }
     shard.unquiesce();
     const { leader } = shard;
-    const isRelayed = leader !== 0 && !link.relayed &&
+    // The leader may be of a release that serves clients below the base level.
+    const mayRelay = shard.isServing || isInternal(frame);
+    const isRelayed = leader !== 0 && mayRelay && !link.relayed &&
       this.#host.toNodes.forward(link, leader, frame);
     if (!isRelayed) rejectNotLeader(link, frame, leader);
   }

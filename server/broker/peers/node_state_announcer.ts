@@ -6,20 +6,18 @@
 
 import type { NodeId } from "../../../raft/mod.ts";
 import { encodePeerState, type PeerState } from "../../../lib/wire/mod.ts";
-import type { ClusterClock } from "../cluster/cluster_clock.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
 import type { PeerSender } from "./peer_network.ts";
 import type { NodeMemory } from "../common/node_memory.ts";
 
-/** The node state, without the current disk, memory and clock readings. */
+/** The node state, without the current disk and memory readings. */
 export type LocalNodeState = Omit<
   PeerState,
-  "isDiskLow" | "diskRoomBytes" | "isMemoryLow" | "stateBytesMax" | "clockMs"
+  "isDiskLow" | "diskRoomBytes" | "isMemoryLow" | "stateBytesMax"
 >;
 
 export interface AnnouncerHost {
-  readonly clusterClock: Pick<ClusterClock, "clockMs">;
   readonly members: KnownMembers;
   readonly disk: Pick<DiskSpace, "isLow" | "writableBytes">;
   readonly memory: Pick<NodeMemory, "isLow" | "budgets">;
@@ -47,12 +45,11 @@ export class NodeStateAnnouncer {
   }
 
   get current(): PeerState | undefined {
-    const { clusterClock: { clockMs }, disk: { isLow: isDiskLow, writableBytes: roomBytes } } =
-      this.#host;
+    const { disk: { isLow: isDiskLow, writableBytes: roomBytes } } = this.#host;
     const nodeState = this.#host.nodeState();
     const freeSpace = Number.isFinite(roomBytes) ? { diskRoomBytes: roomBytes } : {};
     const { isLow: isMemoryLow, budgets: { stateBytes: stateBytesMax } } = this.#host.memory;
     const memory = Number.isFinite(stateBytesMax) ? { isMemoryLow, stateBytesMax } : {};
-    return nodeState && { ...nodeState, isDiskLow, ...freeSpace, ...memory, clockMs };
+    return nodeState && { ...nodeState, isDiskLow, ...freeSpace, ...memory };
   }
 }

@@ -47,7 +47,6 @@ Deno.test("a peer is notified that a disk has recovered, regardless of its backl
     memory: { isLow: false, budgets: { portBytes: Infinity, stateBytes: Infinity } },
     members: membersOf(1, 2),
     disk,
-    clusterClock: { clockMs: 1 },
     peers,
     nodeState: () => ({
       incarnation: "a",

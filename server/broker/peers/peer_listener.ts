@@ -149,21 +149,6 @@ export class PeerListener {
   }
 
   /**
-   * Disconnects an incompatible peer with a reason. Versions before 0.3.0 cannot read the reason,
-   * so they stay connected. They stop with their own error at the first log entry that they do not
-   * support.
-   *
-   * @returns Whether the peer was disconnected.
-   */
-  rejectPeer(peer: NodeId, reason: string): boolean {
-    const connection = this.#incoming.get(peer);
-    this.#host.connectionErrors.exclude(peer, reason);
-    if (connection?.hello?.to === undefined) return false;
-    this.drop(peer, reason);
-    return true;
-  }
-
-  /**
    * Ends a peer's incoming connection if a different process has since answered at the peer's
    * address.
    */
@@ -559,7 +544,7 @@ export class PeerListener {
 
 /**
  * The rejection of a hello that has the receiver's own node ID. Probes (`copy_check.ts`) match this
- * text, including those of version 0.3.0, so do not reword it.
+ * text, also those of other versions, so do not reword it.
  */
 export function sameNumberReason(node: NodeId): string {
   return `Two nodes were started with --node ${node}`;

@@ -286,12 +286,10 @@ export class PeerNetwork implements PeerConnections {
     return { peerAddress, ...(seal && { seal }) };
   }
 
-  /**
-   * Disconnects an incompatible peer with a reason. Returns `false` if the peer has no incoming
-   * connection, or is too old to read the reason and so stays connected.
-   */
-  rejectPeer(id: NodeId, reason: string): boolean {
-    return this.#listener.rejectPeer(id, reason);
+  /** Disconnects an incompatible peer with a reason. */
+  rejectPeer(id: NodeId, reason: string): void {
+    this.#connectionErrors.exclude(id, reason);
+    this.#listener.drop(id, reason);
   }
 
   /** Dials a disconnected peer now, at its new address. */

@@ -128,17 +128,15 @@ Deno.test("a late hello is ignored even if the newer connection broke", async ()
   await delay(50);
 });
 
-Deno.test("a node that is too old is disconnected if it can read the reason, and otherwise stays", async () => {
-  const { network, older, newer, heard: receivedShards, lost } = await setUp();
+Deno.test("a rejected peer is disconnected, and its later frames are dropped", async () => {
+  const { network, older, heard: receivedShards, lost } = await setUp();
   const reason = "Node 2 is too old";
-  assertEquals(network.rejectPeer(2, reason), false);
   await older.arrives(hello);
-  assertEquals([network.rejectPeer(2, reason), network.connectionError(2)], [false, reason]);
   await older.arrives(stateFrame(11));
-  await newer.arrives(encodePeerHello({ ...theirHello, to: 1 }));
-  assertEquals([network.rejectPeer(2, reason), network.hasIncoming(2)], [true, false]);
-  await newer.arrives(stateFrame(22));
-  assertEquals([receivedShards, lost(), network.connectionError(2)], [[11], 2, reason]);
+  network.rejectPeer(2, reason);
+  await older.arrives(stateFrame(22));
+  assertEquals([receivedShards, lost(), network.hasIncoming(2)], [[11], 1, false]);
+  assertEquals(network.connectionError(2), reason);
   await network.close();
   await delay(50);
 });
@@ -179,12 +177,10 @@ Deno.test("a removed node is disconnected, and a new one is dialed", async () =>
   const nodes = [1, 3].map((id) => ({ id, peerAddress: `node-${id}:7402` }));
   members.follow({ uid: "u", revision: 2, nodes, lastId: 3, followed: [2] });
   await older.arrives(stateFrame(22));
-  assertEquals([receivedShards, lost(), older.closed, network.hasIncoming(2)], [
-    [11],
-    1,
-    true,
-    false,
-  ]);
+  assertEquals(
+    [receivedShards, lost(), older.closed, network.hasIncoming(2)],
+    [[11], 1, true, false],
+  );
   await newer.arrives(encodePeerHello({ ...theirHello, nodeId: 3 }));
   assertEquals(network.hasIncoming(3), true);
   await network.close();

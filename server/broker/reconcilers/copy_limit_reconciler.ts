@@ -15,7 +15,6 @@
  */
 
 import type { Policy } from "../../../format/queue_info.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 import { type Subscription, topicNameOf } from "../../../format/topic.ts";
 import type { Verdict } from "../../../format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
@@ -230,8 +229,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
    * to the queue, that is the last subscription of a topic with the setting.
    */
   #stalledSubscriptions(topic: string, backlogs: Counts<string>): [Subscription, string][] {
-    const { catalog, level } = this.shard.machine;
-    if (catalog === undefined || !hasFeature(level, "subscriberEviction")) return [];
+    const { catalog } = this.shard.machine;
+    if (catalog === undefined) return [];
     const { topics } = catalog;
     const targets = [...topics.targetsOf(topic)];
     // Queues that stall together are evicted together, except those with less than half of the

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type CommandOf, hasFeature } from "../../queue/mod.ts";
+import type { CommandOf } from "../../queue/mod.ts";
 import { Reconciler } from "./reconciler.ts";
 
 type Drop = CommandOf<"dropFinishedBatches">;
@@ -30,8 +30,8 @@ export class FinishedBatchReconciler extends Reconciler<Drop> {
   #pausedUntilMs = 0;
 
   protected override *tasks(): Generator<Drop> {
-    const { jobBatches, level, quarantine } = this.shard.machine;
-    if (jobBatches.isEmpty || !hasFeature(level, "evictedBatches")) return;
+    const { jobBatches, quarantine } = this.shard.machine;
+    if (jobBatches.isEmpty) return;
     const { clock, memory, shardCount } = this.host;
     const nowMs = clock.monotonic();
     if (nowMs < this.#pausedUntilMs) return this.checkIn(this.#pausedUntilMs - nowMs);

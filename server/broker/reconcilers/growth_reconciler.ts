@@ -19,7 +19,6 @@ import {
   columnsOf,
   type DedupWindow,
   EVERY_PLACE,
-  hasFeature,
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
@@ -135,13 +134,9 @@ export class GrowthReconciler extends Reconciler<Task> {
     return { partition: partitionId };
   }
 
-  /**
-   * Whether a partition has yet to hand over its deduplication keys. Deduplication windows do not
-   * exist below feature level 2.
-   */
+  /** Whether a partition has yet to hand over its deduplication keys. */
   #needsHandover({ id, growingFrom }: PartitionIdentity): boolean {
-    return hasFeature(this.shard.machine.level, "deduplicationWindows") &&
-      this.#handedOver.get(id) !== growingFrom;
+    return this.#handedOver.get(id) !== growingFrom;
   }
 
   /**
@@ -157,7 +152,7 @@ export class GrowthReconciler extends Reconciler<Task> {
   #reportOf(identity: PartitionIdentity): Task[] {
     const { machine } = this.shard;
     // The old partitions have the whole rate limit, so keys in the new ones would exceed it.
-    if (!hasFeature(machine.level, "awaitedKeys") || identity.settings.ratePerSecond > 0) return [];
+    if (identity.settings.ratePerSecond > 0) return [];
     const keys = machine.partition(identity.id)?.undrainedKeys();
     const uniqueKeys = keys && machine.partition(identity.id)?.uniqueKeys();
     const last = this.#undrained.get(identity.id);
@@ -213,7 +208,6 @@ export class GrowthReconciler extends Reconciler<Task> {
     term: AbortSignal,
   ): Promise<void> {
     const { machine } = this.shard;
-    if (!hasFeature(machine.level, "awaitedKeys")) return;
     for (const { key } of machine.partition(id)?.cooldowns?.list() ?? []) {
       if (partitionOfKey(key ?? "", growingFrom!) !== number) continue;
       const target = key === undefined ? undefined : partitionOfKey(key, settings.partitions);

@@ -15,7 +15,7 @@
  * @module
  */
 
-import { hasFeature, type MemberList } from "../../queue/mod.ts";
+import type { MemberList } from "../../queue/mod.ts";
 import { type Configuration, members, type NodeId } from "../../../raft/mod.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -101,10 +101,10 @@ export class MemberReconciler extends Reconciler<"look"> {
 
   get #lacksList(): boolean {
     const { id, machine } = this.shard;
-    return id === 0 && hasFeature(machine.level, "members") && machine.members === undefined;
+    return id === 0 && machine.members === undefined;
   }
 
-  /** Creates the member list, now that all nodes support it. */
+  /** Creates the member list. */
   #createList(): number {
     const { members, random } = this.host;
     const nodes = members.nodes.map(listedNode);
@@ -187,16 +187,12 @@ export class MemberReconciler extends Reconciler<"look"> {
    * did.
    */
   async #report(list: MemberList, missing: readonly NodeId[]): Promise<boolean> {
-    const { id: shard, machine } = this.shard;
-    // Below feature level 3, a report cannot list missing nodes, so it must wait until the shard
-    // has all of them.
-    const reportsMissing = hasFeature(machine.level, "failedJoins");
-    if (missing.length > 0 && !reportsMissing) return false;
+    const { id: shard } = this.shard;
     const hasArrival = list.nodes.some(({ id, missingFrom }) =>
       missingFrom?.includes(shard) === true && !missing.includes(id)
     );
     if (!hasArrival && (list.followed[shard] ?? 0) >= list.revision) return false;
-    await this.#follow(list.revision, reportsMissing ? missing : undefined);
+    await this.#follow(list.revision, missing);
     return true;
   }
 

@@ -18,13 +18,7 @@
  * @module
  */
 
-import {
-  type CommandOf,
-  hasFeature,
-  type PartitionMove,
-  type PartitionView,
-  type TransferLane,
-} from "../../queue/mod.ts";
+import type { CommandOf, PartitionMove, PartitionView, TransferLane } from "../../queue/mod.ts";
 import type { LogData } from "../../queue/features/feature.ts";
 import { LOG_DATA } from "../../queue/partition/features.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
@@ -303,10 +297,8 @@ class Move {
     return await this.#copyRecords(move) && hasAllResults && hasAllMessages;
   }
 
-  /** `undefined` if the records are copied with the state, as below feature level 4. */
   get #jobRecords(): NonNullable<PartitionView["results"]>["records"] | undefined {
-    const isEnabled = hasFeature(this.#shard.machine.level, "copiedRecords");
-    return isEnabled ? this.#partition?.results?.records : undefined;
+    return this.#partition?.results?.records;
   }
 
   /** Requests the progress of earlier attempts, whose records already take memory. */

@@ -17,7 +17,6 @@
 import {
   type CommandOf,
   deadLetterQueueOf,
-  hasFeature,
   isReplyQueue,
   laneKey,
   type QueueInfo,
@@ -429,8 +428,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
    * rejected transfer to its log.
    */
   #countMaxFor(lane: TransferLane): number {
-    const isLarge = hasFeature(this.shard.machine.level, "largeTransfers") &&
-      this.failureTo(lane.target) === undefined;
+    const isLarge = this.failureTo(lane.target) === undefined;
     return this.#countsMax.get(lane) ??
       (isLarge ? BATCH_COUNT_MAX : COMMAND_BOUNDS.smallTransferCountMax);
   }
@@ -496,7 +494,6 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const ids: number[] = [];
     /** By transfer ID: the reply queue of each dead-lettered request. */
     const replyQueues = new Map<number, string>();
-    const mayReply = hasFeature(this.shard.machine.level, "replies");
     let [reads, lastIndex] = [0, 0];
     const areReturns = isReturn(transfers[0]!);
     for (const transfer of transfers) {
@@ -519,7 +516,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
         checkpoint,
       );
       ids.push(id);
-      const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
+      const replyQueue = replyQueueFor(transfer, data, reader.bounds);
       if (replyQueue !== undefined) replyQueues.set(id, replyQueue);
     }
     const head = {
@@ -527,8 +524,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       sourceShard: this.shard.id,
       firstId: ids[0]!,
       lastId: ids.at(-1)!,
-      // Older versions ignore this flag, and have no fan-out.
-      comesBack: areReturns && hasFeature(this.shard.machine.level, "fanOut"),
+      comesBack: areReturns,
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }
@@ -626,8 +622,6 @@ export function deadLetterQueueCreation(
   shardCount: number,
 ): CommandOf<"createQueue"> {
   const isOwn = deadLetterQueueOf(diedIn) === name;
-  // The shared settings need feature level 2. That level is certain here, because a custom
-  // dead-letter queue needs it too.
   const settings = isOwn ? DEAD_LETTER_SETTINGS : SHARED_DEAD_LETTER_SETTINGS;
   return { kind: "createQueue", name, settings, shardCount, acceptExisting: true };
 }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { type CommandOf, hasFeature, type PartitionView } from "../../queue/mod.ts";
+import type { CommandOf, PartitionView } from "../../queue/mod.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import type { Demand } from "../common/demand.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -73,7 +73,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   beforePurge(partitionId: number): (() => void) | undefined {
     const { machine } = this.shard;
     const jobs = machine.activityOf(partitionId)?.jobs;
-    if (jobs === undefined || !hasFeature(machine.level, "throttles")) return undefined;
+    if (jobs === undefined) return undefined;
     const { ready, delayed } = machine.stats(partitionId)!;
     const bytes = jobs.purgeBytes(ready + delayed);
     // The queue's other partitions are purged at the same time, possibly in other shards.
@@ -89,7 +89,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 
   /** The demand whose refusal throttles a partition; `undefined` if it records nothing optional. */
-  recordDemand(partitionId: number): Demand | undefined {
+  #recordDemand(partitionId: number): Demand | undefined {
     const optionalBytes = this.shard.machine.activityOf(partitionId)?.optionalBytes;
     if (optionalBytes === undefined) return undefined;
     // Optional data stops early, so that it alone never makes publishers wait.
@@ -97,8 +97,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 
   protected override *tasks(): Generator<Change> {
-    const { level, throttles, changedPartitions: changed } = this.shard.machine;
-    if (!hasFeature(level, "throttles")) return;
+    const { throttles, changedPartitions: changed } = this.shard.machine;
     if (throttles.size + this.#paces.size + this.#histories.size > 0) {
       const nowMs = this.host.clock.monotonic();
       if (nowMs >= this.#recheckAtMs) {
@@ -155,7 +154,7 @@ export class ThrottleReconciler extends Reconciler<Change> {
   }
 
   #mayRecord(partitionId: number): boolean {
-    const demand = this.recordDemand(partitionId);
+    const demand = this.#recordDemand(partitionId);
     if (demand === undefined) this.#histories.delete(partitionId);
     return demand === undefined || !this.shard.admission.preview(demand);
   }

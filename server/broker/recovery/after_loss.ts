@@ -53,8 +53,7 @@ export function machineAfterLoss(
   moved: ReadonlyMap<number, number> = new Map(),
 ): ShardMachine {
   const { appliedIndex: index, timestampMs } = machine;
-  // Raise the level only as far as the member list needs. Going further would finalize an upgrade
-  // that the operator has deferred.
+  // A snapshot has a member list only from this level on. The leader raises it further.
   const isRaised = members !== undefined && !hasFeature(machine.level, "members");
   const lostMs = nowMs - timestampMs - machine.calendarAheadMs;
   const offsetFloor = hasFeature(machine.level, "uniqueIds")

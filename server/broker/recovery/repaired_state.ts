@@ -6,7 +6,13 @@
  * @module
  */
 
-import { type Command, type CommandMeta, hasFeature, type ShardMachine } from "../../queue/mod.ts";
+import {
+  BASE_LEVEL,
+  type Command,
+  type CommandMeta,
+  hasFeature,
+  type ShardMachine,
+} from "../../queue/mod.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
 import { TRANSFERS_AHEAD } from "./after_loss.ts";
@@ -54,7 +60,9 @@ export function repairedState(
     machine = withoutCommand(command, open);
     freeze(machine, quarantined);
     // If a tick fails in its place, the bug is in the work that was due, and not in the command.
-    isPaused = command !== undefined && hasFeature(machine.level, "quarantine") &&
+    // Below the base level, a paused raise could never be lifted, because no request is served.
+    const isNeeded = command?.kind === "raiseLevel" && machine.level < BASE_LEVEL;
+    isPaused = command !== undefined && !isNeeded && hasFeature(machine.level, "quarantine") &&
       !fails(open(), { meta, command: { kind: "tick" } }) && machine.pause(command) !== undefined;
   }
   // A replica that continued may have sent transfers. With the same ids, other messages would count

@@ -86,7 +86,7 @@ export class Proposals {
     for (const resolve of this.#capacityWaiters.splice(0)) resolve();
   }
 
-  /** @param canGroup Whether the shard's feature level allows groups of settles. */
+  /** @param canGroup Whether a settle may share a log entry with others. */
   add(command: Uint8Array, done: OutcomeCallback | undefined, canGroup = false): void {
     if (canGroup && isGroupable(command)) {
       (this.#settles ??= new SettleGroup()).add(command, done);

@@ -11,7 +11,6 @@
 import type { Raft } from "../../../raft/mod.ts";
 import type { RaftTimings } from "../common/config.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
-import { hasFeature } from "../../queue/mod.ts";
 
 /** Timers may fire this much early. */
 const EARLY_MS = 1;
@@ -76,7 +75,7 @@ export class RaftClock {
     this.#countedTick += ticks;
     this.idleTicks += ticks;
     const mayQuiesce = this.idleTicks > this.#timings.quiesceTicks &&
-      hasFeature(this.#host.levels.common, "quiescence");
+      this.#host.levels.areAllConnected;
     this.#raft.tick(mayQuiesce, ticks);
   }
 

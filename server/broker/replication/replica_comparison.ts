@@ -8,7 +8,6 @@
  * @module
  */
 
-import { hasFeature } from "../../queue/mod.ts";
 import { members, type NodeId } from "../../../raft/mod.ts";
 import type { ReplicaNotice } from "../../../lib/wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -76,7 +75,7 @@ export class ReplicaComparison {
     if (!shard.hasBegunTerm || clock.monotonic() < this.#dueMs || disk.isLow) return;
     if (shard.store.lastIndex() === this.#comparedIndex) return;
     const others = members(shard.configuration).map(nodeOf).filter((node) => node !== nodeId);
-    if (others.length === 0 || !hasFeature(shard.machine.level, "replicaChecks")) return;
+    if (others.length === 0) return;
     const mark = Math.floor(random() * MARK_MAX);
     const round: Round = this.#round = { mark, responses: new Map() };
     for (const node of new Set(others)) this.#notify(node, { kind: "compare", mark });

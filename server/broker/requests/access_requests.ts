@@ -4,7 +4,7 @@
  * @module
  */
 
-import { expiredTokenToEvict, newerFieldsProblem } from "../../queue/tables/access.ts";
+import { expiredTokenToEvict } from "../../queue/tables/access.ts";
 import { hashToken, type RequestOf } from "../../../lib/wire/mod.ts";
 import type { accessRequests } from "../../../lib/wire/messages/access_messages.ts";
 import type { Declarations } from "./declaration.ts";
@@ -16,19 +16,16 @@ export const accessDeclarations: Declarations<keyof typeof accessRequests> = {
   setUserWithKey: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     serve: setUserWithKey,
   },
   setUserWithPassword: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: setUser,
   },
   setUserWithLimits: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: setUserWithKey,
   },
   removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: changeUsers },
@@ -64,11 +61,6 @@ export function changeUsers(
   call: ShardCall,
   request: RequestOf<"removeUser" | "restoreUsers">,
 ): void {
-  // An older replica would ignore these fields and accept the users, so they must not reach the
-  // log.
-  const problem = ("users" in request ? request.users : [])
-    .map((user) => newerFieldsProblem(user, call.shard.machine.level)).find(Boolean);
-  if (problem !== undefined) return call.reject("invalidArgument", problem);
   call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
 }
 

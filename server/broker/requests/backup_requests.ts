@@ -19,7 +19,6 @@ export const backupDeclarations: Declarations<keyof typeof backupRequests> = {
   holdShard: {
     permission: ["cluster", "backup"],
     isAudited: false,
-    belowLevel: "served",
     serve: holdShard,
   },
   captureState: { permission: ["cluster", "backup"], isAudited: true, serveReplica: captureState },
@@ -27,7 +26,6 @@ export const backupDeclarations: Declarations<keyof typeof backupRequests> = {
   recordBackup: {
     permission: ["cluster", "backup"],
     isAudited: true,
-    belowLevel: "overloaded",
     serve: (call, request) => call.propose(request),
   },
 };

@@ -30,13 +30,11 @@ export const clusterDeclarations: Declarations<keyof typeof clusterRequests> = {
   finishUpgrade: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "served",
     serve: finishUpgrade,
   },
   liftQuarantine: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: (call, request) => call.propose(request),
   },
 };

@@ -1,6 +1,6 @@
 /**
  * The declaration of a request in the broker: who may make it, and how it is served. Its number,
- * fields and required feature (`needs`) are in its row in `lib/wire/messages/`, which the client
+ * fields and reply are in its row in `lib/wire/messages/`, which the client
  * shares. That row decides which members the compiler requires here.
  *
  * @module
@@ -33,30 +33,11 @@ export type NodeKind =
 /** Requests with a binary payload, which goes into the log unchanged, as the command. */
 export type PackedKind = Extract<ClientRequest, { command: Uint8Array }>["kind"];
 
-/**
- * The response while the shard is below the feature level that a request needs. Clients depend on
- * it, so it never changes after a release. Use `"unknown"` for a new request.
- */
-export type BelowLevel =
-  /**
-   * `unknownRequest`, as from an older node, or `overloaded` if the level is about to be raised.
-   */
-  | "unknown"
-  /** `overloaded`, which clients retry. */
-  | "overloaded"
-  /**
-   * `overloaded`, after the handler's own checks: from `ShardCall.propose`, or else the handler.
-   */
-  | "atProposal"
-  /** The normal response: the request writes nothing that an older node could not apply. */
-  | "served";
-
 /** Every member that a declaration can have. {@linkcode Declaration} selects the required ones. */
 export interface Members<Request = ClientRequest> {
   readonly permission: Permission<Request>;
   /** For a write: whether it is an administrative action, which the audit log records. */
   readonly isAudited: boolean;
-  readonly belowLevel: BelowLevel;
   /** For a read of one partition: it is served in a quarantine too, which rejects all others. */
   readonly readsQuarantined?: true;
   /**
@@ -64,13 +45,13 @@ export interface Members<Request = ClientRequest> {
    * rejected if one of them is quarantined, in any shard.
    */
   changes?(request: Request, machine: ShardMachine): readonly string[];
-  /** A check that precedes the feature check. Returns whether it rejected the request. */
+  /** A check that precedes `serve`. Returns whether it rejected the request. */
   precheck?(call: ShardCall, request: Request): boolean;
   /** Runs on the shard's leader. */
   serve(call: ShardCall, request: Request): void;
   /** Runs on the leader without a `ShardCall`, which would be an allocation on the hot path. */
   serveFrame(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void;
-  /** Runs on the replica of the node that receives the request, at any feature level. */
+  /** Runs on the replica of the node that receives the request. */
   serveReplica(link: ClientLink, frame: Frame, shard: Shard, request: Request): void;
   readonly servedBy: "node";
 }
@@ -81,9 +62,7 @@ type Note<K extends Kind> = K extends keyof WireRows
   : never;
 type With<K extends Kind, Name extends keyof Members> = Pick<Members<RequestOf<K>>, Name>;
 
-type OnLeader<K extends Kind> =
-  & With<K, "precheck" | "serve" | "readsQuarantined" | "changes">
-  & ([Exclude<Note<K>, "reads">] extends [never] ? unknown : With<K, "belowLevel">);
+type OnLeader<K extends Kind> = With<K, "precheck" | "serve" | "readsQuarantined" | "changes">;
 
 export type Declaration<K extends Kind> =
   & With<K, "permission">

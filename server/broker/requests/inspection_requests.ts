@@ -55,7 +55,6 @@ export const inspectionDeclarations: Declarations<Kind> = {
   purgeIncoming: {
     permission: ["queue", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: (call, { kind, queue, corrupt }) =>
       corrupt
         ? call.read(() => purgeCorrupt(call, queue))

@@ -35,39 +35,32 @@ export const jobBatchDeclarations: Declarations<keyof typeof jobBatchRequests> =
     permission: ["partition", "publish"],
     isAudited: false,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: createBatch,
   },
   sealBatch: {
     permission: ["partition", "publish"],
     isAudited: false,
-    belowLevel: "unknown",
     serve: changeBatch,
   },
   cancelBatch: {
     permission: ["partition", "cancel", "publish", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: changeBatch,
   },
   findBatch: {
     permission: ["partition", ...VERBS],
-    belowLevel: "unknown",
     serve: findBatch,
   },
   listBatches: {
     permission: ["partition", ...VERBS],
-    belowLevel: "unknown",
     serve: listBatches,
   },
   listMemberPlaces: {
     permission: ["partition", "publish", "consume"],
-    belowLevel: "unknown",
     serve: listMemberPlaces,
   },
   listBatchMembers: {
     permission: ["partition", "publish", "consume"],
-    belowLevel: "unknown",
     serve: listBatchMembers,
   },
 };

@@ -6,7 +6,6 @@
 
 import {
   type FoundJob,
-  hasFeature,
   isPendingJob,
   type LocatedJob,
   type PartitionView,
@@ -22,7 +21,6 @@ import {
 import type { jobRequests } from "../../../lib/wire/messages/job_messages.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { demandOf } from "../admission/commands.ts";
-import type { Demand } from "../common/demand.ts";
 import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { jobDetails } from "../inspection/job_details.ts";
@@ -36,19 +34,16 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   findJob: {
     permission: ["partition", "publish", "consume"],
     readsQuarantined: true,
-    belowLevel: "served",
     serve: findJob,
   },
   findCustomJob: {
     permission: ["partition", "publish", "consume"],
     readsQuarantined: true,
-    belowLevel: "unknown",
     serve: findJob,
   },
   listJobs: {
     permission: ["partition", "consume"],
     readsQuarantined: true,
-    belowLevel: "served",
     serve: (call, request) =>
       call.read(async () => {
         const page = await listJobs(call.shard, request, call.host.clock, call.link);
@@ -59,35 +54,30 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   reportProgress: {
     permission: ["partition", "consume"],
     isAudited: false,
-    belowLevel: "unknown",
     serve: reportProgress,
   },
   saveCheckpoint: {
     permission: ["partition", "consume"],
     isAudited: false,
-    belowLevel: "unknown",
     serve: saveCheckpoint,
   },
   setCooldown: {
     permission: ["partition", "consume", "manage"],
     isAudited: false,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: setCooldown,
   },
   liftCooldowns: {
     permission: ["partition", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: (call, request) =>
       call.proposeFor("cooldownsLifted", request, (reply) => call.respond(reply)),
   },
   findJobInTransit: {
     permission: ["queue", "publish", "consume"],
-    belowLevel: "unknown",
     serve: findInTransit,
   },
-  searchTransit: { permission: ["cluster", "admin"], belowLevel: "served", serve: findInTransit },
+  searchTransit: { permission: ["cluster", "admin"], serve: findInTransit },
 };
 
 function findInTransit(
@@ -214,12 +204,7 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
     const message = `Progress must be JSON of up to ${COMMAND_BOUNDS.progressBytesMax} bytes`;
     return call.reject("invalidArgument", message);
   }
-  const { machine, reconcilers: { throttles } } = call.shard;
-  const { partitionId } = request;
-  const isOptional = machine.throttles.has(partitionId) &&
-    !hasFeature(machine.level, "reservedSteps");
-  const demand = isOptional ? throttles.recordDemand(partitionId) : undefined;
-  proposeStep(call, request, demand);
+  proposeStep(call, request);
 }
 
 function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): void {
@@ -231,10 +216,9 @@ function saveCheckpoint(call: ShardCall, request: RequestOf<"saveCheckpoint">): 
 function proposeStep(
   call: ShardCall,
   step: RequestOf<"reportProgress" | "saveCheckpoint">,
-  demand: Demand = demandOf(step, call.shard.machine)!,
 ): void {
   const { refusedAcks } = call.shard;
-  if (!call.admit(demand)) return refusedAcks.addCommand(step);
+  if (!call.admit(demandOf(step, call.shard.machine)!)) return refusedAcks.addCommand(step);
   refusedAcks.deleteCommand(step);
   call.proposeFor("settled", step, ({ statuses }, { term, index }) => {
     call.respond({ kind: "progressReported", statuses, term, index });

@@ -21,24 +21,20 @@ export const memberDeclarations: Declarations<keyof typeof memberRequests> = {
   joinCluster: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "atProposal",
     serve: joinCluster,
   },
   removeNode: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "atProposal",
     serve: removeNode,
   },
   drainNode: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "atProposal",
     serve: drainNode,
   },
   listMembers: {
     permission: ["cluster", "monitor"],
-    belowLevel: "served",
     serve: listMembers,
   },
 };

@@ -1,11 +1,11 @@
 /**
  * Serves publishes and settles, the hot path. Their payload is validated in place and proposed
- * unchanged. The features that they need depend on that payload, so the handlers check them.
+ * unchanged.
  *
  * @module
  */
 
-import { type Feature, FEATURES, hasFeature, type Reply, ROW_BYTES } from "../../queue/mod.ts";
+import { type Reply, ROW_BYTES } from "../../queue/mod.ts";
 import {
   checkPublishCommand,
   checkSettleAndPublish,
@@ -16,20 +16,14 @@ import {
   encodePublished,
   encodeSettle,
   encodeSettled,
-  failsWhenFull,
   type Frame,
-  hasBatchMembers,
   hasDebounce,
-  hasDedupWindows,
-  hasHighPriority,
   hasResults,
   isExtension,
-  isReturn,
   publishCount,
   publishDetails,
   publishedWith,
   publishesWithResults,
-  publishSessionId,
   type SettleCommand,
   SettleOperation,
   type WireLimits,
@@ -38,14 +32,14 @@ import {
   rejectOutcome,
   rejectOverloaded,
   rejectRequest,
+  rejectTooLarge,
   rejectWithReply,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { freedCheckpointBytes } from "../cluster/disk_allowance.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations, PackedKind } from "./declaration.ts";
-import { limitsAtLevel, rejectOversized } from "./large_messages.ts";
-import { featureLevelMessage, refuse, rejectUnsupported, type ServingHost } from "./shard_call.ts";
+import { refuse, type ServingHost } from "./shard_call.ts";
 import type { Demand } from "../common/demand.ts";
 
 export const packedDeclarations: Declarations<PackedKind> = {
@@ -60,14 +54,12 @@ export const packedDeclarations: Declarations<PackedKind> = {
 
 function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
   const partitionId = commandPartitionId(frame.payload);
-  const limits = limitsFor(shard, partitionId, limitsAtLevel(shard, host.limits));
+  const limits = limitsFor(shard, partitionId, host.limits);
   const tooLarge = checkPublishCommand(frame.payload, limits);
   if (tooLarge >= 0) {
     shard.counters.publishRejected("messageTooLarge");
-    return rejectOversized(link, frame, shard, tooLarge, limits);
+    return rejectTooLarge(link, frame, tooLarge, limits);
   }
-  const feature = missingForPublish(frame.payload, shard.machine.level);
-  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
   if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
   const demand: Demand = {
     source: "publish",
@@ -116,18 +108,6 @@ function advanceLogTime(shard: Shard, partitionId: number): void {
   }
 }
 
-/** The first feature that a publish uses and the level lacks. */
-function missingForPublish(command: Uint8Array, level: number): Feature | undefined {
-  if (!hasFeature(level, "debounce") && hasDebounce(command)) return "debounce";
-  if (!hasFeature(level, "deduplicationWindows") && hasDedupWindows(command)) {
-    return "deduplicationWindows";
-  }
-  if (!hasFeature(level, "jobBatches") && hasBatchMembers(command)) return "jobBatches";
-  if (!hasFeature(level, "failWhenFull") && failsWhenFull(command)) return "failWhenFull";
-  if (!hasFeature(level, "highPriorities") && hasHighPriority(command)) return "highPriorities";
-  return undefined;
-}
-
 /** Rejects a publish of debounced messages if its queue cannot debounce. Returns whether it did. */
 function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
   // Fan-out copies leave at once and cannot be replaced.
@@ -157,23 +137,7 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return rejectOverloaded(link, frame);
   checkSettleCommand(frame.payload);
-  if (!hasFeature(shard.machine.level, "jobRecords") && hasResults(frame.payload)) {
-    return rejectUnsupported(link, frame, shard, "jobRecords");
-  }
   if (hasResults(frame.payload) && rejectResults(link, frame, shard, decodeSettle)) return;
-  if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
-    // Older versions support neither sessionless leases nor releasing a message without a failed
-    // attempt.
-    if (publishSessionId(frame.payload) === 0) {
-      return rejectRequest(
-        link,
-        frame,
-        "overloaded",
-        featureLevelMessage(FEATURES.sessionlessLeases, shard),
-      );
-    }
-    if (isReturn(frame.payload)) return rejectUnsupported(link, frame, shard, "sessionlessLeases");
-  }
   const { refusedAcks } = shard;
   if (refusedAcks.isEmpty) return proposeSettle(link, frame, shard, frame.payload);
   if (isExtension(frame.payload)) refusedAcks.deleteCommand(decodeSettle(frame.payload));
@@ -181,11 +145,9 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
 }
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
-  const limits = limitsAtLevel(shard, host.limits);
+  const { limits } = host;
   const tooLarge = checkSettleAndPublish(frame.payload, limits);
-  if (tooLarge >= 0) return rejectOversized(link, frame, shard, tooLarge, limits);
-  const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
-  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, limits);
   const hasAnyResult = publishesWithResults(frame.payload);
   if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
   const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;
@@ -228,7 +190,7 @@ function rejectResults(
   const demand: Demand = { source: "result", partitionId, hasCheckpoints };
   const refusal = admission.preview(demand);
   const partition = refusal && machine.partition(partitionId);
-  if (!refusal || !partition?.results || !hasFeature(machine.level, "storedResults")) return false;
+  if (!refusal || !partition?.results) return false;
   const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
   const { published, bytesPublished } = partition.stats();
   const messageBytes = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
@@ -254,21 +216,6 @@ function rejectResults(
     fix: refusal.owner.kind === "node" ? "Free disk space" : refusal.fix,
   });
   return true;
-}
-
-/** The first feature that an ack with messages uses and the level lacks. */
-function missingForSettleAndPublish(command: Uint8Array, level: number): Feature | undefined {
-  if (!hasFeature(level, "jobBatches") && hasBatchMembers(publishedWith(command))) {
-    return "jobBatches";
-  }
-  if (!hasFeature(level, "sessionlessAckPublish") && publishSessionId(command) === 0) {
-    return "sessionlessAckPublish";
-  }
-  if (!hasFeature(level, "highPriorities") && hasHighPriority(publishedWith(command))) {
-    return "highPriorities";
-  }
-  if (!hasFeature(level, "jobRecords") && publishesWithResults(command)) return "jobRecords";
-  return undefined;
 }
 
 /** Returns whether new messages are admitted, and otherwise rejects them. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandOf, hasFeature, queueNameProblem } from "../../queue/mod.ts";
+import { type CommandOf, queueNameProblem } from "../../queue/mod.ts";
 import {
   decodeMessage,
   parseRequestHeaders,
@@ -40,7 +40,6 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
     permission: ["partition", "manage"],
     isAudited: true,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: (call, { partitionId }) =>
       purge(call, { kind: "purgePartition", partitionId, leased: true }),
   },
@@ -48,7 +47,6 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
     permission: ["partition", "manage"],
     isAudited: true,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: retirePartition,
   },
   replay: {
@@ -65,20 +63,17 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
   promoteMessage: {
     permission: ["partition", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: (call, request) => call.propose(request),
   },
   // The publishers of a queue share its keys: one could also take another's key in advance.
   shortenWindows: {
     permission: ["partition", "publish"],
     isAudited: false,
-    belowLevel: "unknown",
     serve: shortenWindows,
   },
   cancelJob: {
     permission: ["partition", "cancel", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: cancelJob,
   },
 };
@@ -110,9 +105,7 @@ function replay(
 ): void {
   const { shard } = call;
   const slice = (sinceMs: number, earlier?: number): void => {
-    const beforeMs = hasFeature(shard.machine.level, "slicedReplays")
-      ? shard.machine.partition(partitionId)?.replaySliceEndMs(sinceMs, untilIndex)
-      : undefined;
+    const beforeMs = shard.machine.partition(partitionId)?.replaySliceEndMs(sinceMs, untilIndex);
     const range = { sinceMs, untilIndex, ...beforeMs !== undefined && { beforeMs } };
     const command = {
       kind,

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { hasQuotas } from "../../../format/queue_info.ts";
 import type { PolicyInfo } from "../../queue/mod.ts";
 import { policyProblem } from "../../../format/rules/policy_rules.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
@@ -26,10 +25,6 @@ export const policyDeclarations: Declarations<keyof typeof policyRequests> = {
 };
 
 function setPolicy(call: ShardCall, request: RequestOf<"setPolicy" | "setPolicyWithQuotas">): void {
-  // Only the other request waits for the feature level. Older replicas would drop the quotas.
-  if (request.kind === "setPolicy" && hasQuotas(request.policy)) {
-    return call.reject("invalidArgument", "setPolicy cannot have quotas. Use setPolicyWithQuotas");
-  }
   const problem = policyProblem(request.policy);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
   call.proposeFor("policy", { ...request, kind: "setPolicy" }, (reply) => {

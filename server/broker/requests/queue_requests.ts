@@ -6,8 +6,6 @@
 
 import {
   type CommandOf,
-  FEATURES,
-  hasFeature,
   levelOfSettings,
   type QueueInfo,
   type QueueSettings,
@@ -20,7 +18,7 @@ import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts
 import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import type { PartitionKind } from "./partition_requests.ts";
-import { featureLevelMessage, placementOf, type ShardCall } from "./shard_call.ts";
+import { placementOf, type ShardCall } from "./shard_call.ts";
 import {
   chosenSettings,
   recordUse,
@@ -33,7 +31,6 @@ export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests,
   createTemporaryQueue: {
     permission: ["queue", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: createTemporaryQueue,
   },
   editQueue: { permission: ["queue", "manage"], isAudited: true, changes: named, serve: editQueue },
@@ -89,7 +86,7 @@ function proposeCreation(
   request: RequestOf<"createQueue" | "createTemporaryQueue">,
 ): void {
   const { name } = command;
-  const chosen = hasFeature(call.shard.machine.level, "policies") ? chosenSettings(request) : [];
+  const chosen = chosenSettings(request);
   const { catalog } = call.shard.machine;
   // Clients would retry `queueDeleting` until the lift.
   if (awaitsLift(call, catalog?.find(name))) {
@@ -174,17 +171,7 @@ function rejectInvalidSettings(call: ShardCall, request: SettingsRequest): boole
     call.reject("settingsInvalid", problem);
     return true;
   }
-  const level = levelOfSettings(settings);
-  if (call.shard.machine.level >= level) return false;
-  // A deferred upgrade lasts until an operator finalizes it, so retries would only time out.
-  // Settings of earlier levels keep the retryable error that they were released with.
-  const { hasBegunTerm, clusterFacts } = call.shard;
-  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm &&
-    clusterFacts.isUpgradeDeferred &&
-    !clusterFacts.includes(level);
-  const name = isDeferred ? "settingsInvalid" : "overloaded";
-  call.reject(name, featureLevelMessage(level, call.shard));
-  return true;
+  return call.rejectAboveLevel(levelOfSettings(settings));
 }
 
 function readQueue(call: ShardCall, name: string): void {

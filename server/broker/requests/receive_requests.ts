@@ -8,16 +8,19 @@
  */
 
 import {
-  hasFeature,
   jobSettingsOf,
   type PartitionIdentity,
   type Reply,
   SettleOperation,
 } from "../../queue/mod.ts";
-import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../../lib/wire/mod.ts";
+import {
+  DeliverBuilder,
+  frameBytesMax,
+  frameHeaderBytes,
+  type RequestOf,
+} from "../../../lib/wire/mod.ts";
 import type { receiveRequests } from "../../../lib/wire/messages/receive_messages.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
-import { describeUnreadable, frameBytesMaxOf } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import { refuse, type ShardCall } from "./shard_call.ts";
@@ -45,15 +48,13 @@ export const receiveDeclarations: Declarations<keyof typeof receiveRequests> = {
     permission: ["partition", "consume"],
     isAudited: false,
     precheck: rejectTopicAsQueue,
-    belowLevel: "atProposal",
     serve: receive,
   },
   awaitMessages: {
     permission: ["partition", "consume"],
-    belowLevel: "served",
     serve: awaitMessages,
   },
-  endWait: { permission: ["login"], belowLevel: "served", serve: endWait },
+  endWait: { permission: ["login"], serve: endWait },
 };
 
 /** Leases messages that are ready, and sends them. */
@@ -65,7 +66,6 @@ function receive(call: ShardCall, request: RequestOf<"receive">): void {
   if (shard.hasBegunTerm && waits.hasUnclaimed(partitionId)) return lease(call, request);
   call.read(() => {
     const { machine } = shard;
-    if (!hasFeature(machine.level, "sessionlessLeases")) return leaseNow(call, request);
     if (waits.hasUnclaimed(partitionId)) return lease(call, request);
     if (machine.stats(partitionId) === undefined) return rejectGone(call);
     waits.claim(partitionId)();
@@ -159,12 +159,11 @@ async function sendReceived(
   const newCopier = () =>
     new MessageCopier(shard, partitionId, shard.clients.receiveTimes.of(link.tokenHash));
   let copier = newCopier();
-  const bytesMax = frameBytesMaxOf(link) - OTHER_FIELDS_BYTES;
+  const bytesMax = frameBytesMax - OTHER_FIELDS_BYTES;
   let allowedBytes = call.hasResponseMemory ? Infinity : 2 * reservedBytes;
   let [sent, largestBytes] = [0, 0];
   let hasWaited = false;
   let damage: unknown;
-  let unreadable: string | undefined;
   try {
     while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
       const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
@@ -184,10 +183,7 @@ async function sendReceived(
       const bytes = copier.sizeOf(offset, entryIndex, position);
       largestBytes = Math.max(largestBytes, bytes);
       if (builder.byteLength + bytes > allowedBytes) break;
-      if (!copier.add(builder, offset, deliveryCount, entryIndex, position, bytesMax)) {
-        unreadable = describeUnreadable(`Message ${offset}`, bytes);
-        break;
-      }
+      if (!copier.add(builder, offset, deliveryCount, entryIndex, position, bytesMax)) break;
       sent++;
     }
   } catch (error) {
@@ -209,7 +205,6 @@ async function sendReceived(
     });
   }
   if (damage !== undefined && sent === 0) return call.rejectDamaged(damage);
-  if (unreadable !== undefined && sent === 0) return call.reject("messageTooLarge", unreadable);
   if (largestBytes > 0 && sent === 0) return lease(call, request, largestBytes);
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = identity?.settings ?? {};

@@ -18,25 +18,21 @@ export const redriveDeclarations: Declarations<keyof typeof redriveRequests> = {
     permission: ["partition", "consume"],
     isAudited: true,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: startRedrive,
   },
   startSelectiveRedrive: {
     permission: ["partition", "consume"],
     isAudited: true,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: startRedrive,
   },
   cancelRedrive: {
     permission: ["partition", "consume", "manage"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: propose,
   },
   listRedrives: {
     permission: ["partition", "consume", "manage"],
-    belowLevel: "served",
     serve: listRedrives,
   },
 };

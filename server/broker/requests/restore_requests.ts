@@ -6,9 +6,8 @@
 
 import {
   type ArriveStateCommand,
+  declarationOf,
   type DryRunResult,
-  FEATURES,
-  hasFeature,
   laneKey,
   RestoreDryRun,
   type ShardMachine,
@@ -32,12 +31,7 @@ import { changeUsers } from "./access_requests.ts";
 import { rejectCheckpoint } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import { named } from "./queue_requests.ts";
-import {
-  featureLevelMessage,
-  placementOf,
-  rejectUnsupported,
-  type ShardCall,
-} from "./shard_call.ts";
+import { placementOf, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
@@ -46,7 +40,6 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
   restoreQueue: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     changes: named,
     serve: restoreQueue,
   },
@@ -54,56 +47,47 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
   restorePartition: {
     permission: ["cluster", "admin"],
     isAudited: false,
-    belowLevel: "atProposal",
     serve: restorePartition,
   },
   endRestoration: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     changes: stagedNames,
     serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
   },
   stageQueue: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     changes: named,
     serve: restoreQueue,
   },
   commitRestoration: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     changes: stagedNames,
     serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
   },
   abortRestoration: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     serve: (call, request) => call.propose(request),
   },
   renewRestoration: {
     permission: ["cluster", "admin"],
     isAudited: false,
-    belowLevel: "served",
     serve: renewRestoration,
   },
   listRestorations: {
     permission: ["cluster", "admin"],
-    belowLevel: "served",
     serve: listRestorations,
   },
   countInTransit: {
     permission: ["cluster", "admin"],
-    belowLevel: "served",
     serve: countInTransit,
   },
   restoreUsers: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "overloaded",
     serve: changeUsers,
   },
 };
@@ -168,7 +152,7 @@ function restoreQueue(
   },
 ): void {
   const { shard } = call;
-  const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
+  const ids = firstIds(usedIds, shard.dateOf(shard.nowMs));
   call.proposeFor("queue", { ...request, ...ids, ...placementOf(call) }, (reply) => {
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });
@@ -190,18 +174,8 @@ function restorePartition(
       `Command ${command.kind} is not valid in a partition restore`,
     );
   }
-  if (!hasFeature(shard.machine.level, "restores")) {
-    return call.reject("overloaded", featureLevelMessage(FEATURES.restores, shard));
-  }
-  if (command.kind === "arriveResults" && !hasFeature(shard.machine.level, "storedResults")) {
-    return rejectUnsupported(link, frame, shard, "storedResults");
-  }
-  if (command.kind === "arriveCheckpoint") {
-    if (!hasFeature(shard.machine.level, "checkpoints")) {
-      return rejectUnsupported(link, frame, shard, "checkpoints");
-    }
-    if (rejectCheckpoint(call, command.value)) return;
-  }
+  if (call.rejectAboveLevel(declarationOf(command.kind).level ?? 0)) return;
+  if (command.kind === "arriveCheckpoint" && rejectCheckpoint(call, command.value)) return;
   if (shard.full) return rejectOverloaded(link, frame);
   if (!call.admit({ source: "write", bytes: arrival.length })) return;
   // The dry run needs the restore commands that earlier leaders committed, and a new leader has

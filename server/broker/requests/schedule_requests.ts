@@ -7,10 +7,7 @@
 
 import {
   type CommandOf,
-  FEATURES,
-  hasFeature,
   isSameSchedule,
-  levelOfScheduled,
   type QueueSettings,
   type Schedule,
   type ScheduleInfo,
@@ -26,7 +23,7 @@ import { readTiming } from "../time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { ShardCall } from "./shard_call.ts";
 
 /** The most partitions in one `exportSchedules`, and the approximate size of its pages. */
 const EXPORT_PARTITIONS_MAX = 10_000;
@@ -36,14 +33,11 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
   addSchedule: {
     permission: ["partition", "publish"],
     isAudited: true,
-    precheck: rejectUnsupportedMessage,
     serve: addSchedule,
   },
   ensureSchedule: {
     permission: ["partition", "publish"],
     isAudited: true,
-    precheck: rejectUnsupportedMessage,
-    belowLevel: "unknown",
     serve: addSchedule,
   },
   removeSchedule: {
@@ -68,22 +62,9 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
   },
   exportSchedules: {
     permission: ["login"],
-    belowLevel: "unknown",
     serve: exportSchedules,
   },
 };
-
-/** Rejects a message whose options need a higher feature level. Returns whether it did. */
-function rejectUnsupportedMessage(
-  { link, frame, shard }: ShardCall,
-  { message }: RequestOf<"addSchedule" | "ensureSchedule">,
-): boolean {
-  const level = levelOfScheduled(message);
-  const isUnsupported = shard.machine.level < level;
-  const feature = level === FEATURES.highPriorities ? "highPriorities" : "scheduleUpdates";
-  if (isUnsupported) rejectUnsupported(link, frame, shard, feature);
-  return isUnsupported;
-}
 
 /**
  * Adds a schedule unless an identical one exists. `ensureSchedule` also updates an existing one.
@@ -140,7 +121,7 @@ function listSchedules(
     call.respond({
       kind: "scheduleList",
       schedules: machine.schedulesOf(partitionId).map(infoOf),
-      ...(hasFeature(machine.level, "keyRouting") ? { routesKeys: true } : {}),
+      routesKeys: true,
     });
   });
 }

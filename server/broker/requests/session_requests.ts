@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandOf, hasFeature } from "../../queue/mod.ts";
+import type { CommandOf } from "../../queue/mod.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { sessionRequests } from "../../../lib/wire/messages/session_messages.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
@@ -21,7 +21,6 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
   removeProducers: {
     permission: ["cluster", "admin"],
     isAudited: true,
-    belowLevel: "unknown",
     serve: (call, request) => call.proposePurge(request),
   },
   attachConsumer: {
@@ -34,7 +33,6 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
     permission: ["partition", "consume"],
     isAudited: false,
     precheck: rejectTopicAsQueue,
-    belowLevel: "unknown",
     serve: controlConsumer,
   },
   detachConsumer: { permission: ["login"], isAudited: false, serve: detachConsumer },
@@ -110,12 +108,10 @@ function attachSession(
   { confirmed, ...request }: RequestOf<"attachSession">,
 ): void {
   if (rejectLostEntry(call, confirmed)) return;
-  const { link, shard: { clients, machine } } = call;
-  const { kind, sessionId } = request;
+  const { link, shard: { clients } } = call;
+  const { sessionId } = request;
   clients.bindings.attaching(sessionId, link);
-  // Older nodes do not know `ifAlive`.
-  const command = hasFeature(machine.level, "queueLifetimes") ? request : { kind, sessionId };
-  call.propose(command, (done) => {
+  call.propose(request, (done) => {
     clients.bind(sessionId, link, done.index);
     call.respondDone(done);
   }, () => clients.bindings.attachingEnded(sessionId, link));
@@ -133,19 +129,17 @@ function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void
 }
 
 function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
-  proposeAttach(call, commandOf(call, request), request, (done) => call.respondDone(done));
+  proposeAttach(call, commandOf(request), request, (done) => call.respondDone(done));
 }
 
 /** Removes the fields that are not for the log. */
 function commandOf<Request extends RequestOf<"attachConsumer" | "controlConsumer">>(
-  { shard }: ShardCall,
   request: Request,
 ): Omit<Request, "held" | "partitionCount" | "jobSettings" | "leaseNotices" | "followsQueue"> {
   const { held: _, partitionCount: __, jobSettings: ___, leaseNotices, followsQueue, ...command } =
     request;
   // Without notices, a shorter lease would expire between the client's extensions.
-  const follows = followsQueue && leaseNotices && shard.clients.deliveries.leaseNotices.isAvailable;
-  return follows ? { ...command, leaseMs: 0 } : command;
+  return followsQueue && leaseNotices ? { ...command, leaseMs: 0 } : command;
 }
 
 function proposeAttach(
@@ -168,14 +162,14 @@ function proposeAttach(
     const fix = `${overLimit.fix}. A crashed client's consumers count until its session times out`;
     return rejectRefused(link, frame, { ...overLimit, fix, code: "limitReached" });
   }
-  const unreadable = clients.deliveries.outdated.takeError(link, command);
-  if (unreadable !== undefined) return call.reject("messageTooLarge", unreadable);
   const prefetch = call.shard.admission.prefetchAllowed(partitionId, command.prefetch);
   call.propose({ ...command, prefetch }, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);
-    if (leaseNotices === true) clients.deliveries.leaseNotices.enable(link);
-    if (leaseNotices && clients.deliveries.leaseNotices.isAvailable) clients.silent.watch(link);
+    if (leaseNotices === true) {
+      clients.deliveries.leaseNotices.enable(link);
+      clients.silent.watch(link);
+    }
     clients.deliveries.leaseNotices.sendDuration(link, command, request.leaseMs);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(command, partitionCount);
@@ -205,11 +199,7 @@ function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">)
 
 function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
-  const { noIsolation, ...common } = commandOf(call, request);
-  // Older nodes do not know `noIsolation`.
-  const command = noIsolation && hasFeature(shard.machine.level, "consumersWithoutIsolation")
-    ? { ...common, noIsolation }
-    : common;
+  const command = commandOf(request);
   proposeAttach(call, command, request, () => {
     const { deliveries } = shard.machine.effects;
     let pulled = false;

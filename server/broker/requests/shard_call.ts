@@ -7,9 +7,6 @@
 import {
   type CommandFrom,
   declarationOf,
-  type Feature,
-  FEATURES,
-  hasFeature,
   LEVEL_VERSIONS,
   type Reply,
   ROW_BYTES,
@@ -69,34 +66,6 @@ export interface ServingHost {
   /** Refuses if the user has reached its `maxConsumers`. */
   admitConsumer(user: string): Verdict | undefined;
   readonly whenCollected?: WhenCollected;
-}
-
-/** The error message for a request that needs a higher feature level. */
-export function featureLevelMessage(level: number, { clusterFacts: agreements }: Shard): string {
-  const version = LEVEL_VERSIONS[level];
-  if (agreements.isUpgradeDeferred) {
-    return `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade), ` +
-      "or lacks memory for it. Finalize it with: flowmq cluster upgrade finish";
-  }
-  return `This requires all nodes to be up and running FlowMQ ${version} or later`;
-}
-
-/**
- * Rejects a request above the shard's feature level as unknown, as an older node would. The error
- * is retryable if the level is about to be raised.
- */
-export function rejectUnsupported(
-  link: ClientLink,
-  frame: Frame,
-  shard: Shard,
-  feature: Feature,
-): void {
-  const level = FEATURES[feature];
-  const { hasBegunTerm, clusterFacts: agreements } = shard;
-  const name = hasBegunTerm && !agreements.includes(level) ? "unknownRequest" : "overloaded";
-  const isDeferred = name === "unknownRequest" && agreements.isUpgradeDeferred;
-  const details = isDeferred ? { isDeferred } : {};
-  rejectRequest(link, frame, name, featureLevelMessage(level, shard), details);
 }
 
 /** Sends a refusal, with the largest owners that the client may see. */
@@ -215,6 +184,21 @@ export class ShardCall {
     return true;
   }
 
+  /**
+   * Rejects the request if the shard has yet to reach a feature level, and returns whether it did.
+   * Clients retry, because the upgrade is normally finalized soon.
+   */
+  rejectAboveLevel(level: number): boolean {
+    if (this.shard.machine.level >= level) return false;
+    const version = LEVEL_VERSIONS[level];
+    const message = this.shard.clusterFacts.isUpgradeDeferred
+      ? `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade), ` +
+        "or lacks memory for it. Finalize it with: flowmq cluster upgrade finish"
+      : `This requires all nodes to be up and running FlowMQ ${version} or later`;
+    this.reject("overloaded", message);
+    return true;
+  }
+
   /** Responds with the state machine's rejection. */
   rejectWithReply(reply: Reply): void {
     rejectWithReply(this.link, this.frame, reply);
@@ -231,11 +215,7 @@ export class ShardCall {
     applied: (done: Applied) => void = (done) => this.respondDone(done),
     ended?: () => void,
   ): void {
-    const { level = 0 } = declarationOf(command.kind);
-    if (this.shard.machine.level < level) {
-      ended?.();
-      return this.reject("overloaded", featureLevelMessage(level, this.shard));
-    }
+    if (this.rejectAboveLevel(declarationOf(command.kind).level ?? 0)) return ended?.();
     const demand = demandOf(command, this.shard.machine);
     if (demand !== undefined && !this.admit(demand)) return ended?.();
     const release = demand && this.shard.admission.hold(demand);
@@ -382,9 +362,9 @@ export class ShardCall {
 
 /** The shards that new partitions may be placed in. */
 export function placementOf(
-  { host, shard }: Pick<ShardCall, "host" | "shard">,
+  { host }: Pick<ShardCall, "host">,
 ): { shardCount: number; avoidedShards?: number[] } {
-  const halted = hasFeature(shard.machine.level, "avoidedShards") && host.outages?.haltedShards() ||
+  const halted = host.outages?.haltedShards() ??
     [];
   return { shardCount: host.shardCount(), ...(halted.length > 0 && { avoidedShards: halted }) };
 }

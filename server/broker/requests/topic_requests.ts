@@ -21,13 +21,12 @@ import {
   topicDifferences,
   topicNotFound,
 } from "../../queue/topics/topics.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
 /** The approximate size of a page, chosen so that encoding it takes only a few milliseconds. */
@@ -40,7 +39,7 @@ const BLOCKED_QUEUES_MAX = 10;
 const UNSUBSCRIBED = "The queue is no longer subscribed, and misses new messages.";
 
 /** The part of a declaration that all requests about topics and policies share. */
-export const inCatalog = { precheck: rejectOutsideCatalog, belowLevel: "unknown" } as const;
+export const inCatalog = { precheck: rejectOutsideCatalog } as const;
 
 export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   createTopic: {
@@ -76,9 +75,6 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
 
 function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const { topic, options, portTags } = request;
-  if (options.evictStalled && !hasFeature(call.shard.machine.level, "subscriberEviction")) {
-    return rejectUnsupported(call.link, call.frame, call.shard, "subscriberEviction");
-  }
   const current = call.shard.machine.catalog!.topics.find(topic)?.settings;
   // The state machine does not limit the size of a declaration here, but a restore does.
   const { amqpDeclaration = {} } = withoutReservedTags<GivenSettings>(

@@ -5,7 +5,7 @@
  */
 
 import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
-import { type CommandOf, hasFeature } from "../../queue/mod.ts";
+import type { CommandOf } from "../../queue/mod.ts";
 import type { UsedIds } from "../../../lib/wire/messages/restore_messages.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/mod.ts";
 
@@ -15,10 +15,9 @@ const PARTITION_IDS_AHEAD = 100_000;
 /** The first ids that the cluster of the backup cannot have assigned by the date `nowMs`. */
 export function firstIds(
   used: UsedIds | undefined,
-  level: number,
   nowMs: number,
 ): Pick<CommandOf<"stageQueue">, "firstOffset" | "firstPartitionId"> {
-  if (used === undefined || !hasFeature(level, "uniqueIds")) return {};
+  if (used === undefined) return {};
   return {
     firstOffset: offsetOutOfReach(used.offset, nowMs - used.atMs),
     firstPartitionId: Math.min(used.partitionId, COMMAND_BOUNDS.u32Max) + PARTITION_IDS_AHEAD,

@@ -50,7 +50,7 @@ export class ScratchCluster implements RestoringCluster {
     { usedIds, ...staged }: Parameters<RestoringCluster["restoreQueue"]>[0],
   ): Promise<QueueInfo> {
     const shardCount = this.shards.length;
-    const ids = firstIds(usedIds, FEATURE_LEVEL, this.#nowMs);
+    const ids = firstIds(usedIds, this.#nowMs);
     const command = encodeCommand({
       kind: "stageQueue",
       ...staged,

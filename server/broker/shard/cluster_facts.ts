@@ -5,7 +5,7 @@
  * @module
  */
 
-import { FEATURE_LEVEL, hasFeature } from "../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import { CLOCK_TOLERANCE_MS } from "../cluster/cluster_clock.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -50,20 +50,13 @@ export class ClusterFacts {
     const level = levels.commonAfter(upgradeGate.highestLevel);
     const { hasBegunTerm, machine } = this.#shard;
     if (!hasBegunTerm || machine.level >= level) return;
-    // A new shard must not serve its first requests at level 0.
-    const isNew = this.#openedIndex === 0 && machine.level === 0;
-    if (!isNew && upgradeGate.delays(level, this.#proposeLevel)) return;
+    if (upgradeGate.delays(level, this.#proposeLevel)) return;
     this.#shard.proposeOwn({ kind: "raiseLevel", level });
   };
 
-  /** Whether all nodes accept a level. If so, the shard is at that level or about to be. */
-  includes(level: number): boolean {
-    return this.#host.levels.common >= level;
-  }
-
   /** Whether all nodes support the newest level, but one of them defers finalization. */
   get isUpgradeDeferred(): boolean {
-    return this.upgradeBlocker() === undefined && !this.includes(FEATURE_LEVEL);
+    return this.upgradeBlocker() === undefined && this.#host.levels.common < FEATURE_LEVEL;
   }
 
   /**
@@ -84,7 +77,7 @@ export class ClusterFacts {
 
   #createAdmin(): void {
     const { adminTokenHash: hash } = this.#host;
-    if (hash === undefined || !this.lacksAdmin || !this.#canWrite) return;
+    if (hash === undefined || !this.lacksAdmin || !this.#shard.hasBegunTerm) return;
     const addToken = { hash, label: "secure init", createdAtMs: 0 };
     const admin = { name: "admin", create: true, allow: ["admin"], addToken };
     this.#shard.proposeOwn({ kind: "setUser", ...admin });
@@ -92,14 +85,9 @@ export class ClusterFacts {
 
   #syncClusterClock(): void {
     const { clusterClock } = this.#host;
-    if (!this.#canWrite || !clusterClock.isSynced) return;
+    if (!this.#shard.hasBegunTerm || !clusterClock.isSynced) return;
     const aheadMs = Math.round(clusterClock.now() - this.#shard.nowMs);
     if (Math.abs(aheadMs - this.#shard.machine.calendarAheadMs) <= CLOCK_TOLERANCE_MS) return;
     this.#shard.proposeOwn({ kind: "setCalendar", aheadMs });
-  }
-
-  /** Whether this node leads, and the feature level allows user and cluster clock commands. */
-  get #canWrite(): boolean {
-    return this.#shard.hasBegunTerm && hasFeature(this.#shard.machine.level, "users");
   }
 }

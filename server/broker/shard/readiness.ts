@@ -25,6 +25,7 @@ const LAG_MAX = 4_096;
 
 interface StartedShard {
   readonly leading: boolean;
+  readonly isServing: boolean;
   readonly hasBegunTerm: boolean;
   readonly leader: NodeId;
   /** Set if the replica is halted. */
@@ -59,9 +60,9 @@ export async function whenServing(
   }
 }
 
-/** Whether a shard has a leader, and the local replica has caught up. */
+/** Whether a shard has a leader, and the local replica serves and has caught up. */
 export function isServed(shard: StartedShard): boolean {
-  if (shard.failedEntry !== undefined) return false;
+  if (shard.failedEntry !== undefined || !shard.isServing) return false;
   if (shard.leading) return shard.hasBegunTerm;
   const { commitIndex, appliedIndex } = shard.status();
   return shard.leader !== 0 && commitIndex - appliedIndex < LAG_MAX;

@@ -5,7 +5,14 @@ import { type StartedNode, whenServing } from "./readiness.ts";
 /** A shard controlled by the test, with a clock that skips every wait. */
 function nodeWith(hasPeers: boolean) {
   let nowMs = 0;
-  const shard = { leading: false, hasBegunTerm: false, leader: 0, appliedIndex: 0, commitIndex: 0 };
+  const shard = {
+    leading: false,
+    isServing: true,
+    hasBegunTerm: false,
+    leader: 0,
+    appliedIndex: 0,
+    commitIndex: 0,
+  };
   const status = () => ({ appliedIndex: shard.appliedIndex, commitIndex: shard.commitIndex });
   const steps: ((atMs: number) => void)[] = [];
   const clock = {

@@ -27,6 +27,7 @@
  * - `shard_peers.ts` and `shard_clients.ts`: traffic with other replicas and with clients;
  * - `raft_clock.ts`, `log_time.ts` and `deadlines.ts`: time for Raft and for the state machine;
  * - `leader_search.ts`: fast failover;
+ * - `level_gate.ts`: raises old data to the base feature level before the shard serves;
  * - `snapshot_manager.ts`: snapshots and log compaction; `snapshot_installer.ts`: installs another
  *   node's snapshot;
  * - `scrubber.ts` and `segment_repair.ts`: find and repair damaged files;
@@ -49,7 +50,7 @@ import type {
   Ready,
   Snapshot,
 } from "../../../raft/mod.ts";
-import { type CommandFrom, hasFeature, type ShardMachine } from "../../queue/mod.ts";
+import type { CommandFrom, ShardMachine } from "../../queue/mod.ts";
 import { stepCount, stepsSince } from "../../queue/structures/work.ts";
 import { ForgottenEntriesError, recordHeaderBytes, type ShardStore } from "../../../storage/mod.ts";
 import {
@@ -69,6 +70,7 @@ import type { RaftTimings, ShardLimits } from "../common/config.ts";
 import { Deadlines } from "./deadlines.ts";
 import { FlowMeter } from "./flow_meter.ts";
 import { LeaderSearch } from "./leader_search.ts";
+import { LevelGate } from "./level_gate.ts";
 import { loadLiveSet } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
 import { invariantWarning, openMachine } from "../snapshots/machine_codec.ts";
@@ -159,6 +161,7 @@ export class Shard implements RunningShard {
   readonly #raft: Raft;
   readonly snapshotSpace: SnapshotSpace;
   readonly #snapshots: SnapshotManager;
+  readonly #gate: LevelGate;
   readonly #time: LogTime;
   readonly #proposals: Proposals;
   readonly #commitDelay: CommitDelay;
@@ -172,6 +175,8 @@ export class Shard implements RunningShard {
   #failedEntry: FailedEntry | undefined;
   #leader: NodeId = 0;
   #leading = false;
+  /** Whether this node leads, and has applied its `beginTerm` command. */
+  #isTermApplied = false;
   #hasBegunTerm = false;
   /** Set when background work may be pending. */
   #hasBackgroundWork = false;
@@ -248,6 +253,7 @@ export class Shard implements RunningShard {
       space,
       this.repair,
     );
+    this.#gate = new LevelGate(this, host, this.#snapshots);
     this.admission = new Admission(this, host);
     this.floor = new Floor(this, host);
     this.transit = new TransitBackpressure(this, host.clock);
@@ -272,6 +278,10 @@ export class Shard implements RunningShard {
 
   get leading(): boolean {
     return this.#leading;
+  }
+
+  get isServing(): boolean {
+    return this.#gate.isOpen;
   }
 
   get hasBegunTerm(): boolean {
@@ -322,7 +332,7 @@ export class Shard implements RunningShard {
   propose(command: Uint8Array, done?: OutcomeCallback): void {
     if (this.#closed) return done?.({ kind: "notLeader", leader: 0 });
     this.raftClock.idleTicks = 0;
-    const { quarantine, level } = this.#machine;
+    const { quarantine } = this.#machine;
     if (!quarantine.isEmpty && this.#rejectQuarantined(command, done)) return;
     if (this.#rejectAtFloor(command, done)) return;
     const ended = this.access.proposing(command);
@@ -335,7 +345,7 @@ export class Shard implements RunningShard {
         done?.(outcome);
       },
       // The command for a group may be paused.
-      quarantine.isEmpty && hasFeature(level, "settleGroups"),
+      quarantine.isEmpty,
     );
     this.#host.disk.charge(command.length + recordHeaderBytes);
     this.#host.busy();
@@ -359,7 +369,10 @@ export class Shard implements RunningShard {
   #rejectAtFloor(encoded: Uint8Array, done: OutcomeCallback | undefined): boolean {
     if (!this.#leading || !this.floor.isReachedBy(encoded.length)) return false;
     const command = decodeCommand(encoded);
-    if (command.kind === "beginTerm") return false;
+    // Without these, the shard could not serve the consumers that free the disk.
+    if (command.kind === "beginTerm" || command.kind === "raiseLevel" && !this.isServing) {
+      return false;
+    }
     const refusal = this.floor.draw(command, encoded.length, done !== undefined);
     if (refusal === undefined) return false;
     this.refusedAcks.addCommand(command);
@@ -455,6 +468,10 @@ export class Shard implements RunningShard {
       this.raftClock.tick();
       if (leader !== 0 && this.#raft.role === "preCandidate") this.leaderSearch.leaderSilent(term);
       if (!this.refusedAcks.isEmpty) this.refusedAcks.check(this.nowMs);
+      if (!this.isServing) {
+        if (this.#isTermApplied) this.#gate.raise();
+        else if (!this.#leading) this.#gate.watchLeader();
+      }
       this.deadlines.check();
       if (this.#raft.isQuiesced) this.flow.skipIdleTime();
       else if (this.#leading) this.flow.check(this.#machine);
@@ -476,6 +493,7 @@ export class Shard implements RunningShard {
   get idleMs(): number {
     if (this.#failedEntry !== undefined) return Infinity;
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
+    if (!this.isServing && this.#leader !== 0) return 0;
     if (this.#proposals.rejections.length > 0 || !this.refusedAcks.isEmpty) return 0;
     const { nowMs, raftClock: { idleMs } } = this;
     const deadlineMs = this.deadlines.nextMs(nowMs + idleMs) ?? Infinity;
@@ -715,6 +733,7 @@ export class Shard implements RunningShard {
         endMs ??= nowMs + APPLY_MS_MAX;
         if (nowMs > endMs) break;
       }
+      if (!this.isServing) this.#serveIfReady();
       if (!isDelayed && !this.#proposals.isEmpty && !this.congested && this.#knowsTime()) {
         this.wake();
       }
@@ -751,6 +770,7 @@ export class Shard implements RunningShard {
         this.#host.disk.isLow,
         this.reconcilers.diskShares.isTight,
       );
+      if (!this.isServing) return this.#serveIfReady();
       this.scrubber.check();
       for (const reconciler of this.reconcilers.all) reconciler.check();
     } catch (error) {
@@ -798,6 +818,7 @@ export class Shard implements RunningShard {
   #installSnapshot(snapshot: Snapshot, hardState: HardState | undefined): void {
     this.#machine = this.installer.install(snapshot, hardState);
     this.#snapshots.restored();
+    this.#gate.loaded();
     this.#host.observer?.restored?.(this, snapshot.metadata.index);
   }
 
@@ -830,6 +851,7 @@ export class Shard implements RunningShard {
     // Only the leader needs a command's effects, but a test observer also compares what each
     // replica would deliver.
     const isWatched = this.#leading || observer !== undefined;
+    if (!this.isServing) this.#gate.applying(command, index);
     const reply = applyCommand(this.#machine, { index, term, timestampMs }, command, isWatched);
     // Publishes and acks make up most of the log. Reconcilers can ignore them unless the outbox has
     // messages.
@@ -859,6 +881,7 @@ export class Shard implements RunningShard {
     this.counters.leaderIs(leader);
     if (led && !leads) this.#failPending();
     this.#leading = leads;
+    this.#isTermApplied &&= leads;
     this.#hasBegunTerm &&= leads;
     this.access.leadershipChanged();
     if (!leads) this.#time.stopWaiting();
@@ -877,11 +900,19 @@ export class Shard implements RunningShard {
   #beginTerm(): void {
     this.proposeOwn({ kind: "beginTerm" }, ({ kind }) => {
       if (kind !== "applied") return;
-      this.#hasBegunTerm = true;
-      this.flow.begin(this.#machine);
-      this.clusterFacts.raiseLevel();
-      this.reconcilers.setLeading(true);
+      this.#isTermApplied = true;
+      this.#gate.raise();
+      this.#serveIfReady();
     });
+  }
+
+  /** Opens the level gate if possible. A leader that waited for it then begins its work. */
+  #serveIfReady(): void {
+    if (!this.#gate.check() || !this.#isTermApplied) return;
+    this.#hasBegunTerm = true;
+    this.flow.begin(this.#machine);
+    this.clusterFacts.raiseLevel();
+    this.reconcilers.setLeading(true);
   }
 
   #failPending(): void {

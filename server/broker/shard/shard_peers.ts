@@ -5,7 +5,6 @@
  * @module
  */
 
-import { hasFeature } from "../../queue/mod.ts";
 import {
   type AppendRequest,
   type Entry,
@@ -122,7 +121,7 @@ export class ShardPeers {
   }
 
   #notify(to: NodeId, notice: ReplicaNotice): boolean {
-    return hasFeature(this.#host.levels.of(to) ?? 0, "replicaChecks") &&
+    return this.#host.levels.of(to) !== undefined &&
       this.#host.send(to, [encodeReplicaNotice(this.#shard.id, notice)]);
   }
 

@@ -19,7 +19,6 @@ import type { Rounds } from "../common/rounds.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
-import { hasFeature } from "../../queue/mod.ts";
 
 /** How often a leader with a nearly full or slow disk tries to transfer leadership. */
 const SHED_LEADERSHIP_MS = 1_000;
@@ -134,12 +133,12 @@ export class ShardRunner {
   }
 
   /**
-   * Enables the journal at feature level 1. Version 0.1.0 has no journal support, and refuses to
-   * open logs at that level.
+   * Enables the journal once all shards serve. Until then, the version that wrote the logs may
+   * still return, and may not read a journal.
    */
   #shareSyncs(): void {
     if (this.#sharesSyncs || this.#shards.size < 2) return;
-    for (const { machine } of this.list()) if (!hasFeature(machine.level, "sharedSyncs")) return;
+    for (const { isServing } of this.list()) if (!isServing) return;
     this.#sharesSyncs = true;
     this.#opener.shareSyncs();
   }

@@ -7,7 +7,6 @@
  * @module
  */
 
-import { hasFeature } from "../../queue/mod.ts";
 import type { NodeId } from "../../../raft/mod.ts";
 import {
   CorruptRecordError,
@@ -87,7 +86,7 @@ export class EntryExchange {
     const { members, levels } = this.#host;
     for (const node of members.others) {
       if (this.#shard.isClosed) break;
-      if (!hasFeature(levels.of(node) ?? 0, "segmentIndexes")) continue;
+      if (levels.of(node) === undefined) continue;
       const entries = accepted(
         await this.#fetchFrom(node, indexes.slice(0, requestedEntriesMax), isAny),
       );

@@ -14,7 +14,7 @@
  */
 
 import { needsAnyOf } from "../../../format/transfer.ts";
-import { hasFeature, type Transfer } from "../../queue/mod.ts";
+import type { Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
   copyOf,
@@ -73,9 +73,12 @@ export class SegmentRepair {
     this.exchange = new EntryExchange(shard, host);
   }
 
-  /** Whether segments are indexed and scrubbed. Otherwise startup reads them all. */
+  /**
+   * Whether segments are indexed and scrubbed, and snapshots copied. Until the shard serves, the
+   * version that wrote its files may still return, and would not keep the additional ones current.
+   */
   get isEnabled(): boolean {
-    return hasFeature(this.#shard.machine.level, "segmentIndexes");
+    return this.#shard.isServing;
   }
 
   /** The number of segments repaired by this process. */
@@ -183,8 +186,7 @@ export class SegmentRepair {
       return true;
     }
     if (this.#current.some(({ segment }) => segment.path === error.path)) return true;
-    // Peers before 0.5.0 send no entries, so only a leader can rebuild the recent log.
-    const segment = (this.isEnabled ? store.segments : store.coveredSegments)
+    const segment = store.segments
       .find(({ path }) => path === error.path);
     if (segment === undefined) return false;
     this.#damages.push({
@@ -294,10 +296,6 @@ export class SegmentRepair {
     if (lostIndex === undefined || isEarly || damage.awaitsSnapshot) {
       return void (damage.data = undefined);
     }
-    // An older version may have a copy, but cannot send it. Do not advise removing the messages.
-    const isOlder = (node: number): boolean =>
-      !hasFeature(this.#host.levels.of(node) ?? Infinity, "segmentIndexes");
-    if (members.others.some(isOlder)) return void (damage.data = []);
     const { store } = this.#shard;
     const slices = new Slices(clock);
     const endMs = clock.monotonic() + SEARCH_MS_MAX;

@@ -10,7 +10,8 @@
  * are three exceptions. While the disk is low, snapshots are taken early, to reclaim acked messages
  * before acks use up the remaining space. The same applies while a follower drops entries for lack
  * of space, since a newer snapshot may fit on its disk. And the first snapshot is taken as soon as
- * a new replica needs it, as is one that repairs damage. A snapshot that may not fit is first
+ * a new replica needs it, as is one that repairs damage or follows a raise to the base level.
+ * A snapshot that may not fit is first
  * encoded without being written, to learn its size. A node that stops takes a last snapshot if its
  * next start would replay much.
  *
@@ -27,7 +28,7 @@
  */
 
 import type { Raft } from "../../../raft/mod.ts";
-import { hasFeature, type ShardMachine } from "../../queue/mod.ts";
+import type { ShardMachine } from "../../queue/mod.ts";
 import {
   DiskFullError,
   type RewriteSummary,
@@ -162,8 +163,8 @@ export class SnapshotManager {
   #indexedAt: StoredSnapshot | undefined;
   /** The snapshot at the last attempt to write its second copy. */
   #copiedAt: StoredSnapshot | undefined;
-  /** The feature level at the last check. */
-  #level = 0;
+  /** A snapshot is due until the stored one includes this entry. */
+  #requiredIndex = 0;
   #bytesApplied = 0;
   #stepsApplied = 0;
   #entriesApplied = 0;
@@ -204,7 +205,8 @@ export class SnapshotManager {
 
   /**
    * @param intervalBytes The applied bytes between two snapshots, while the state is small.
-   * @param repair Without it, segments get no index files, and corruption is fatal.
+   * @param repair Without it, segments get no index files, snapshots get no copy, and corruption is
+   *   fatal.
    */
   constructor(
     store: ShardStore,
@@ -234,6 +236,20 @@ export class SnapshotManager {
     this.#bytesApplied += bytes + entries * this.#intervalForParts / entriesMax;
   }
 
+  /** Makes a snapshot due until one includes the entry at `index`, which must be applied. */
+  require(index: number): void {
+    this.#requiredIndex = index;
+  }
+
+  /** Whether the required snapshot is missing, and has neither failed nor lacks disk space. */
+  get isRequiredPending(): boolean {
+    return this.#lacksRequired && (this.#busy || this.#clock.monotonic() >= this.#pauseEndMs);
+  }
+
+  get #lacksRequired(): boolean {
+    return (this.#store.storedSnapshot?.index ?? 0) < this.#requiredIndex;
+  }
+
   /** Resets the count after another node's snapshot was installed. */
   restored(): void {
     this.#space.loaded(this.#stateBytes);
@@ -259,7 +275,6 @@ export class SnapshotManager {
     if (this.#space.freeBytes > this.#freeBytesBefore) this.#mayFreeMore = true;
     this.#isLowOnSpace = isLowOnSpace;
     this.#isShort = isDiskLow || isDiskTight;
-    this.#level = machine.level;
     const isRetryDue = this.#isShort && this.#mayFreeMore && !this.#reclaiming &&
       this.#clock.monotonic() >= this.#retryAtMs;
     // Drop the entries kept for followers now, because there may be no space for another snapshot.
@@ -380,7 +395,7 @@ export class SnapshotManager {
       ? LOG_PER_STATE_WHEN_LOW * stateBytes
       : Math.max(this.#interval, this.#intervalForParts);
     if (this.#bytesApplied >= intervalBytes || this.#isReplayLong) return true;
-    if (this.#backlog.hasEnded) return true;
+    if (this.#backlog.hasEnded || this.#lacksRequired) return true;
     if (!usesTime) return this.#space.isEstimateLarge && this.#clock.monotonic() >= this.#extraAtMs;
     const nowMs = this.#clock.monotonic();
     return nowMs - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW ||
@@ -504,7 +519,7 @@ export class SnapshotManager {
 
   get #lacksCopy(): boolean {
     return this.#store.lacksSnapshotCopy && this.#store.storedSnapshot !== this.#copiedAt &&
-      hasFeature(this.#level, "snapshotCopies") && !this.#isShort && this.#space.fitsCopy;
+      this.#repair?.isEnabled === true && !this.#isShort && this.#space.fitsCopy;
   }
 
   async #copy(): Promise<void> {

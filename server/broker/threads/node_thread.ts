@@ -16,8 +16,10 @@ import { clientProtocolVersion, defaultLimits, type PeerState } from "../../../l
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { type KnownCluster, rootOf } from "../cluster/cluster_identity.ts";
 import { ClusterView } from "../cluster/cluster_view.ts";
+import { type AnnouncedLevel, whyTooOld } from "../cluster/feature_levels.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
 import {
+  baseLevelOf,
   connectionsMax,
   DISK_RESERVE_BYTES,
   memoryLimitOf,
@@ -134,6 +136,7 @@ export class NodeThread {
   readonly internal: InternalClient;
   readonly #host: ThreadHost;
   readonly #router: RequestRouter;
+  readonly #baseLevel: number;
   readonly #upgradeGate: UpgradeGate;
   readonly #audit: AuditLog;
   readonly #relayHost: Pick<RelayHost, "random" | "log">;
@@ -150,6 +153,7 @@ export class NodeThread {
     const limits = { ...defaultLimits, messageBytesMax };
     const peerLogin = peerLoginOf(config);
     this.#host = host;
+    this.#baseLevel = baseLevelOf(config);
     this.#relayHost = { random, log };
     this.rounds = new Rounds(clock, () => this.#idleMs);
     // All threads see the same events, so only thread 0 logs them.
@@ -218,7 +222,6 @@ export class NodeThread {
     capacity.recordMemory(nodeId, false, memory.budgets.stateBytes);
     this.announcer = new NodeStateAnnouncer({
       members,
-      clusterClock,
       disk,
       memory,
       peers,
@@ -239,6 +242,7 @@ export class NodeThread {
       adminTokenHash,
       peerLogin,
       clusterClock,
+      baseLevel: this.#baseLevel,
       levels,
       upgradeGate,
       capacity,
@@ -424,6 +428,18 @@ export class NodeThread {
     };
   }
 
+  /** The highest feature level that a shard of this node has reached, in any thread. */
+  get highestLevel(): number {
+    const { stateCounters, thread } = this.#host;
+    const levels = Array.from(this.runner.list(), ({ machine }) => machine.level);
+    return maxOverThreads(stateCounters, thread, Math.max(0, ...levels), SLOTS.level);
+  }
+
+  /** The reason to reject a peer by its node state; `undefined` if it is compatible. */
+  whyTooOld(from: NodeId, announced: AnnouncedLevel): string | undefined {
+    return whyTooOld(from, announced, this.#baseLevel, this.highestLevel);
+  }
+
   /** Handles a peer's node state. */
   onNodeState(from: NodeId, nodeState: PeerState): void {
     this.clusterView.onNodeState(from, nodeState);
@@ -458,10 +474,7 @@ export class NodeThread {
   #newUpgradeGate(log: Logger): UpgradeGate {
     const { stateCounters, thread, shardCount } = this.#host;
     return new UpgradeGate({
-      highestLevel: () => {
-        const levels = Array.from(this.runner.list(), ({ machine }) => machine.level);
-        return maxOverThreads(stateCounters, thread, Math.max(0, ...levels), SLOTS.level);
-      },
+      highestLevel: () => this.highestLevel,
       isLoaded: () => {
         // Other threads must see the size of these shards before they see them as loaded.
         this.memory.measureState();
@@ -490,7 +503,9 @@ export class NodeThread {
   #backpressureFor(link: ClientLink): Promise<void> | undefined {
     let room = this.#host.otherThreadsBackpressure?.();
     for (const shard of this.runner.list()) {
-      const { access, congested } = shard;
+      const { access, congested, isServing } = shard;
+      // It rejects its requests, which must not hold up those for other shards.
+      if (!isServing) continue;
       if (congested) room ??= shard.whenUncongested();
       else if (!access.isOpen) room ??= new Promise((resolve) => access.whenOpen(resolve));
     }

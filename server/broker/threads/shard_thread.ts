@@ -151,7 +151,7 @@ class ShardThread {
     const peers = new ThreadPeers(config, members, runtime, thread, hello, {
       received: (from, frame) => this.#receive(from, frame),
       connectionChanged: (event, node) => {
-        // Send the node state at once: peers need this node's clock reading and its replicas'
+        // Send the node state at once: peers need this node's feature level and its replicas'
         // initial terms (`reminders.ts`).
         if (event === "connected") this.#thread.announcer.sendTo(node);
         this.#onPeerEvent(event, node);
@@ -316,7 +316,10 @@ class ShardThread {
   /** Handles a frame that a peer sent directly to this thread. */
   #receive(from: NodeId, frame: Frame): void {
     if (frame.type !== PeerFrameType.standing) return this.#thread.runner.receive(from, frame);
-    this.#thread.onNodeState(from, decodePeerState(frame.payload));
+    const nodeState = decodePeerState(frame.payload);
+    const tooOld = this.#thread.whyTooOld(from, nodeState);
+    if (tooOld === undefined) this.#thread.onNodeState(from, nodeState);
+    else this.#peers.rejectPeer(from, tooOld);
   }
 
   /**
@@ -394,6 +397,7 @@ function updateOf(shard: Shard, jobMemory: JobMemory | undefined): ShardUpdate {
   return {
     status: statusOf(shard, jobMemory),
     isLeading: shard.leading,
+    isServing: shard.isServing,
     hasBegunTerm: shard.hasBegunTerm,
     isCongested: shard.congested,
     isQuiesced: shard.isQuiesced,

@@ -53,6 +53,7 @@ export class ShardProxy {
     this.#latest = {
       status: { id, ...UNOPENED },
       isLeading: false,
+      isServing: false,
       hasBegunTerm: false,
       isCongested: false,
       isQuiesced: false,
@@ -61,6 +62,10 @@ export class ShardProxy {
 
   get leading(): boolean {
     return this.#latest.isLeading;
+  }
+
+  get isServing(): boolean {
+    return this.#latest.isServing;
   }
 
   get hasBegunTerm(): boolean {
@@ -296,10 +301,7 @@ export class ShardThreads {
   #waiting: readonly number[] = [];
   /** The peer state to replay to a new thread: connections, node states and clocks. */
   readonly #connected = new Set<NodeId>();
-  readonly #nodeStates = new Map<
-    NodeId,
-    { readonly nodeState: PeerState; readonly atMs: number }
-  >();
+  readonly #nodeStates = new Map<NodeId, PeerState>();
   readonly #clocks = new Map<
     NodeId,
     { readonly difference: ClockDifference; readonly atMs: number; readonly ownMs: number }
@@ -372,12 +374,8 @@ export class ShardThreads {
 
   #replayPeerState(thread: Thread): void {
     for (const node of this.#connected) thread.post({ kind: "peer", event: "connected", node });
-    const nowMs = this.#runtime.clock.monotonic();
-    for (const [node, { nodeState, atMs }] of this.#nodeStates) {
-      const { clockMs } = nodeState;
-      // Advance the reading by the time since it was received.
-      const now = clockMs === undefined ? {} : { clockMs: Math.round(clockMs + nowMs - atMs) };
-      thread.post({ kind: "nodeState", node, nodeState: { ...nodeState, ...now } });
+    for (const [node, nodeState] of this.#nodeStates) {
+      thread.post({ kind: "nodeState", node, nodeState });
     }
     for (const [node, { difference, ownMs }] of this.#clocks) {
       // The offset is relative to this machine's clock, which may have been set since.
@@ -461,7 +459,7 @@ export class ShardThreads {
 
   /** Forwards a peer's node state. */
   onNodeState(node: NodeId, nodeState: PeerState): void {
-    this.#nodeStates.set(node, { nodeState, atMs: this.#runtime.clock.monotonic() });
+    this.#nodeStates.set(node, nodeState);
     this.#broadcast({ kind: "nodeState", node, nodeState });
   }
 

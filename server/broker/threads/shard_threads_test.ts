@@ -33,21 +33,20 @@ function threadsToCome() {
   return { clock, said: posted, threads };
 }
 
-Deno.test("a thread that starts late gets the peer states and current clock readings", async () => {
-  const { clock, said: posted, threads } = threadsToCome();
-  const nodeState = { isDiskLow: true, level: 1, clockMs: 5_000 } as PeerState;
+Deno.test("a thread that starts late gets the peer states", () => {
+  const { said: posted, threads } = threadsToCome();
+  const nodeState = { isDiskLow: true, level: 1 } as PeerState;
   for (const node of [2, 3]) {
     threads.onPeerEvent("connected", node);
     threads.onNodeState(node, nodeState);
   }
-  await clock.advance(9_000);
   threads.onPeerEvent("sendingLost", 3);
   threads.onPeerEvent("receivingLost", 3);
   assertEquals(posted, [], "There is no shard for another thread");
   void threads.open([1], order);
   assertEquals(posted.slice(0, 2), [
     { kind: "peer", event: "connected", node: 2 },
-    { kind: "nodeState", node: 2, nodeState: { ...nodeState, clockMs: 14_000 } },
+    { kind: "nodeState", node: 2, nodeState },
   ]);
   assertEquals(posted.slice(2).map(({ kind }) => kind), ["open"]);
 });

@@ -8,7 +8,6 @@
  * @module
  */
 
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import type { ThreadPort } from "../../../lib/runtime/runtime.ts";
 import { concatBytes, Frame, readU32 } from "../../../lib/wire/mod.ts";
 import type { RelayEnds } from "../connections/relay_host.ts";
@@ -116,6 +115,5 @@ export function betweenThreads(
       flushed: (thread) => connectionTo(thread).flushed(),
       waitingBytes: (thread) => connectionTo(thread).waitingBytes,
     },
-    levels: { of: () => FEATURE_LEVEL },
   };
 }

@@ -40,6 +40,7 @@ export interface ThreadKeys {
 export interface ShardUpdate {
   readonly status: ShardStatus;
   readonly isLeading: boolean;
+  readonly isServing: boolean;
   readonly hasBegunTerm: boolean;
   /** Whether reading from clients should pause. */
   readonly isCongested: boolean;

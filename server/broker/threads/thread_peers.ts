@@ -113,6 +113,11 @@ export class ThreadPeers {
     return true;
   }
 
+  /** Closes a peer's direct connection. */
+  rejectPeer(id: NodeId, reason: string): void {
+    this.#own.rejectPeer(id, reason);
+  }
+
   /** Pings all peers. Call periodically. */
   check(): void {
     this.#own.check();

@@ -335,8 +335,8 @@ export function userProblem(user: UserRecord, level: number): string | undefined
     ) => problem !== undefined);
 }
 
-/** Validates a user's limits and password, which older versions would ignore. */
-export function newerFieldsProblem(user: UserRecord, level: number): string | undefined {
+/** Validates a user's limits and password. */
+function newerFieldsProblem(user: UserRecord, level: number): string | undefined {
   const { name, tokens } = user;
   if (hasLimits(user) && !hasFeature(level, "userLimits")) {
     return "User limits require FlowMQ 0.6.0 or later on all nodes: finish the upgrade first";

@@ -4,11 +4,10 @@
  * @module
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { recoverNode } from "../../../server/broker/recovery/recover_node.ts";
 import { planRecovery } from "../../../server/broker/recovery/recovery_plan.ts";
 import { inspectSurvivor } from "../../../server/broker/recovery/survivor.ts";
-import { FEATURES } from "../../../server/queue/mod.ts";
 import { readShardRecords } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";
@@ -23,10 +22,8 @@ const storage = { segmentBytesMax: 6_000, reserveBytes: 0 };
 const covered = { limits: { snapshotBytes: 2_000 } };
 
 /** A cluster with a backlog in several segments. By default, no snapshot covers it. */
-async function startStage(seed: number, options: ScenarioOptions = {}, holdsUpgrade = false) {
+async function startStage(seed: number, options: ScenarioOptions = {}) {
   const stage = new ScenarioHarness(seed, { storage, ...options });
-  const heldLevel = FEATURES.segmentIndexes - 1;
-  for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade, heldLevel });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
   await stage.wait(client.createQueue("queue"));
@@ -160,18 +157,6 @@ Deno.test("a corrupt header, a truncated file and an empty one under the snapsho
     file.close();
   }
   await stage.start();
-  await assertRepaired(stage);
-});
-
-Deno.test("corruption under the snapshot is repaired before there are index files", async () => {
-  const stage = await startStage(6, covered, true);
-  assert(!stage.leader.disk.list("data/shard-0").some(({ name }) => name.endsWith(".idx")));
-  for (const node of stage.cluster.nodes) flip(node, 4 * node.id);
-  for (const node of stage.cluster.nodes) {
-    node.kill();
-    node.start();
-    await stage.pass(5_000);
-  }
   await assertRepaired(stage);
 });
 

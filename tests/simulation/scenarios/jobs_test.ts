@@ -21,15 +21,8 @@ import { ScenarioHarness } from "./harness.ts";
 async function start(
   settings: CreateQueueOptions = {},
   shards = 1,
-  jobRecordBytes = 1 << 28,
-  heldLevel?: number,
 ) {
-  const stage = new ScenarioHarness(1, { shards, limits: { machine: { jobRecordBytes } } });
-  if (heldLevel !== undefined) {
-    for (const node of stage.cluster.nodes) {
-      Object.assign(node, { holdsUpgrade: true, heldLevel });
-    }
-  }
+  const stage = new ScenarioHarness(1, { shards });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
   const { client: worker } = await stage.connect(stage.cluster.nodes, { name: "worker" });
@@ -301,50 +294,6 @@ Deno.test("a published message never has the id of another job", async () => {
     return job.ack({ publish: [{ queue: "jobs", body: "forwarded", headers }] });
   }, { maxJobs: 2 }));
   assertEquals(seen, [["jobs/0/0", { kept: "yes" }], ["jobs/0/1", { kept: "yes" }]]);
-  await stage.end();
-});
-
-Deno.test("at level 3, a worker keeps its job while the memory for records is full, and then recovers", async () => {
-  const { stage, client, queue, publish } = await start({ leaseMs: 2_000 }, 1, 1_000, 3);
-  await publish("large");
-  await stage.wait(queue.work(() => "x".repeat(1_000), { maxJobs: 1 }));
-  const id = await publish("late");
-  const late = queue.work(() => "late", { maxJobs: 1 });
-  await stage.pass(10_000);
-  assertEquals((await stage.wait(client.job(id))).state, "running");
-  await stage.wait(client.editQueue("jobs", { resultTtlMs: 5_000 }));
-  assertEquals(await stage.wait(client.waitForJob(id)), "late");
-  assertEquals((await stage.wait(client.job(id))).attempts, 1);
-  assertEquals((await stage.wait(late)).acked, 1);
-  await stage.end();
-});
-
-Deno.test("at level 3, a sessionless ack without a result learns that the memory for records is full", async () => {
-  const { stage, queue, publish, codeOf } = await start({}, 1, 2_000, 3);
-  for (const body of ["a", "b"]) await publish(body);
-  const [first, second] = await stage.wait(queue.receive({ max: 2 }));
-  const answer = "a".repeat(2_000);
-  await stage.wait(queue.settle([{ leaseId: first!.leaseId, operation: "ack", answer }]));
-  const ack = queue.settle([{ leaseId: second!.leaseId, operation: "ack" }]);
-  assertEquals(await codeOf(ack), ErrorCode.jobRecordsFull);
-  await stage.end();
-});
-
-Deno.test("progress that does not fit is sent again, and is not confirmed until then", async () => {
-  const { stage, client, queue, publish, codeOf } = await start({}, 1, 2_000, 4);
-  const [, id] = [await publish("a"), await publish("b")];
-  const { leaseId } = (await stage.wait(queue.receive()))[0]!;
-  await stage.wait(queue.progress(leaseId, "a".repeat(300)));
-  const tooMuch = queue.progress(leaseId, "a".repeat(900), { timeoutMs: 1_000 });
-  assertEquals(await codeOf(tooMuch), ErrorCode.jobRecordsFull);
-  await using consumer = queue.consume();
-  (await stage.wait(consumer.next())).value!.progress(50);
-  await stage.pass(2_000);
-  assertEquals((await stage.wait(client.job(id))).progress, undefined);
-  await stage.wait(queue.settle([{ leaseId, operation: "ack" }]));
-  await stage.pass(3_000);
-  assertEquals((await stage.wait(client.job(id))).progress, 50);
-  await stage.wait(consumer.close());
   await stage.end();
 });
 

@@ -1,19 +1,20 @@
 /**
- * Scenario tests for upgrades whose finalization an operator defers.
+ * Scenario tests for upgrades whose finalization an operator defers. The nodes serve from the level
+ * below the newest on, so that there is a level to defer.
  *
  * @module
  */
 
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Shard } from "../../../server/broker/shard/shard.ts";
-import { FEATURE_LEVEL, FEATURES } from "../../../server/queue/mod.ts";
+import { FEATURE_LEVEL } from "../../../server/queue/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /**
  * A cluster in which a follower defers finalization, and the feature level of each shard on each
  * node.
  */
-async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1, threads = 1) {
+async function setUp(seed: number, threads = 1) {
   const stage = new ScenarioHarness(seed, { shards: 2, threads });
   const { cluster } = stage;
   const opened = new Map<string, Shard>();
@@ -24,7 +25,8 @@ async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1, threads = 1) {
   };
   const [, , holder] = cluster.nodes;
   holder!.holdsUpgrade = true;
-  holder!.heldLevel = heldLevel;
+  const heldLevel = FEATURE_LEVEL - 1;
+  for (const node of cluster.nodes) node.heldLevel = heldLevel;
   for (const node of cluster.nodes) node.start();
   const levels = () => [...new Set(Array.from(opened.values(), ({ machine }) => machine.level))];
   const { client } = await stage.connect(cluster.nodes, { name: "operator" });
@@ -78,7 +80,7 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
 Deno.test("while a node is down, shards rise to the level that another has reached, and no further", async () => {
   for (const threads of [1, 2]) {
     const before = FEATURE_LEVEL - 1;
-    const { stage, client, holder, levels, isAt, opened } = await setUp(1, before, threads);
+    const { stage, client, holder, levels, isAt, opened } = await setUp(1, threads);
     holder.kill();
     await stage.pass(10_000);
     assertEquals(levels(), [before]);
@@ -98,25 +100,4 @@ Deno.test("while a node is down, shards rise to the level that another has reach
     await stage.end();
     await stage.wait(client.close());
   }
-});
-
-Deno.test("settles are grouped only after the upgrade is finalized", async () => {
-  const { stage, client, isAt } = await setUp(1, FEATURES.settleGroups - 1);
-  const queues = [..."abcdefgh"];
-  for (const name of queues) await stage.wait(client.createQueue(name));
-  const ackTogether = async () => {
-    await stage.wait(Promise.all(queues.map((name) => stage.publish(client, name))));
-    const received = await stage.wait(
-      Promise.all(queues.map((name) => client.queue(name).receive())),
-    );
-    await stage.wait(Promise.all(queues.map((name, i) => {
-      return client.queue(name).settle([{ leaseId: received[i]![0]!.leaseId, operation: "ack" }]);
-    })));
-    return stage.world.counters.get("queue: settles in groups");
-  };
-  assertEquals(await ackTogether(), 0);
-  await stage.wait(client.cluster.finishUpgrade());
-  await stage.until(isAt(FEATURE_LEVEL));
-  assert(await ackTogether() > 0);
-  await stage.wait(client.close());
 });

@@ -6,19 +6,11 @@
  * must tolerate this at any time, so the shuffler does it without a reconnect. All other frames
  * between brokers depend on stream order and keep it.
  *
- * The shuffler can also make nodes appear old to each other by rewriting the state that they
- * announce.
- *
  * @module
  */
 
 import { readU32 } from "../../../lib/wire/format/bytes.ts";
-import {
-  decodeFrame,
-  decodePeerState,
-  encodePeerState,
-  PeerFrameType,
-} from "../../../lib/wire/mod.ts";
+import { PeerFrameType } from "../../../lib/wire/mod.ts";
 import type { Counters } from "./counters.ts";
 import type { Random } from "./random.ts";
 import { copyOf } from "../../../lib/runtime/memory/disk.ts";
@@ -27,8 +19,6 @@ import { copyOf } from "../../../lib/runtime/memory/disk.ts";
 export interface FrameFaults {
   readonly duplicateChance: number;
   readonly lateChance: number;
-  /** Hides the feature level of every node, as if all ran version 0.1.0. */
-  readonly areOld?: boolean;
 }
 
 /** No frame faults. */
@@ -62,8 +52,8 @@ export class FrameShuffler {
       stream.set(this.#rest);
       stream.set(bytes, this.#rest.length);
     }
-    const { duplicateChance, lateChance, areOld = false } = this.#faults();
-    const isOrderly = duplicateChance === 0 && lateChance === 0 && !areOld &&
+    const { duplicateChance, lateChance } = this.#faults();
+    const isOrderly = duplicateChance === 0 && lateChance === 0 &&
       this.#held.length === 0;
     const out: Uint8Array[] = [];
     let at = 0;
@@ -71,7 +61,7 @@ export class FrameShuffler {
       const end = at + frameBytes(stream, at);
       if (!(end <= stream.length)) break;
       const frame = stream.subarray(at, end);
-      if (!isOrderly) this.#pass(areOld ? withoutLevel(frame) : frame, out);
+      if (!isOrderly) this.#pass(frame, out);
       at = end;
     }
     if (isOrderly && at > 0) out.push(stream.subarray(0, at));
@@ -106,12 +96,6 @@ export class FrameShuffler {
     this.#held.push({ frame: copyOf(frame), overtakenBy: this.#random.integer(1, OVERTAKEN_MAX) });
     this.#counters.add(counter);
   }
-}
-
-/** Removes the feature level, which version 0.1.0 does not send, from a node state frame. */
-function withoutLevel(frame: Uint8Array): Uint8Array {
-  if (frame[4] !== PeerFrameType.standing) return frame;
-  return encodePeerState({ ...decodePeerState(decodeFrame(frame).payload), level: 0 });
 }
 
 /**

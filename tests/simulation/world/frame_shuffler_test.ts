@@ -1,12 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import {
-  decodeFrame,
-  decodePeerState,
-  encodeFrame,
-  encodePeerState,
-  FrameParser,
-  PeerFrameType,
-} from "../../../lib/wire/mod.ts";
+import { encodeFrame, FrameParser, PeerFrameType } from "../../../lib/wire/mod.ts";
 import { Counters } from "./counters.ts";
 import { type FrameFaults, FrameShuffler, NO_FRAME_FAULTS } from "./frame_shuffler.ts";
 import { Random } from "./random.ts";
@@ -58,20 +51,4 @@ Deno.test("only Raft frames are reordered", () => {
   assert(!isRising(numbers(came.filter(({ type }) => type === PeerFrameType.raft))));
   assert(isRising(numbers(came.filter(({ type }) => type !== PeerFrameType.raft))));
   assertEquals(came.filter(({ type }) => type !== PeerFrameType.raft).length, COUNT / 2);
-});
-
-Deno.test("old nodes do not announce their feature level", () => {
-  const nodeState = {
-    incarnation: "a",
-    isBlank: false,
-    isLost: false,
-    isDiskLow: false,
-    level: 1,
-    life: 2,
-    replicas: [{ replica: 1, term: 3 }],
-  };
-  const faults = { ...NO_FRAME_FAULTS, areOld: true };
-  const shuffler = new FrameShuffler(() => faults, new Random(7), new Counters());
-  const came = shuffler.take(encodePeerState(nodeState));
-  assertEquals(decodePeerState(decodeFrame(came[0]!).payload), { ...nodeState, level: 0 });
 });
