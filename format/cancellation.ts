@@ -31,7 +31,7 @@ export interface CancelReply {
 
 /**
  * Marks the dead letter that notifies the requester of a canceled request. A worker cannot reject a
- * message that was never delivered. Clients before 0.4.0 would take a new reason for a reply.
+ * message that was never delivered.
  */
 export const CANCELED_REQUEST = {
   reason: "rejected",

@@ -4,7 +4,7 @@
  * This table is the only declaration. The types (`commands.ts`), the encoding
  * (`lib/wire/commands/command_codec.ts`), the commands that a node accepts, and the table in
  * `docs/reference/` derive from it. To add a command, add a row with a new code, a handler in
- * `machine.ts`, and the code that proposes it. A command unknown to older versions needs a feature
+ * `machine.ts`, and the code that proposes it. A new command needs a feature
  * level (`feature_level.ts`).
  *
  * @module
@@ -62,7 +62,12 @@ export interface CommandDeclaration {
   /** The first byte of the command. Part of the disk format: codes are never reused. */
   readonly code: number;
   readonly from: readonly Sender[];
-  /** The lowest feature level at which it may appear in the log. @default {0} */
+  /**
+   * Below this feature level, the leader does not propose it for a client, and the state machine
+   * rejects it. Replay depends on that, so it never changes after a release.
+   *
+   * @default {0}
+   */
   readonly level?: number;
   /**
    * The type of each field, with a `?` suffix if it is optional. Commands without `fields` are
@@ -79,7 +84,7 @@ export const COMMANDS = {
 
   publish: { code: 1, from: ["client"] },
   settle: { code: 2, from: ["client"] },
-  settleGroup: { code: 26, from: ["leader"], level: FEATURES.settleGroups },
+  settleGroup: { code: 26, from: ["leader"] },
   settleAndPublish: { code: 20, from: ["client"] },
   /**
    * Lease ready messages without a session. Any caller that has the delivery can settle it with a
@@ -110,14 +115,12 @@ export const COMMANDS = {
   promoteMessage: {
     code: 25,
     from: ["client"],
-    level: FEATURES.promotions,
     fields: { partitionId: "uint", offset: "uint" },
   },
   /** End a message in any live state. `token` is random, and identifies a retry. */
   cancelJob: {
     code: 135,
     from: ["client"],
-    level: FEATURES.cancellations,
     fields: {
       partitionId: "uint",
       offset: "uint",
@@ -171,7 +174,7 @@ export const COMMANDS = {
       forMs: "uint",
       /** A message of the key. The command is rejected if the cooldown would not hold it back. */
       offset: "uint?",
-      /** Set if an old partition of a growing queue hands it over. From feature level 6. */
+      /** Set if an old partition of a growing queue hands it over. */
       isInherited: "boolean?",
     },
   },
@@ -250,7 +253,6 @@ export const COMMANDS = {
   answerRequest: {
     code: 67,
     from: ["node"],
-    level: FEATURES.replies,
     fields: {
       /** The transfer id. */
       id: "uint",
@@ -302,14 +304,12 @@ export const COMMANDS = {
   cancelRedrive: {
     code: 85,
     from: ["client"],
-    level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text" },
   },
   /** Put the next dead letters of a redrive in the outbox. */
   moveDeadLetters: {
     code: 86,
     from: ["leader"],
-    level: FEATURES.redrives,
     fields: {
       partitionId: "uint",
       /** The redrive id. */
@@ -335,7 +335,6 @@ export const COMMANDS = {
   failRedrive: {
     code: 87,
     from: ["leader"],
-    level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text", reason: "text" },
   },
 
@@ -591,7 +590,6 @@ export const COMMANDS = {
   inheritTexts: {
     code: 66,
     from: ["node"],
-    level: FEATURES.deduplicationWindows,
     fields: {
       partitionId: "uint",
       /** The number of the old partition. */
@@ -601,11 +599,10 @@ export const COMMANDS = {
       /** Whether these are the last ones. */
       isLast: "boolean",
       texts: "rememberedTexts",
-      /** Whether the keys are fingerprints (`Deduplicator.hashedWindows`). From feature level 4. */
+      /** Whether the keys are fingerprints (`Deduplicator.hashedWindows`). */
       isHashed: "boolean?",
       /**
-       * The old partition has drained, except for these keys. Such a command has no entries. From
-       * feature level 6.
+       * The old partition has drained, except for these keys. Such a command has no entries.
        */
       awaitedKeys: "texts?",
       /** With `awaitedKeys`: only these keys still have a message with `unique` there. */
@@ -616,7 +613,6 @@ export const COMMANDS = {
   shortenWindows: {
     code: 178,
     from: ["client"],
-    level: FEATURES.shortenedWindows,
     fields: { partitionId: "uint", keys: "texts", forMs: "uint" },
   },
   /** Start, change or end the throttle of a partition (`Throttle`). */
@@ -639,7 +635,6 @@ export const COMMANDS = {
   retirePartition: {
     code: 155,
     from: ["client"],
-    level: FEATURES.queueLifetimes,
     fields: { partitionId: "uint", ifEmpty: "boolean", ifUnused: "boolean" },
   },
 
@@ -650,7 +645,6 @@ export const COMMANDS = {
   closePartition: {
     code: 51,
     from: ["node"],
-    level: FEATURES.queueMoves,
     fields: { partitionId: "uint" },
   },
   /**
@@ -660,7 +654,6 @@ export const COMMANDS = {
   leavePartition: {
     code: 52,
     from: ["node"],
-    level: FEATURES.queueMoves,
     fields: {
       partitionId: "uint",
       /**
@@ -721,7 +714,7 @@ export const COMMANDS = {
       acceptExisting: "boolean",
       /** The session that owns a temporary queue. Requires feature level 3. */
       owner: "uint?",
-      /** The settings that the client chose. Policies supply only others. From feature level 4. */
+      /** The settings that the client chose. Policies supply only others. */
       chosen: "texts?",
       /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
       avoidedShards: "uints?",
@@ -753,7 +746,7 @@ export const COMMANDS = {
     fields: { policy: "policy" },
   },
   /** Delete a policy. Idempotent. */
-  deletePolicy: { code: 187, from: ["client"], level: FEATURES.policies, fields: { name: "text" } },
+  deletePolicy: { code: 187, from: ["client"], fields: { name: "text" } },
   /** Delete a queue. The catalog reconciler then deletes its partitions. */
   deleteQueue: {
     code: 14,
@@ -871,7 +864,7 @@ export const COMMANDS = {
   /**
    * Cancel the move of a queue. Partitions that are already frozen for the move continue to move.
    */
-  cancelMove: { code: 60, from: ["client"], level: FEATURES.queueMoves, fields: { name: "text" } },
+  cancelMove: { code: 60, from: ["client"], fields: { name: "text" } },
   /**
    * A shard completed a partition task. The action `drain` reports that the partition's messages
    * from before the queue grew are all gone.
@@ -914,7 +907,6 @@ export const COMMANDS = {
   partitionMoved: {
     code: 56,
     from: ["node"],
-    level: FEATURES.queueMoves,
     fields: {
       queueName: "text",
       partitionId: "uint",
@@ -1155,7 +1147,6 @@ export const COMMANDS = {
   planSchedule: {
     code: 61,
     from: ["leader"],
-    level: FEATURES.scheduleUpdates,
     fields: {
       partitionId: "uint",
       /** Identifies the schedule. */

@@ -173,7 +173,7 @@ export const SettleStatus = {
   leaseLost: 1,
   /** Not applied, because another lease in the same command was lost. This lease is still valid. */
   notDone: 2,
-  /** Not applied, because the message was canceled. Older clients treat it as `leaseLost`. */
+  /** Not applied, because the message was canceled. */
   canceled: 3,
   /** For a sessionless ack that publishes: not applied, because the message has already ended. */
   gone: 4,

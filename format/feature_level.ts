@@ -16,12 +16,12 @@ export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6
 export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
 
 /**
- * The lowest level at which a shard serves (`server/broker/shard/level_gate.ts`). Only the state
+ * The lowest level at which a shard serves (`server/broker/cluster/level_gate.ts`). Only the state
  * machine and the readers of stored data check for the features up to this level.
  */
 export const BASE_LEVEL = 6;
 
-/** The level that each feature needs. A released entry never changes. */
+/** The level of each feature that some code checks for. A released entry never changes. */
 export const FEATURES = {
   /** `raiseLevel`, and the level in snapshots. */
   storedLevel: 1,
@@ -37,10 +37,6 @@ export const FEATURES = {
   addedShards: 1,
   /** Queues move to other shards (`moving_queues.ts`). */
   queueMoves: 1,
-  /** The logs of several shards share one sync through a journal (`storage/log/journal.ts`). */
-  sharedSyncs: 1,
-  /** An idle shard sends no heartbeats (`raft_clock.ts`). */
-  quiescence: 1,
 
   /**
    * Schedules can be replaced, can delay and deduplicate, and continue after the wall clock is set
@@ -49,8 +45,6 @@ export const FEATURES = {
   scheduleUpdates: 2,
   /** Sessionless leases (`receive`), and releases that do not count as a failure. */
   sessionlessLeases: 2,
-  /** Deduplication windows (`dedup_windows.ts`). */
-  deduplicationWindows: 2,
   /**
    * A partition that is frozen for a move releases its undelivered poison candidates
    * (`Partition.close`).
@@ -60,8 +54,6 @@ export const FEATURES = {
   fanOut: 2,
   /** Several queues use one dead-letter queue. */
   sharedDeadLetterQueues: 2,
-  /** A request that is dead-lettered gets a reply (`outbox_reconciler.ts`). */
-  replies: 2,
   /** Tags of queues. */
   tags: 2,
   /** A default delay for the messages of a queue. */
@@ -74,16 +66,12 @@ export const FEATURES = {
   queueMessageSizes: 2,
   /** Fractional rate limits. */
   fractionalRates: 2,
-  /** A purge can include leased messages. */
-  leasedPurges: 2,
   /**
    * Nodes join and leave (`member_table.ts`), and the finalization of an upgrade can be deferred.
    */
   members: 2,
   /** Backups, and queues and users that are restored from them (`catalog_commands.ts`). */
   restores: 2,
-  /** Keys for the SQS API, with their secrets (`users.ts`). */
-  accessKeys: 2,
   /** Redrives that the cluster runs (`redrive_commands.ts`). */
   redrives: 2,
 
@@ -102,11 +90,6 @@ export const FEATURES = {
   backupTimes: 3,
   /** The state records the last index of recent Raft terms (`term_history.ts`). */
   termHistory: 3,
-  /**
-   * The digest of an `Idempotency-Key` covers more than the message's body
-   * (`server/ports/http/api/idempotency.ts`).
-   */
-  idempotencyDigests: 3,
   /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */
   keyRouting: 3,
   /**
@@ -120,12 +103,6 @@ export const FEATURES = {
    * windows (`partition.ts`).
    */
   retroactiveSettings: 3,
-  /** Consecutive settles share a log entry (`server/broker/replication/settle_group.ts`). */
-  settleGroups: 3,
-  /** A delayed message can be made ready by its id (`promoteMessage`). */
-  promotions: 3,
-  /** A job can be canceled in any state (`cancelJob`). */
-  cancellations: 3,
   /** A dead letter has the stack trace of its last error (`lifecycle.ts`). */
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
@@ -137,8 +114,6 @@ export const FEATURES = {
   parkedDeadLetters: 3,
   /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
   largeTransfers: 3,
-  /** Priorities from 10 to 15. */
-  highPriorities: 3,
   /** A queue caps the priority of arriving messages (`maxPriority`). */
   priorityCaps: 3,
   /**
@@ -177,8 +152,6 @@ export const FEATURES = {
   memberKeys: 4,
   /** Deduplication windows store fingerprints, and have no fixed budget (`hashed_windows.ts`). */
   windowFingerprints: 4,
-  /** A publisher can end its deduplication windows early (`shortenWindows`). */
-  shortenedWindows: 4,
   /**
    * A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`).
    */
@@ -214,15 +187,8 @@ export const FEATURES = {
    * (`exchange_delay.ts`).
    */
   delayedExchanges: 4,
-  /**
-   * Messages above 8 MiB, and the frames and log entries that hold them
-   * (`lib/wire/format/limits.ts`).
-   */
-  largeMessages: 4,
   /** Default settings and limits by name pattern (`policies.ts`). */
   policies: 4,
-  /** Schedules can be read with their messages (`exportSchedules`). */
-  scheduleExports: 4,
   /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
   consumersWithoutIsolation: 4,
   /** Every target queue has an equal share of the outbox (`outbox.ts`). */
@@ -239,8 +205,6 @@ export const FEATURES = {
    * The deduplication keys of ended messages are freed as a backlog drains (`dedup_key_table.ts`).
    */
   drainedKeySweeps: 4,
-  /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
-  segmentIndexes: 4,
   /**
    * A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`).
    */
@@ -300,18 +264,12 @@ export const FEATURES = {
   mergedWindows: 5,
   /** A repair can freeze partitions and pause commands (`quarantine.ts`). */
   quarantine: 5,
-  /** New partitions are not placed in halted shards (`catalog.ts`). */
-  avoidedShards: 5,
-  /** A snapshot has a second copy on disk (`snapshot_files.ts`). */
-  snapshotCopies: 5,
   /** `maxReadyBytes` counts only the body of an AMQP message (`countsOnlyBodies`). */
   bodyLimits: 5,
   /** A key or a partition can be paused until a time (`cooldowns.ts`). */
   cooldowns: 5,
   /** A running job can save a checkpoint for its next delivery (`checkpoints.ts`). */
   checkpoints: 5,
-  /** Every shard reports whether a job with a custom id is in transit (`jobs_in_transit.ts`). */
-  transitLookups: 5,
   /** The completion job of a batch is found by its custom id (`job_batch_commands.ts`). */
   completionIds: 5,
   /**
@@ -320,8 +278,6 @@ export const FEATURES = {
   keyHeaders: 5,
   /** A large purge writes its job records in slices (`purged_jobs.ts`). */
   slicedPurges: 5,
-  /** The leader divides a large replay into several commands (`partition_requests.ts`). */
-  slicedReplays: 5,
   /** A snapshot states how many deduplication windows follow (`hashed_windows.ts`). */
   windowCounts: 5,
 
@@ -352,14 +308,8 @@ export const FEATURES = {
   unresponsiveConsumers: 6,
   /** A release that arrives after its lease was lost refunds the attempt (`lifecycle.ts`). */
   lateReleases: 6,
-  /** A partition lists its jobs by state (`job_list.ts`). */
-  jobLists: 6,
   /** A topic can unsubscribe its stalled queues, and counts that (`copy_limit_reconciler.ts`). */
   subscriberEviction: 6,
-  /** `route` matches all routing keys of a message together (`topic_graph.ts`). */
-  extraRoutingKeys: 6,
-  /** A moved message's `x-death` becomes its dead-letter history (`death_headers.ts`). */
-  movedHistories: 6,
   /**
    * The catalog keeps quarantined queues and topics, whose copies follow their targets
    * (`shard_tables.ts`).

@@ -128,8 +128,8 @@ export function parseTicket(ticket: string): BatchTicket | undefined {
 }
 
 /**
- * Records in the first bit of a random token whether its batch has a deduplication key. Clients
- * of 0.4.0 then require the batch id in the keys of members.
+ * Records in the first bit of a random token whether its batch has a deduplication key. The bit is
+ * part of the ticket format.
  */
 export function markToken(token: string, isUnique: boolean): string {
   return (parseInt(token[0]!, 16) & 7 | (isUnique ? 8 : 0)).toString(16) + token.slice(1);

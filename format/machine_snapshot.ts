@@ -52,7 +52,7 @@ export type SnapshotPart =
   | ShardPart
   /** Sorted by name. */
   | { readonly kind: "users"; readonly users: readonly UserSnapshot[] }
-  /** Sorted by name. From feature level 4. */
+  /** Sorted by name. */
   | { readonly kind: "policies"; readonly policies: readonly Policy[] }
   | { readonly kind: "queues"; readonly queues: readonly QueueSnapshot[] }
   | SubscriptionsPart
@@ -103,7 +103,7 @@ export type PartitionContent =
   | DedupKeySnapshot & { readonly kind: "uniques" }
   /** In the order of the list in `dedup_windows.ts`. */
   | DedupWindowSnapshot & { readonly kind: "remembered" }
-  /** In the order of the lists in `hashed_windows.ts`. From feature level 4. */
+  /** In the order of the lists in `hashed_windows.ts`. */
   | FingerprintSnapshot & { readonly kind: "fingerprints" }
   /**
    * Keyed messages, if the queue delivers or once delivered round-robin by key. Sorted by offset.
@@ -150,7 +150,7 @@ export type PartitionContent =
   }
   /**
    * The jobs of one purge that have no record yet (`purged_jobs.ts`): a part with `purge`, then
-   * parts with `passed`, then parts with `rows`. From feature level 5.
+   * parts with `passed`, then parts with `rows`.
    */
   | {
     readonly kind: "purgedJobs";
@@ -167,16 +167,16 @@ export type PartitionContent =
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /**
-   * The log times at which ranges of jobs were published (`job_facts.ts`). From feature level 6.
+   * The log times at which ranges of jobs were published (`job_facts.ts`).
    */
   | {
     readonly kind: "publishTimes";
     readonly firstOffset: Float64Array;
     readonly value: Float64Array;
   }
-  /** The offset of each running job, and the log time of its delivery. From feature level 6. */
+  /** The offset of each running job, and the log time of its delivery. */
   | { readonly kind: "attemptStarts"; readonly pairs: Float64Array }
-  /** The keys or batches of the jobs that have no record yet, by offset. From feature level 6. */
+  /** The keys or batches of the jobs that have no record yet, by offset. */
   | {
     readonly kind: "jobLabels";
     readonly label: "key" | "batchId";
@@ -195,11 +195,11 @@ export type PartitionContent =
   | JobBatchPart
   /** Messages whose fan-out copies wait for outbox capacity, ascending. */
   | CopiesPart & { readonly kind: "copies" }
-  /** In the order in which they end. From feature level 5. */
+  /** In the order in which they end. */
   | { readonly kind: "cooldowns"; readonly cooldowns: readonly Cooldown[] }
-  /** Ascending: see `debounce_order.ts`. From feature level 6. */
+  /** Ascending: see `debounce_order.ts`. */
   | { readonly kind: "openBursts"; readonly offset: Float64Array }
-  /** In log order: see `checkpoints.ts`. From feature level 5. */
+  /** In log order: see `checkpoints.ts`. */
   | CheckpointPlaces & {
     readonly kind: "checkpoints";
     readonly bytes: Float64Array;
@@ -249,11 +249,10 @@ export interface ShardPart {
   readonly members?: MemberList;
   /** In shard 0 only, from feature level 3; absent until the first backup. */
   readonly lastBackups?: LastBackups;
-  /** The last index of each recent Raft term, oldest first. From feature level 3. */
+  /** The last index of each recent Raft term, oldest first. */
   readonly terms?: readonly TermEnd[];
   /**
-   * While due work is left over from a full slice: the messages published since. From feature
-   * level 4.
+   * While due work is left over from a full slice: the messages published since.
    */
   readonly sinceSlice?: number;
   /** From feature level 3; absent if there are none. */
@@ -309,7 +308,7 @@ export interface RetiredPartition {
   readonly queueName: string;
 }
 
-/** Subscriptions in order of creation. From feature level 3. */
+/** Subscriptions in order of creation. */
 export interface SubscriptionsPart {
   readonly kind: "subscriptions";
   readonly subscriptions: readonly Subscription[];
@@ -321,7 +320,7 @@ export interface SubscriptionsPart {
 
 /** The index of the last command applied in a Raft term. */
 export interface TermEnd {
-  /** The log time of the term's first command. Since feature level 4. */
+  /** The log time of the term's first command. */
   readonly startedAtMs?: number;
   readonly term: number;
   readonly lastIndex: number;
@@ -367,7 +366,7 @@ export interface UserSnapshot extends StoredUser {
 export interface CatalogCounters {
   readonly nextQueueId: number;
   readonly nextPartitionId: number;
-  /** The first offset of new partitions (`offset_floors.ts`). From feature level 4. */
+  /** The first offset of new partitions (`offset_floors.ts`). */
   readonly offsetFloor?: number;
   /** Higher floors of some queues: pairs of the hash of a name and an offset, oldest first. */
   readonly offsetFloors?: Float64Array;
@@ -384,9 +383,9 @@ export interface QueueSnapshot extends QueueInfo {
   readonly updating?: readonly number[];
   /** Set while partitions are being added. */
   readonly growth?: GrowthSnapshot;
-  /** Hidden from lookups: see `restore_index.ts`. From feature level 3. */
+  /** Hidden from lookups: see `restore_index.ts`. */
   readonly isShadow?: boolean;
-  /** Staged by a restore that holds a lease. From feature level 3. */
+  /** Staged by a restore that holds a lease. */
   readonly isLeased?: boolean;
 }
 
@@ -395,7 +394,7 @@ export type KeyReports = readonly (readonly [from: number, hashes: readonly numb
 
 /** The progress of adding partitions to a queue. */
 export interface GrowthSnapshot {
-  /** By partition id: the hashes in `reportUniqueKeys`. From feature level 6. */
+  /** By partition id: the hashes in `reportUniqueKeys`. */
   readonly uniqueKeys?: KeyReports;
   /** Partitions that are being created, and are not visible to clients yet. */
   readonly added: readonly PartitionInfo[];
@@ -459,7 +458,7 @@ export interface DeparturePart {
   readonly calendarAheadMs: number;
   /**
    * Set if its job records are copied ahead of its state. This is decided when it is closed, so
-   * that an upgrade does not change the parts of a move in progress. From feature level 4.
+   * that an upgrade does not change the parts of a move in progress.
    */
   readonly copiesRecords?: true;
 }
@@ -470,7 +469,7 @@ export interface ArrivalPart {
   readonly revision: number;
   readonly copiedTo: number;
   readonly shiftMs: number;
-  /** See `Arrival.sealed`. From feature level 3. */
+  /** See `Arrival.sealed`. */
   readonly sealed?: { readonly calendarAheadMs: number };
   /**
    * Pairs of an offset and the Raft term of the entries that contain the messages from that offset
@@ -524,7 +523,7 @@ export interface PartitionPart extends PartitionIdentity {
   readonly freshOffset: number;
   readonly bytesPublished: number;
   readonly redelivered: number;
-  /** The number of offsets below `nextOffset` that no message had. From feature level 4. */
+  /** The number of offsets below `nextOffset` that no message had. */
   readonly skipped?: number;
   /** Their ranges, except for old ones: see `offset_gaps.ts`. */
   readonly gaps?: readonly (readonly [start: number, end: number])[];
@@ -534,14 +533,14 @@ export interface PartitionPart extends PartitionIdentity {
   readonly inheritedFrom?: Uint32Array;
   /**
    * While its queue grows: the old partitions that have drained, except for the keys with these
-   * hashes. From feature level 6.
+   * hashes.
    */
   readonly awaitedKeys?: KeyReports;
   /** Like `awaitedKeys`, for the only keys that still have a message with `unique` there. */
   readonly uniqueKeys?: KeyReports;
   /**
    * While its queue grows: the hashes of the keys whose cooldowns were lifted in this new
-   * partition, oldest first. 0 stands for all cooldowns. From feature level 6.
+   * partition, oldest first. 0 stands for all cooldowns.
    */
   readonly liftedKeys?: readonly number[];
   /** The number of consecutive deliveries that skipped an older message. */
@@ -549,15 +548,14 @@ export interface PartitionPart extends PartitionIdentity {
   /** The most recently expired range of messages: its expiry time and first offset. */
   readonly expiredToMs?: number;
   readonly expiredToOffset?: number;
-  /** Set while a bulk change is in progress. From feature level 4. */
+  /** Set while a bulk change is in progress. */
   readonly bulk?: BulkChangeSnapshot;
   /** Bytes of waiting and leased messages. Only for queues with a byte limit. */
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
   /**
-   * Pairs of a message's offset and the delivery count of its last lost lease. From feature
-   * level 6.
+   * Pairs of a message's offset and the delivery count of its last lost lease.
    */
   readonly lostLeases?: Float64Array;
   /** Recent cancellations: see `cancellations.ts`. */

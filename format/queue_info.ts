@@ -108,17 +108,17 @@ export interface QueueMemory {
   readonly historyBytes?: number;
   /** The part for copies that wait for other queues, if any. */
   readonly copyBytes?: number;
-  /** The part of the memory for the sequence numbers of producers, if any. Since 0.6.0. */
+  /** The part of the memory for the sequence numbers of producers, if any. */
   readonly producerBytes?: number;
-  /** The part of the memory for schedules, if any. Since 0.6.0. */
+  /** The part of the memory for schedules, if any. */
   readonly scheduleBytes?: number;
-  /** The part for leased messages, if any. Since 0.6.0. */
+  /** The part for leased messages, if any. */
   readonly leaseBytes?: number;
-  /** The part of the memory for consumers, if any. Since 0.6.0. */
+  /** The part of the memory for consumers, if any. */
   readonly consumerBytes?: number;
-  /** The part of the memory for job batches and their member lists, if any. Since 0.6.0. */
+  /** The part of the memory for job batches and their member lists, if any. */
   readonly batchBytes?: number;
-  /** The rest of the memory that a purge keeps, if any. Since 0.6.0. */
+  /** The rest of the memory that a purge keeps, if any. */
   readonly otherBytes?: number;
   /** Present if the queues of a policy count as one owner. This queue is then their largest. */
   readonly tenant?: {
@@ -180,9 +180,9 @@ export interface PolicyInfo extends Policy {
    * only that name, if it is among them.
    */
   readonly exceedingQueues?: readonly string[];
-  /** The use of its quotas, if it is a tenant. Disk space is not always measured. Since 0.6.0. */
+  /** The use of its quotas, if it is a tenant. Disk space is not always measured. */
   readonly usage?: readonly QuotaUse[];
-  /** Why the leader of shard 0 refuses the tenant's publishes, if it does. Since 0.6.0. */
+  /** Why the leader of shard 0 refuses the tenant's publishes, if it does. */
   readonly blocked?: readonly Verdict[];
 }
 

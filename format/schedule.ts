@@ -97,7 +97,7 @@ export interface ScheduleInfo {
   /** The number of runs so far, including the skipped ones. */
   readonly fired: number;
   /**
-   * The number of runs that `unique` has skipped; absent if none. Counted since 0.7.0, and not for
+   * The number of runs that `unique` has skipped; absent if none. Not counted for
    * messages that are forwarded to another partition.
    */
   readonly skipped?: number;

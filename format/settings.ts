@@ -347,7 +347,7 @@ export const QUEUE_SETTINGS = {
   orderedDebounce: since("orderedDebounce", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
-/** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */
+/** Marks a setting that a queue can use only once its feature is enabled. */
 function since<S extends { readonly default: unknown }>(feature: Feature, setting: S): S {
   return { ...setting, levelOf: () => FEATURES[feature] };
 }
@@ -461,14 +461,14 @@ export function nonDefaultSettings(settings: QueueSettings): Partial<QueueSettin
   return { ...nonDefault };
 }
 
-/** The settings that need a feature level above 0, and that older versions therefore lack. */
+/** The settings that need a feature level above 0. */
 const NEWER_SETTING_NAMES = NAMES.filter((name) => {
   const setting: Setting<unknown> = QUEUE_SETTINGS[name];
   return (setting.levelOf?.(setting.default) ?? 0) > 0;
 });
 
 /**
- * Omits newer settings that have their defaults, so that the state matches that of an older node.
+ * Omits newer settings that have their defaults, as snapshots of lower levels do.
  */
 export function withoutNewerDefaults(settings: QueueSettings): Partial<QueueSettings> {
   const known: Record<string, unknown> = { ...settings };

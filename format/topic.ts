@@ -83,12 +83,12 @@ export interface TopicOptions {
   readonly autoDelete?: boolean;
   /**
    * Publishers wait while the copies that have yet to arrive keep this many bytes on disk. With 0,
-   * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
+   * the limit follows the free disk space. @default {0}
    */
   readonly maxPendingBytes?: number;
   /**
    * Unsubscribe a queue that has stopped accepting copies, instead of making publishers wait. The
-   * queue misses later messages. Requires nodes at 0.7.0 or later. @default {false}
+   * queue misses later messages. @default {false}
    */
   readonly evictStalled?: boolean;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
@@ -167,7 +167,7 @@ export function topicSettings(
   };
 }
 
-/** The same without the options that a feature level lacks, which older replicas ignore. */
+/** The same without the options that a feature level lacks, which replay must ignore. */
 export function topicSettingsAt(level: number, options: TopicOptions): TopicSettings {
   const known = hasFeature(level, "topicByteLimits") ? options : { ...options, maxPendingBytes: 0 };
   const canEvict = hasFeature(level, "subscriberEviction");

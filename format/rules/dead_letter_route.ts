@@ -54,7 +54,7 @@ export function deadLetterTargetOf(queue: string, settings: QueueSettings): stri
 export function routeOf(settings: QueueSettings, level: number): DeadLetterRoute | undefined {
   if (routeTargetOf(settings) === undefined) return undefined;
   const { deadLetterRoutingKey: routingKey, deadLetterForward } = settings;
-  // Older nodes read the local placeholder as part of a name.
+  // Below `localForwards`, the local placeholder is part of a name.
   const byKey = isLocalForward(deadLetterForward)
     ? hasFeature(level, "localForwards")
     : forwardPrefixOf(deadLetterForward) !== undefined;

@@ -52,7 +52,6 @@ export {
   hasResults,
   isExtension,
   isNack,
-  isReturn,
   partitionIdsOf,
 } from "./commands/settle_codec.ts";
 export * from "./peers/repair_messages.ts";

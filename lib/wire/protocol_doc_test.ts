@@ -1,16 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
 import {
-  publishDebounced,
-  publishExtended,
-  publishUniqueFor,
   PushType,
   replyKindOf,
   ReplyType,
+  RequestAlias,
   type RequestKind,
   RequestType,
-  settleAndPublishExtended,
-  settleByReturn,
 } from "./messages/client_messages.ts";
 import { endsConnection, ErrorCode, isRetryable } from "./format/error_codes.ts";
 
@@ -37,11 +33,7 @@ Deno.test("docs/reference/protocol.md lists every frame type with its number", (
     ...RequestType,
     ...ReplyType,
     ...PushType,
-    publishUniqueFor,
-    publishDebounced,
-    publishExtended,
-    settleAndPublishExtended,
-    settleByReturn,
+    ...Object.fromEntries(Object.entries(RequestAlias).map(([name, { type }]) => [name, type])),
   };
   for (const [name, type] of Object.entries(types)) {
     assert(rows.some(([first, second]) => first === name && second === String(type)), name);

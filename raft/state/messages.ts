@@ -55,8 +55,7 @@ export interface Heartbeat extends Envelope {
    */
   readonly round: number;
   /**
-   * The follower may quiesce: no more heartbeats follow until the group wakes. Version 0.1.0 does
-   * not support this.
+   * The follower may quiesce: no more heartbeats follow until the group wakes.
    */
   readonly rest?: boolean;
 }

@@ -62,7 +62,7 @@ export class MirroredFile {
 
   /**
    * The file that is damaged although the other is intact, if any. A missing copy is no damage:
-   * versions before 0.6.0 write none.
+   * data below feature level 5 has none.
    */
   get damagedPath(): string | undefined {
     const copy = copyOf(this.path);

@@ -82,7 +82,7 @@ export function encodeJournalHeader(fileBytes: number): Uint8Array {
   return encodeFileHeader(journalMagic, journalVersion, (bytes) => writeU64(bytes, 16, fileBytes));
 }
 
-/** The size with which a journal was created, according to its header; 0 before version 0.6.0. */
+/** The size with which a journal was created, according to its header; 0 below feature level 5. */
 export function createdBytesOf(header: Uint8Array): number {
   return readU64(header, 16);
 }

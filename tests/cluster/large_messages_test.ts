@@ -1,15 +1,14 @@
 /** Messages with a body of 16 MiB. `deno task gate run large` follows one through more parts. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { MESSAGE_BYTES_MAX } from "../../server/broker/common/config.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
-import { TestClient } from "./test_cluster.ts";
 
 const body = Buffer.alloc(16 << 20, "0123456789a");
 
-Deno.test("an AMQP message of 16 MiB is relayed, but not to a client that cannot read it", async () => {
+Deno.test("an AMQP message of 16 MiB is relayed to and from the leader", async () => {
   await using amqp = await AmqpCluster.start(3, { shards: 1, messageBytesMax: MESSAGE_BYTES_MAX });
   const follower = await amqp.cluster.leader() % 3 + 1;
   const channel = await amqp.channel(follower);
@@ -17,13 +16,6 @@ Deno.test("an AMQP message of 16 MiB is relayed, but not to a client that cannot
   const headers = { note: "x".repeat(60_000) };
   channel.sendToQueue("large", body, { headers });
   await channel.waitForConfirms();
-
-  await using client = await amqp.cluster.connect();
-  const { partitionId } = (await client.queue("large").info()).partitions[0]!;
-  // Like clients before 0.5.0, this one does not announce large frames.
-  await using old = await TestClient.connect(amqp.cluster.address(follower));
-  const reply = await old.request({ kind: "receive", partitionId, countMax: 1, leaseMs: 1_000 });
-  assertMatch(reply.kind === "error" ? reply.message : reply.kind, /reads at most 16 MiB/);
 
   const received: AmqpMessage[] = [];
   await channel.consume("large", (message) => void (message && received.push(message)));

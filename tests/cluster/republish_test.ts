@@ -29,7 +29,7 @@ Deno.test("a message's options can be reused by every publish method", async () 
     { key: "k", headers: { a: "b" }, priority: 9, ttlMs: 60_000, unique: "u" },
     { delayMs: 20, priority: 1 },
     { at, ttlMs: 60_000 },
-    // A timestamp in seconds instead of milliseconds, which version 0.1.0 read as a date in 1970.
+    // A timestamp in seconds instead of milliseconds, which must not be read as a date in 1970.
     { atMs: Math.floor(at / 1_000) },
   ];
   const told = await captureWarnings(async () => {

@@ -9,7 +9,6 @@ import { BASE_LEVEL, FEATURE_LEVEL, FEATURES, LEVEL_VERSIONS } from "../../serve
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { encodePeerState } from "../../lib/wire/mod.ts";
 import { coreOf } from "../../client/client.ts";
-import type { WaitOptions } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -66,7 +65,7 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   assertEquals((await call("cluster upgrade check")).code, ExitCode.ok);
 });
 
-Deno.test("a command or setting above the feature level is retried until the upgrade is finalized", async () => {
+Deno.test("a command or setting above the feature level names the fix while the upgrade is deferred", async () => {
   const heldLevel = FEATURES.cooldowns - 1;
   await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel });
   await using client = await cluster.connect();
@@ -74,18 +73,16 @@ Deno.test("a command or setting above the feature level is retried until the upg
   const { id: partitionId, shard } =
     (await coreOf(client).shards.request("find", { kind: "findQueue", name: "jobs" }, {})).queue
       .partitions[0]!;
-  const calls: ((options: WaitOptions) => Promise<unknown>)[] = [
-    (options) => client.editQueue("jobs", { keyHeader: "tenant", ...options }),
-    (options) =>
-      coreOf(client).shards.request("lift", { kind: "liftCooldowns", partitionId }, options, shard),
+  const calls: (() => Promise<unknown>)[] = [
+    () => client.editQueue("jobs", { keyHeader: "tenant" }),
+    () => coreOf(client).shards.request("lift", { kind: "liftCooldowns", partitionId }, {}, shard),
   ];
   for (const call of calls) {
-    const error = await assertRejects(() => cluster.advanceDuring(call({ timeoutMs: 300 })), Error);
+    const error = await assertRejects(call, Error);
     assertMatch(`${error} ${error.cause}`, /Finalize it with: flowmq cluster upgrade finish/);
   }
-  const retried = calls.map((call) => call({}));
   await client.cluster.finishUpgrade();
-  await Promise.all(retried);
+  for (const call of calls) await call();
 });
 
 Deno.test("a node below the base level is rejected, and both nodes log the fix", async () => {

@@ -22,7 +22,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "serves-old-data-without-a-snapshot",
     breaks: "no start after an upgrade replays entries from below the base level",
     edits: [{
-      file: "server/broker/shard/level_gate.ts",
+      file: "server/broker/cluster/level_gate.ts",
       find: "return this.#isOpen = !this.#snapshots.isRequiredPending;",
       replace: "return this.#isOpen = true;",
     }],

@@ -20,14 +20,10 @@ import {
 } from "../../lib/wire/format/readers.ts";
 import {
   messageDeclarations,
-  publishDebounced,
-  publishExtended,
-  publishUniqueFor,
   PushType,
   ReplyType,
+  RequestAlias,
   RequestType,
-  settleAndPublishExtended,
-  settleByReturn,
 } from "../../lib/wire/messages/client_messages.ts";
 import type { Declarations } from "../../lib/wire/messages/message_table.ts";
 
@@ -97,20 +93,11 @@ function byNumber(types: Readonly<Record<string, number>>): [string, number][] {
 
 function requestRows(): Row[] {
   const requests: Declarations = messageDeclarations.requests;
-  const variants: Record<string, string> = {
-    publishUniqueFor: "publish",
-    publishDebounced: "publish",
-    publishExtended: "publish",
-    settleAndPublishExtended: "settleAndPublish",
-    settleByReturn: "settle",
-  };
+  const aliases = Object.entries(RequestAlias);
+  const variants = Object.fromEntries(aliases.map(([name, { kind }]) => [name, kind]));
   return byNumber({
     ...RequestType,
-    publishUniqueFor,
-    publishDebounced,
-    publishExtended,
-    settleAndPublishExtended,
-    settleByReturn,
+    ...Object.fromEntries(aliases.map(([name, { type }]) => [name, type])),
   }).map(
     ([name, type]) => {
       const kind = (variants[name] ?? name) as keyof typeof REQUESTS;

@@ -259,7 +259,7 @@ export class Nemesis {
     }
     if (random.chance(0.5)) network.lateBytesChance = random.next();
     // Sometimes the first messages are stored below the base level.
-    this.#startsOld = random.chance(1);
+    this.#startsOld = random.chance(0.15);
     if (this.#startsOld) {
       const old = { holdsUpgrade: true, heldLevel: BASE_LEVEL - 1 };
       for (const node of cluster.nodes) Object.assign(node, old);

@@ -68,14 +68,14 @@ export interface FormerMessage {
   readonly ttlMs?: number;
   /**
    * When the message was published to the source queue, in milliseconds since 1970. Absent in dead
-   * letters from before 0.3.0.
+   * letters from below feature level 2.
    */
   readonly publishedAtMs?: number;
   /** The deduplication key. */
   readonly unique?: string;
   /**
    * The id of the source partition, which is never reused, even after the queue is deleted. Absent
-   * in dead letters from before 0.3.0.
+   * in dead letters from below feature level 2.
    */
   readonly partitionId?: number;
 }

@@ -2,8 +2,8 @@
  * Encodes the deduplication windows of a publish command: for a fixed time, or until first
  * delivery, optionally with debouncing.
  *
- * The windows follow the messages instead of being part of their records, because older consumers
- * read the records, and records are forwarded to other queues, where the window does not apply.
+ * The windows follow the messages instead of being part of their records, because
+ * records are forwarded to other queues, where the window does not apply.
  *
  * ```text
  * for each message with a window, in order:

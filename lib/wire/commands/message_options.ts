@@ -8,7 +8,7 @@
  * ```
  *
  * A message without options omits these bytes. An explicit delay of 0 overrides the queue's default
- * delay. It is encoded as a due time of 1 ms after the epoch, which older versions also understand.
+ * delay. It is encoded as a due time of 1 ms after the epoch.
  *
  * @module
  */

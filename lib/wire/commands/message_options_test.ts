@@ -37,7 +37,7 @@ Deno.test("encodeMessageOptions() omits default values", () => {
   assertEquals(encodeMessageOptions({ atMs: 0, priority: 3 }), new Uint8Array([8, 3]));
 });
 
-Deno.test("a delay of 0 is written as a date long past, which older versions read", () => {
+Deno.test("a delay of 0 is written as a date long past", () => {
   const bytes = encodeMessageOptions({ delayMs: 0 });
   assertEquals(bytes, new Uint8Array([2, 1, 0, 0, 0, 0, 0, 0, 0]));
 });

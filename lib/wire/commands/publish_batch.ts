@@ -37,11 +37,10 @@ import {
 import { commandHeaderBytes, commandLayoutVersion, writeCommandHeader } from "./command_header.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
-import { COMMAND_BOUNDS, keyBytesMax, type WireLimits } from "../format/limits.ts";
+import { keyBytesMax, type WireLimits } from "../format/limits.ts";
 import {
   checkMessage,
   messageContentBytes,
-  messagePriority,
   readMessageDetails,
   RecordFlag,
 } from "./message_record.ts";
@@ -410,36 +409,26 @@ export function publishAreaBytes(command: Uint8Array): number {
   return (hasDedupWindows(command) ? dedupWindowsStart(command) : command.length) - areaStart;
 }
 
-/** Whether any message has a deduplication window. Older nodes cannot read such a command. */
+/** Whether any message has a deduplication window. */
 export function hasDedupWindows(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.uniqueTime) !== 0;
 }
 
-/** Whether the command is flagged as having members of job batches. Older nodes reject it. */
+/** Whether the command is flagged as having members of job batches. */
 export function hasBatchMembers(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & batchMembersFeature) !== 0;
 }
 
-/** Whether any message is debounced. Nodes before 0.4.0 cannot read such a command. */
+/** Whether any message is debounced. */
 export function hasDebounce(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.debounce) !== 0;
 }
 
 /**
- * Whether only the messages that fit are to be stored. Nodes before 0.4.0 reject such a command.
+ * Whether only the messages that fit are to be stored.
  */
 export function failsWhenFull(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & failWhenFullFeature) !== 0;
-}
-
-/** Whether any message of a validated command has a priority that nodes before 0.4.0 reject. */
-export function hasHighPriority(command: Uint8Array): boolean {
-  if ((readU32(command, featuresOffset) & Feature.options) === 0) return false;
-  for (let position = publishCount(command) - 1; position >= 0; position--) {
-    const priority = messagePriority(command, messageStart(command, position));
-    if (priority > COMMAND_BOUNDS.basicPriorityMax) return true;
-  }
-  return false;
 }
 
 function dedupWindowsStart(command: Uint8Array): number {

@@ -19,8 +19,7 @@ export const RequestHeader = {
 } as const;
 
 /**
- * The headers of a reply besides the request id. Workers before 0.4.0 set only `content-type`, and
- * only for JSON.
+ * The headers of a reply besides the request id.
  */
 export const ReplyHeader = {
   /** The id of the message that the worker processed, as in `prices/0/17`. */

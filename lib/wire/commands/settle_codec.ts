@@ -68,7 +68,7 @@ const optionBytesOffset = commandHeaderBytes + 20;
 const settleListOffset = commandHeaderBytes + 24;
 /**
  * The size limit of the options map: enough for a duration and the longest reason. A stack trace
- * counts toward the reason's limit, so that older nodes accept the command and ignore the stack.
+ * counts toward the reason's limit.
  */
 const optionBytesMax = reasonBytesMax + 64;
 
@@ -191,11 +191,6 @@ export function isNack(command: Uint8Array): boolean {
   return command[operationOffset] === SettleOperation.nack;
 }
 
-/** Whether a settle command releases messages without counting a failure. */
-export function isReturn(command: Uint8Array): boolean {
-  return command[operationOffset] === SettleOperation.return;
-}
-
 /** Whether a settle command belongs to a session, rather than to sessionless leases. */
 function hasSession(command: Uint8Array): boolean {
   return readU64(command, commandHeaderBytes) > 0;
@@ -236,7 +231,7 @@ function readSettleOptions(
       } bytes is invalid for operation ${operation}`,
     );
   }
-  // An invalid `stack` is ignored, not rejected: an older leader commits it unchecked, and every
+  // An invalid `stack` is ignored, not rejected: logs below feature level 3 may have one, and every
   // committed entry must decode.
   const { stack } = map;
   return typeof stack === "string" && reason !== undefined ? { ...options, stack } : options;

@@ -8,7 +8,6 @@ import {
   decodeSettle,
   encodeSettle,
   encodeSettleFrame,
-  isReturn,
 } from "./settle_codec.ts";
 
 const extend: SettleCommand = {
@@ -79,7 +78,6 @@ Deno.test("a consumer releases a message with a delay and a reason", () => {
   const back = { ...extend, operation: SettleOperation.return, delayMs: 5, reason: "busy" };
   const bytes = encodeSettle(back);
   assertEquals(decodeSettle(bytes), back);
-  assertEquals([isReturn(bytes), isReturn(encodeSettle(extend))], [true, false]);
 });
 
 Deno.test("checkSettleCommand() rejects options that do not match the operation or are out of range", () => {

@@ -120,7 +120,7 @@ export function mapOf<T>(read: Reader<T>): Reader<{ readonly [name: string]: T }
 }
 
 /**
- * A reader for a field that older versions do not send. It returns `missing` if the field is
+ * A reader for a field that a sender may omit. It returns `missing` if the field is
  * absent.
  */
 export function withDefault<T>(read: Reader<T>, missing: T): Reader<T> {
@@ -158,7 +158,7 @@ export function uintTo(max: number): Reader<number> {
 /** A whole number of 0 or more. */
 export const uint: Reader<number> = uintTo(Number.MAX_SAFE_INTEGER);
 
-/** A `uint` that defaults to 0 because older versions omit it. */
+/** A `uint` that defaults to 0 so that a sender may omit it. */
 export const uintOr0: Reader<number> = withDefault(uint, 0);
 
 /** An unsigned 32-bit integer, such as a partition or consumer id. */

@@ -64,23 +64,19 @@ export const accessRequests = {
      */
     "addToken?": newToken,
   }, "userReply"],
-  /** Like `setUser`, where the new token is an SQS access key. Older nodes reject it as unknown. */
-  setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply", {
-    needs: "accessKeys",
-  }],
+  /** Like `setUser`, where the new token is an SQS access key. */
+  setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply"],
   /** Like `setUser`, and sets or replaces the password. `hash` is random, and identifies it. */
   setUserWithPassword: [
     68,
     { ...change, addToken: { hash: text, createdAtMs: uint, passwordHash: text } },
     "userReply",
-    { needs: "passwords" },
   ],
   /** Like `setUser` or `setUserWithKey`, and changes the limits. 0 removes one. */
   setUserWithLimits: [
     109,
     { ...change, ...userLimits, "addToken?": { ...newToken, "secret?": text } },
     "userReply",
-    { needs: "userLimits" },
   ],
   removeUser: [71, { name: text }, "done"],
   listUsers: [72, {}, "userList", "reads"],

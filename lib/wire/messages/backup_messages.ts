@@ -18,7 +18,7 @@ export const backupRequests = {
    * Makes a shard defer commands from other shards, so that all shards can be captured
    * consistently. With `ends`, it appends a marker entry with the id `mark` and resumes.
    */
-  holdShard: [92, { mark: uint, "ends?": boolean }, "done", { needs: "restores" }],
+  holdShard: [92, { mark: uint, "ends?": boolean }, "done"],
   /**
    * Captures the state of the receiving node's replica when it applies the marker entry of
    * `holdShard`. The node retains the capture for `readCapture`.
@@ -34,12 +34,11 @@ export const backupRequests = {
       "queues?": [text],
     },
     "stateCaptured",
-    { needs: "restores" },
   ],
   /** Reads the next piece of a state captured on the same node. */
-  readCapture: [94, { mark: uint, what: pieceKind }, "capturePiece", { needs: "restores" }],
+  readCapture: [94, { mark: uint, what: pieceKind }, "capturePiece"],
   /** Reports that a backup is complete and synced. `isPartial`: it has only selected queues. */
-  recordBackup: [120, { isPartial: boolean }, "done", { needs: "backupTimes" }],
+  recordBackup: [120, { isPartial: boolean }, "done"],
 } as const;
 
 export const backupReplies = {

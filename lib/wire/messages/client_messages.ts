@@ -50,7 +50,6 @@ import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
 import { topicReplies, topicRequests } from "./topic_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
-import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { jobReplies, jobRequests } from "./job_messages.ts";
 import { jobBatchReplies, jobBatchRequests } from "./job_batch_messages.ts";
 
@@ -111,38 +110,21 @@ export const RequestType = {
   ...requestTable.types,
 } as const;
 
-/** The feature that all nodes must support for a request, if any. */
-export function featureOf(kind: ClientRequest["kind"]): Feature | undefined {
-  const last = (requests as Declarations)[kind]?.at(-1);
-  return typeof last === "object" && "needs" in last ? last.needs as Feature : undefined;
-}
-
-/** The minimum version that all nodes need for a request that a node rejected as unknown. */
-export function versionFor(kind: ClientRequest["kind"]): string {
-  // A request that declares no feature can be unknown only to version 0.1.0.
-  return LEVEL_VERSIONS[FEATURES[featureOf(kind) ?? "storedLevel"]]!;
-}
-
-/** Frame type of a publish with deduplication windows. Older nodes reject it as unknown. */
-export const publishUniqueFor = 29;
-
-/** Frame type of a publish with debounced messages. Older nodes reject it as unknown. */
-export const publishDebounced = 107;
-
 /**
- * Frame type of a publish with a priority over 9, or that fails when the queue is full. Older nodes
- * reject it as unknown.
+ * Further frame types of the packed requests, which deployed clients choose by the command's
+ * contents. The broker treats each like the plain type.
  */
-export const publishExtended = 66;
+export const RequestAlias = {
+  publishUniqueFor: { type: 29, kind: "publish" },
+  publishDebounced: { type: 107, kind: "publish" },
+  publishExtended: { type: 66, kind: "publish" },
+  settleAndPublishExtended: { type: 67, kind: "settleAndPublish" },
+  settleByReturn: { type: 24, kind: "settle" },
+} as const;
 
-/** Frame type of a `settleAndPublish` with a priority over 9. Older nodes reject it as unknown. */
-export const settleAndPublishExtended = 67;
-
-/**
- * Frame type of a settle that releases messages without counting a failure. Older nodes reject it
- * as unknown.
- */
-export const settleByReturn = 24;
+const ALIASED_KINDS: ReadonlyMap<number, "publish" | SettleRequest["kind"]> = new Map(
+  Object.values(RequestAlias).map(({ type, kind }) => [type, kind]),
+);
 
 /** Payload limits for requests that may exceed the default. */
 const LIMITS: ReadonlyMap<number, PayloadLimits> = new Map([
@@ -233,18 +215,11 @@ export function encodeRequest(
  *   `invalidArgument` if it exceeds a limit.
  */
 export function decodeRequest(type: number, payload: Uint8Array): ClientRequest | undefined {
-  if (
-    type === RequestType.publish || type === publishUniqueFor || type === publishDebounced ||
-    type === publishExtended
-  ) {
-    return { kind: "publish", command: payload };
-  }
-  if (type === RequestType.settle || type === settleByReturn) {
-    return { kind: "settle", command: payload };
-  }
-  if (type === RequestType.settleAndPublish || type === settleAndPublishExtended) {
-    return { kind: "settleAndPublish", command: payload };
-  }
+  if (type === RequestType.publish) return { kind: "publish", command: payload };
+  if (type === RequestType.settle) return { kind: "settle", command: payload };
+  if (type === RequestType.settleAndPublish) return { kind: "settleAndPublish", command: payload };
+  const kind = ALIASED_KINDS.get(type);
+  if (kind !== undefined) return { kind, command: payload };
   return requestTable.decode(type, payload, LIMITS.get(type) ?? requestLimits);
 }
 

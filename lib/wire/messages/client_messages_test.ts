@@ -10,17 +10,12 @@ import {
   encodePush,
   encodeReply,
   encodeRequest,
-  publishDebounced,
-  publishExtended,
-  publishUniqueFor,
   PushType,
   ReplyType,
+  RequestAlias,
   RequestType,
   type ServerPush,
   type ServerReply,
-  settleAndPublishExtended,
-  settleByReturn,
-  versionFor,
 } from "./client_messages.ts";
 import { ErrorCode, errorName } from "../format/error_codes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
@@ -415,13 +410,10 @@ const peeked = {
 const members = {
   uid: "c1",
   revision: 2,
-  nodes: [{ id: 1, peerAddress: "a:7500", isDrained: true }, {
-    id: 3,
-    peerAddress: "d:7500",
-    incarnation: "d",
-    change: "joining",
-    since: 2,
-  }],
+  nodes: [
+    { id: 1, peerAddress: "a:7500", isDrained: true },
+    { id: 3, peerAddress: "d:7500", incarnation: "d", change: "joining", since: 2 },
+  ],
   lastId: 3,
   followed: [2, 1],
 } as const;
@@ -786,8 +778,9 @@ const replies: ServerReply[] = [
   { kind: "error", code: 99, name: "internal", message: "oh", maybeApplied: true },
 ];
 
-Deno.test("an SQS access key is reported as needing 0.3.0, not 0.2.0", () => {
-  assertEquals(versionFor("setUserWithKey"), "0.3.0");
+Deno.test("the frame types that deployed clients choose by content are read as the plain ones", () => {
+  const kinds = [29, 107, 66, 67, 24].map((type) => decodeRequest(type, new Uint8Array())?.kind);
+  assertEquals(kinds, ["publish", "publish", "publish", "settleAndPublish", "settle"]);
 });
 
 Deno.test("every request round-trips through encodeRequest() and decodeRequest()", () => {
@@ -797,11 +790,10 @@ Deno.test("every request round-trips through encodeRequest() and decodeRequest()
   );
   for (const request of requests) {
     const frame = decodeFrame(encodeRequest(request, 7, 0xffff_ffff));
-    assertEquals([frame.type, frame.shard, frame.correlationId], [
-      RequestType[request.kind],
-      7,
-      0xffff_ffff,
-    ]);
+    assertEquals(
+      [frame.type, frame.shard, frame.correlationId],
+      [RequestType[request.kind], 7, 0xffff_ffff],
+    );
     assertEquals(decodeRequest(frame.type, frame.payload), request);
   }
 });
@@ -927,11 +919,7 @@ Deno.test("frame type numbers are unique", () => {
   const types = [
     {
       ...RequestType,
-      publishUniqueFor,
-      publishDebounced,
-      publishExtended,
-      settleAndPublishExtended,
-      settleByReturn,
+      ...Object.fromEntries(Object.entries(RequestAlias).map(([name, { type }]) => [name, type])),
     },
     ReplyType,
     PushType,

@@ -49,7 +49,7 @@ export interface ShardInfo {
   readonly leader: number;
   /** The highest known Raft term. */
   readonly term: number;
-  /** Whether the shard has no quorum because a bug has halted replicas. Since 0.5.0. */
+  /** Whether the shard has no quorum because a bug has halted replicas. */
   readonly isHalted?: boolean;
 }
 
@@ -139,25 +139,25 @@ export interface ShardStatus {
   /** The number of sessions in the shard. */
   readonly sessions: number;
   /**
-   * The shard's feature level, as applied on this node. Not reported by versions 0.1.0 and 0.2.0.
+   * The shard's feature level, as applied on this node.
    */
   readonly featureLevel?: number;
   /**
    * The ids of the shard's voting nodes. There are two sets during a membership change, each of
-   * which needs a majority, and none on an empty replica. Since 0.4.0.
+   * which needs a majority, and none on an empty replica.
    */
   readonly voterSets?: readonly (readonly number[])[];
   /**
-   * The replicas on other nodes. Reported only by the leader, and not by versions 0.1.0 and 0.2.0.
+   * The replicas on other nodes. Reported only by the leader.
    */
   readonly followers?: readonly FollowerStatus[];
-  /** The memory for job records; absent if none is in use. Since 0.4.0. */
+  /** The memory for job records; absent if none is in use. */
   readonly jobMemory?: JobMemory;
-  /** The messages in transit to other queues; absent if there are none. Since 0.5.0. */
+  /** The messages in transit to other queues; absent if there are none. */
   readonly transit?: TransitStatus;
-  /** Up to five queues or tenants that use much memory, largest first. Since 0.5.0. */
+  /** Up to five queues or tenants that use much memory, largest first. */
   readonly largestQueues?: readonly QueueMemory[];
-  /** Reported by the leader once queues use three quarters of their disk space. Since 0.5.0. */
+  /** Reported by the leader once queues use three quarters of their disk space. */
   readonly diskUse?: {
     /** Up to five queues or tenants that keep the most on disk, largest first. */
     readonly largestQueues: readonly QueueMemory[];
@@ -166,36 +166,36 @@ export interface ShardStatus {
     /** The bytes of the shard's log that no queue keeps, such as those that await compaction. */
     readonly unchargedBytes?: number;
   };
-  /** Set if these two lists omit queues that the user cannot see. Since 0.5.0. */
+  /** Set if these two lists omit queues that the user cannot see. */
   readonly hidesQueues?: boolean;
-  /** The owners that this leader refuses, and that the user can see, if any. Since 0.6.0. */
+  /** The owners that this leader refuses, and that the user can see, if any. */
   readonly blocked?: readonly Verdict[];
-  /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
+  /** The names of corrupt segments that await repair; absent if there are none. */
   readonly damagedFiles?: readonly string[];
-  /** Present once a repair has failed: the affected queues that the user can see. Since 0.5.0. */
+  /** Present once a repair has failed: the affected queues that the user can see. */
   readonly corruptData?: readonly CorruptData[];
-  /** Set while the node keeps a corrupt replica that this empty one replaces. Since 0.5.0. */
+  /** Set while the node keeps a corrupt replica that this empty one replaces. */
   readonly hasSetAside?: boolean;
   /**
    * While there is no leader: the nodes that this replica cannot communicate with, because they
-   * have not made its `flowmq log skip`. Since 0.5.0.
+   * have not made its `flowmq log skip`.
    */
   readonly unrepairedPeers?: readonly number[];
-  /** While there is no leader: a committed index that this replica lacks. Since 0.5.0. */
+  /** While there is no leader: a committed index that this replica lacks. */
   readonly missingIndex?: number;
-  /** The unresolved incidents that this replica has recorded, if any. Since 0.5.0. */
+  /** The unresolved incidents that this replica has recorded, if any. */
   readonly incidents?: readonly ReplicaIncident[];
-  /** The entry at which a bug has halted this replica. Since 0.5.0. */
+  /** The entry at which a bug has halted this replica. */
   readonly failedEntry?: FailedEntry;
-  /** Whether the shard has no quorum because replicas are halted. Since 0.5.0. */
+  /** Whether the shard has no quorum because replicas are halted. */
   readonly isHalted?: boolean;
-  /** The partitions that `flowmq log skip` has frozen, if any. Since 0.6.0. */
+  /** The partitions that `flowmq log skip` has frozen, if any. */
   readonly quarantined?: readonly QuarantinedPartition[];
-  /** The kinds of the commands that it has paused, if any. Since 0.6.0. */
+  /** The kinds of the commands that it has paused, if any. */
   readonly pausedCommands?: readonly string[];
-  /** The IDs of the partitions that those commands name, if any. Since 0.6.0. */
+  /** The IDs of the partitions that those commands name, if any. */
   readonly pausedPartitions?: readonly number[];
-  /** Reported by the leader once schedules have been behind for ten seconds. Since 0.7.0. */
+  /** Reported by the leader once schedules have been behind for ten seconds. */
   readonly lateSchedules?: {
     /** The number of schedules that are due, and have not fired yet. */
     readonly count: number;
@@ -240,7 +240,12 @@ export interface PeerStatus {
   readonly obstacle?: string;
 }
 
-/** The status that a node reports about itself. */
+/**
+ * The status that a node reports about itself.
+ *
+ * `flowmq cluster upgrade check` also reads it from nodes of every earlier release, so most fields
+ * are optional.
+ */
 export interface NodeStatus {
   /** The node id. */
   readonly nodeId: number;
@@ -254,7 +259,7 @@ export interface NodeStatus {
   readonly uptimeMs: number;
   /** The memory usage of the process. */
   readonly memoryBytes: number;
-  /** The memory that the process may use. Absent if it is unknown, and before 0.5.0. */
+  /** The memory that the process may use. Absent if it is unknown. */
   readonly memoryLimitBytes?: number;
   /** Whether the process is close to that limit. */
   readonly isMemoryLow?: boolean;
@@ -266,29 +271,29 @@ export interface NodeStatus {
   readonly diskFreeBytes: number | null;
   /** Whether the disk is nearly full. */
   readonly isDiskLow: boolean;
-  /** Present while snapshots do not fit on the disk: their size. Since 0.6.0. */
+  /** Present while snapshots do not fit on the disk: their size. */
   readonly blockedSnapshotBytes?: number;
   /**
    * How far the node's clock is ahead of the cluster clock, in milliseconds; negative if it is
-   * behind. Not reported by version 0.1.0.
+   * behind.
    */
   readonly clockAheadMs?: number;
   /**
-   * Whether remote clients have full access without authentication. Not reported by version 0.1.0.
+   * Whether remote clients have full access without authentication.
    */
   readonly isExposed?: boolean;
-  /** Failed authentication attempts since the node started. Not reported by version 0.1.0. */
+  /** Failed authentication attempts since the node started. */
   readonly failedLogins?: number;
-  /** Those that the rate limit on passwords rejected. Not reported before version 0.5.0. */
+  /** Those that the rate limit on passwords rejected. */
   readonly limitedLogins?: number;
   /**
    * The earliest expiry time of the node's certificates, in milliseconds since 1970. Absent without
-   * certificates, and in version 0.1.0.
+   * certificates.
    */
   readonly certificateEndsAtMs?: number;
-  /** When the renewal of a certificate becomes overdue. Not reported before version 0.7.0. */
+  /** When the renewal of a certificate becomes overdue. */
   readonly certificateOverdueAtMs?: number;
-  /** Set if a CA's certificate is the first to expire. Not reported before version 0.7.0. */
+  /** Set if a CA's certificate is the first to expire. */
   readonly isCaExpiry?: boolean;
   /**
    * During startup, the nodes that this node is waiting for before it serves requests. A new
@@ -297,19 +302,17 @@ export interface NodeStatus {
   readonly waitsFor?: readonly number[];
   /**
    * Whether the node considers itself active in every shard: it is the leader, or an up-to-date
-   * voter connected to the leader. The leaders' view in `followers` is authoritative. Not reported
-   * by versions 0.1.0 and 0.2.0.
+   * voter connected to the leader. The leaders' view in `followers` is authoritative.
    */
   readonly takesPart?: boolean;
-  /** The highest feature level that the node supports. Not reported by versions 0.1.0 and 0.2.0. */
+  /** The highest feature level that the node supports. */
   readonly featureLevelMax?: number;
   /** Whether the node was started with `--hold-upgrade` and defers the newest feature level. */
   readonly holdsUpgrade?: boolean;
-  /** Distinguishes clusters with the same id, such as the two sides of a recovery. Since 0.4.0. */
+  /** Distinguishes clusters with the same id, such as the two sides of a recovery. */
   readonly clusterUid?: string;
   /**
-   * Present while former members run as a separate cluster after `flowmq cluster recover`. Since
-   * 0.4.0.
+   * Present while former members run as a separate cluster after `flowmq cluster recover`.
    */
   readonly split?: {
     /** The nodes on the other side that this node is in contact with. */
@@ -319,11 +322,11 @@ export interface NodeStatus {
     /** Whether the other side was recovered too, so that neither is the original. */
     readonly areBothRecovered?: boolean;
   };
-  /** The users at a limit of this node's ports, if any. Since 0.6.0. */
+  /** The users at a limit of this node's ports, if any. */
   readonly blocked?: readonly Verdict[];
-  /** What each tenant that the user can see has on this node, if there are any. Since 0.6.0. */
+  /** What each tenant that the user can see has on this node, if there are any. */
   readonly quotas?: readonly QuotaUse[];
-  /** The other nodes. Not reported by versions 0.1.0 and 0.2.0. */
+  /** The other nodes. */
   readonly peers?: readonly PeerStatus[];
   /** The node's shard replicas. */
   readonly shards: readonly ShardStatus[];
@@ -514,9 +517,9 @@ const error = {
   "leader?": uint,
   /** With `messageTooLarge`: the size limit for key, headers and body. */
   "bytesMax?": uint,
-  /** With `unknownRequest`: a node defers the upgrade that the request needs. Since 0.5.0. */
+  /** With `unknownRequest`: a node defers the upgrade that the request needs. */
   "isDeferred?": boolean,
-  /** The resource whose limit refused the request. Since 0.6.0. */
+  /** The resource whose limit refused the request. */
   "resource?": resource,
 } as const;
 
@@ -534,7 +537,7 @@ export const clusterRequests = {
       clientName: text,
       /** The authentication token. An open cluster ignores it. */
       "token?": text,
-      /** Whether the client reads frames above 16 MiB. Sent since 0.5.0. */
+      /** Always `true`. A node of the previous release sends no frame above 16 MiB without it. */
       "largeFrames?": boolean,
     },
     "welcome",
@@ -563,9 +566,9 @@ export const clusterRequests = {
    * Finalizes an upgrade: enables the features that all nodes support, even if some defer them with
    * `--hold-upgrade`. Nodes listed in `lost` are not waited for.
    */
-  finishUpgrade: [8, { "lost?": [uint] }, "done", { needs: "members" }],
+  finishUpgrade: [8, { "lost?": [uint] }, "done"],
   /** Ends a shard's quarantine. With `drop`, only replaces that partition with an empty one. */
-  liftQuarantine: [9, { "drop?": uint }, "done", { needs: "quarantine" }],
+  liftQuarantine: [9, { "drop?": uint }, "done"],
 } as const;
 
 export const clusterReplies = {

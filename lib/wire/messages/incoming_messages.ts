@@ -102,7 +102,7 @@ export const incomingRequests = {
   /** Lists the queues that reject this shard's transfers, or for which copies wait. */
   transit: [89, { "source?": text, "target?": text }, "transitReply", "reads"],
   /** Removes the messages in transit from a shard to a queue, or only the `corrupt` ones. */
-  purgeIncoming: [79, { queue: text, "corrupt?": boolean }, "purged", { needs: "transitPurges" }],
+  purgeIncoming: [79, { queue: text, "corrupt?": boolean }, "purged"],
 } as const;
 
 export const incomingReplies = {

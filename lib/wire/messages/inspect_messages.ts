@@ -31,7 +31,6 @@ import {
   type TypeOf,
   u32,
   uint,
-  uintOr0,
   word,
 } from "../format/readers.ts";
 
@@ -97,19 +96,18 @@ export interface PeekedRecord {
   readonly publishedAtMs: number;
   /** The lease, if the message is leased. */
   readonly lease?: LeaseReport;
-  /** When the current delivery began, if the message is leased. Since 0.6.0. */
+  /** When the current delivery began, if the message is leased. */
   readonly startedAtMs?: number;
-  /** The progress of its job as JSON, if it has any. Since 0.6.0. */
+  /** The progress of its job as JSON, if it has any. */
   readonly progress?: string;
   /** When it is due, if it is delayed. */
   readonly dueAtMs?: number;
-  /** When its TTL expires, if it has one. Nodes before 0.4.0 do not report it. */
+  /** When its TTL expires, if it has one. */
   readonly expiresAtMs?: number;
   /** Set if the message is ready but blocked by other messages with its key or by a rate limit. */
   readonly block?: KeyBlockReport;
   /**
-   * For a message with a deduplication key: whether that key is still active, and for how long. Not
-   * reported by older nodes.
+   * For a message with a deduplication key: whether that key is still active, and for how long.
    */
   readonly uniqueTime?: {
     /** Whether a new message with the same key would be a duplicate of this one. */
@@ -159,7 +157,7 @@ export interface FlowRates {
   readonly delivered: number;
   /** Messages acked per second. */
   readonly acked: number;
-  /** Failed attempts per second. Nodes before 0.7.0 do not report it. */
+  /** Failed attempts per second. */
   readonly failed?: number;
   /** The length of the measurement window. */
   readonly windowMs: number;
@@ -185,7 +183,7 @@ export interface PartitionInspection {
   readonly receivers?: number;
   /**
    * How many of the `receivers` are workers that wait for messages of this partition without a
-   * consumer in it; absent if there are none. Since 0.7.0.
+   * consumer in it; absent if there are none.
    */
   readonly pollingWorkers?: number;
   /**
@@ -207,26 +205,26 @@ export interface PartitionInspection {
    * in each shard has it.
    */
   readonly jobMemory?: JobMemory;
-  /** Present while publishes to the partition wait for memory. Since 0.5.0. */
+  /** Present while publishes to the partition wait for memory. */
   readonly memoryShortage?: {
     /** The error that publishers get. */
     readonly message: string;
   };
-  /** The same for disk space. Since 0.5.0. */
+  /** The same for disk space. */
   readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
-  /** Present while publishes to the partition are refused, for any resource. Since 0.6.0. */
+  /** Present while publishes to the partition are refused, for any resource. */
   readonly refusal?: Verdict;
-  /** Present while the partition is quarantined after a bug. Since 0.7.0. */
+  /** Present while the partition is quarantined after a bug. */
   readonly isQuarantined?: boolean;
-  /** Its data that no reachable node can read, if any. Since 0.5.0. */
+  /** Its data that no reachable node can read, if any. */
   readonly corruptData?: readonly CorruptData[];
   /**
-   * Its longest cooldowns, if any. Those of keys need permission to consume or manage. Since 0.6.0.
+   * Its longest cooldowns, if any. Those of keys need permission to consume or manage.
    */
   readonly cooldowns?: readonly Cooldown[];
   /** The number of further cooldowns, if any. */
   readonly unlistedCooldowns?: number;
-  /** The number of messages that wait for another attempt, if any. Since 0.7.0. */
+  /** The number of messages that wait for another attempt, if any. */
   readonly retrying?: number;
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
@@ -389,7 +387,7 @@ export const inspectRequests = {
       "fromMs?": uint,
       /** Only messages published before this time. */
       "toMs?": uint,
-      /** Lists the messages that no node can read in `corrupt`, instead of failing. Since 0.6.0. */
+      /** Lists the messages that no node can read in `corrupt`, instead of failing. */
       "skipsCorrupt?": boolean,
     },
     "peekReply",
@@ -401,7 +399,7 @@ export const inspectRequests = {
   inspect: [52, { partitionIds: [uint] }, "inspectReply", "reads"],
   /** Returns the retained history events of a message. */
   messageHistory: [54, { partitionId: u32, offset: uint }, "messageHistoryReply", "reads"],
-  /** Reports whether a deduplication key has an open window. Since 0.5.0. */
+  /** Reports whether a deduplication key has an open window. */
   findDedupWindow: [77, { partitionId: u32, unique: text }, "dedupWindowReply", "reads"],
 } as const;
 
@@ -419,8 +417,8 @@ export const inspectReplies = {
   inspectReply: [180, {
     /** The leader's time. */
     nowMs: uint,
-    /** The response reflects the log up to this index. Older brokers report 0. */
-    index: uintOr0,
+    /** The response reflects the log up to this index. */
+    index: uint,
     partitions: [partitionInspection],
   }],
   messageHistoryReply: [182, {

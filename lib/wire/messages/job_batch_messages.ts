@@ -47,8 +47,6 @@ const memberPlace: Reader<MemberPlace> = record({ source: text, queue: text, par
 const name = { partitionId: u32, offset: uint };
 /** With a `token`, a batch that has another one is not found. */
 const nameOrTicket = { ...name, "token?": text };
-const needs = { needs: "jobBatches" } as const;
-
 export const jobBatchRequests = {
   /** Stores a gated completion job. A retry with the same token returns the same batch. */
   createBatch: [
@@ -66,22 +64,20 @@ export const jobBatchRequests = {
       priority: uint,
     },
     "batchReply",
-    needs,
   ],
   /** States how many members were published. */
-  sealBatch: [113, { ...name, token: text, count: uint }, "batchReply", needs],
-  cancelBatch: [114, nameOrTicket, "batchReply", needs],
-  findBatch: [115, nameOrTicket, "batchReply", "reads", needs],
+  sealBatch: [113, { ...name, token: text, count: uint }, "batchReply"],
+  cancelBatch: [114, nameOrTicket, "batchReply"],
+  findBatch: [115, nameOrTicket, "batchReply", "reads"],
   /** Lists a page of the batches from `fromOffset` on, oldest first. */
   listBatches: [
     116,
     { partitionId: u32, fromOffset: uint, unfinished: boolean },
     "batchList",
     "reads",
-    needs,
   ],
   /** Lists the partitions that have had members of a batch, in order of their first report. */
-  listMemberPlaces: [117, nameOrTicket, "memberPlaces", "reads", { needs: "memberLists" }],
+  listMemberPlaces: [117, nameOrTicket, "memberPlaces", "reads"],
   /** Lists a page of a batch's members in one of those partitions, by ascending offset. */
   listBatchMembers: [
     118,
@@ -96,7 +92,6 @@ export const jobBatchRequests = {
     },
     "memberList",
     "reads",
-    { needs: "memberLists" },
   ],
 } as const;
 

@@ -107,12 +107,11 @@ export const jobRequests = {
       "home?": partitionNumber,
       /** Long-polls until the job has finished, if its queue keeps job records. */
       "waitMs?": uint,
-      /** Adds its checkpoint, block and attempts, for a user who may consume. Since 0.7.0. */
+      /** Adds its checkpoint, block and attempts, for a user who may consume. */
       "withDetails?": boolean,
     },
     "jobFound",
     "reads",
-    { needs: "jobRecords" },
   ],
   /** Like `findJob`, for the newest job of the partition that has an id chosen by its publisher. */
   findCustomJob: [
@@ -120,7 +119,6 @@ export const jobRequests = {
     { partitionId: u32, customId: text, "waitMs?": uint, "withDetails?": boolean },
     "jobFound",
     "reads",
-    { needs: "customJobIds" },
   ],
   /**
    * Lists the jobs of a partition that are in one state. For `failed`, send it to a dead-letter
@@ -147,7 +145,6 @@ export const jobRequests = {
     },
     "jobsListed",
     "reads",
-    { needs: "jobLists" },
   ],
   /** Stores the progress of leased jobs. */
   reportProgress: [
@@ -163,7 +160,6 @@ export const jobRequests = {
       values: [text],
     },
     "progressReported",
-    { needs: "jobRecords" },
   ],
   /**
    * Replaces the checkpoint of a leased job. Its next deliveries have the header
@@ -184,7 +180,6 @@ export const jobRequests = {
       value: bytes,
     },
     "progressReported",
-    { needs: "checkpoints" },
   ],
   /** Pauses the deliveries of a key, or else of the partition. It never shortens a cooldown. */
   setCooldown: [
@@ -198,19 +193,15 @@ export const jobRequests = {
       "offset?": uint,
     },
     "cooldownSet",
-    { needs: "cooldowns" },
   ],
   /** Ends the cooldown of a key, or else all cooldowns of the partition. */
-  liftCooldowns: [106, { partitionId: u32, "key?": text }, "cooldownsLifted", {
-    needs: "cooldowns",
-  }],
+  liftCooldowns: [106, { partitionId: u32, "key?": text }, "cooldownsLifted"],
   /** Asks shard 0 whether any shard may have a job with a custom id in transit to a queue. */
   findJobInTransit: [
     127,
     { queue: text, customId: text },
     "jobInTransit",
     "reads",
-    { needs: "transitLookups" },
   ],
   /** The same for one shard, and any of several queues and topics. Shard 0 sends it. */
   searchTransit: [
@@ -218,7 +209,6 @@ export const jobRequests = {
     { targets: [text], customId: text },
     "jobInTransit",
     "reads",
-    { needs: "transitLookups" },
   ],
 } as const;
 

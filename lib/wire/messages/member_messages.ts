@@ -12,12 +12,12 @@ export const memberRequests = {
    * A node with an empty data directory joins the cluster and is assigned an id. The directory's
    * random `incarnation` identifies the node, so the request is safe to retry.
    */
-  joinCluster: [80, { peerAddress: text, incarnation: text }, "joinReply", { needs: "members" }],
+  joinCluster: [80, { peerAddress: text, incarnation: text }, "joinReply"],
   /** Responds once the removal is recorded. The shards then remove the node one at a time. */
-  removeNode: [81, { node: uint }, "done", { needs: "members" }],
+  removeNode: [81, { node: uint }, "done"],
   /** Responds once the drain is recorded. The node then transfers its leaderships. */
-  drainNode: [82, { node: uint, isDrained: boolean }, "done", { needs: "members" }],
-  listMembers: [83, {}, "memberListReply", "reads", { needs: "members" }],
+  drainNode: [82, { node: uint, isDrained: boolean }, "done"],
+  listMembers: [83, {}, "memberListReply", "reads"],
 } as const;
 
 export const memberReplies = {

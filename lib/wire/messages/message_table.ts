@@ -11,7 +11,6 @@
  * @module
  */
 
-import type { Feature } from "../../../format/feature_level.ts";
 import { borrowCbor, decodeCborMap } from "../format/cbor.ts";
 import { encodeFrame } from "../format/frame.ts";
 import type { PayloadLimits } from "../format/limits.ts";
@@ -19,14 +18,13 @@ import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../f
 
 /**
  * A message's frame type, which is never reused, and its fields. A request also names its reply.
- * `"reads"` marks it as read-only, so it cannot have changed anything if its reply is lost. `needs`
- * names the feature that all nodes must support for it, which the broker's dispatcher enforces.
+ * `"reads"` marks it as read-only, so it cannot have changed anything if its reply is lost.
  */
 export type Declaration = readonly [
   type: number,
   fields: Shape,
   reply?: string,
-  ...notes: ("reads" | { readonly needs: Feature })[],
+  note?: "reads",
 ];
 
 /** Messages by their names. */

@@ -40,14 +40,12 @@ const policyInfo: Reader<PolicyInfo> = record({
 
 export const policyRequests = {
   /** Creates a policy, or replaces the one with its name. */
-  setPolicy: [74, { policy }, "policyReply", { needs: "policies" }],
-  /** The same with quotas, which a node before 0.6.0 would drop from `setPolicy`. */
-  setPolicyWithQuotas: [119, { policy }, "policyReply", { needs: "policyQuotas" }],
-  deletePolicy: [75, { name: text }, "policyReply", { needs: "policies" }],
+  setPolicy: [74, { policy }, "policyReply"],
+  /** The same, for a policy with quotas. */
+  setPolicyWithQuotas: [119, { policy }, "policyReply"],
+  deletePolicy: [75, { name: text }, "policyReply"],
   /** Lists the policies that the user may see: all, one by `name`, or those that cover `queue`. */
-  listPolicies: [76, { "name?": text, "queue?": text }, "policyList", "reads", {
-    needs: "policies",
-  }],
+  listPolicies: [76, { "name?": text, "queue?": text }, "policyList", "reads"],
 } as const;
 
 /** The request that sets a policy completely or not at all, whatever the version of the node. */

@@ -47,17 +47,17 @@ export interface PartitionCounts extends PartitionStats, Partial<JobCounts> {
   readonly oldestAtMs?: number;
   /**
    * When the partition last made progress: a message was acked or dead-lettered, a backlog formed,
-   * or consumers started on it. Present with `oldestAtMs` if messages are ready. Since 0.4.0.
+   * or consumers started on it. Present with `oldestAtMs` if messages are ready.
    */
   readonly progressAtMs?: number;
-  /** Set while it has messages, and it or one of its keys is in a cooldown. Since 0.6.0. */
+  /** Set while it has messages, and it or one of its keys is in a cooldown. */
   readonly hasCooldown?: boolean;
   /**
    * An estimate of its sessionless receivers (HTTP, SQS, `receive()`), which `consumers` excludes;
-   * absent if there are none. Since 0.4.0.
+   * absent if there are none.
    */
   readonly receivers?: number;
-  /** Set while a bug has frozen the partition: see `flowmq cluster status`. Since 0.6.0. */
+  /** Set while a bug has frozen the partition: see `flowmq cluster status`. */
   readonly isQuarantined?: boolean;
 }
 
@@ -80,7 +80,7 @@ export interface PartitionStorage {
    * none.
    */
   readonly oldestAtMs: number;
-  /** The records that are retained only for the queue's history. Older brokers report 0. */
+  /** The records that are retained only for the queue's history. */
   readonly historyRecords: number;
   /** The approximate size of the history records. */
   readonly historyBytes: number;
@@ -189,8 +189,8 @@ export const partitionStorage: Reader<PartitionStorage> = record({
   segments: uint,
   segmentBytes: uint,
   oldestAtMs: uint,
-  historyRecords: uintOr0,
-  historyBytes: uintOr0,
+  historyRecords: uint,
+  historyBytes: uint,
 });
 
 /** Whether reserved tags set fields of `sqsAttributes` and `amqpDeclaration`. */
@@ -212,14 +212,12 @@ export const queueRequests = {
     13,
     { name: text, settings: requestedSettings, sessionId: uint, ...portTags, ...implied },
     "queueReply",
-    { needs: "queueLifetimes" },
   ],
   /** Deletes the queue of this partition, if it has no other and meets the conditions. */
   retirePartition: [
     14,
     { partitionId: u32, ifEmpty: boolean, ifUnused: boolean },
     "purged",
-    { needs: "queueLifetimes" },
   ],
   /**
    * With `use`, the lookup restarts the idle timer of `removeUnusedMs`. With `forReply`, any user
@@ -276,15 +274,14 @@ export const queueRequests = {
   cancelMove: [39, { name: text }, "queueReply"],
   purgePartition: [37, { partitionId: u32 }, "purged"],
   /** Like `purgePartition`, but includes leased messages. */
-  emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
+  emptyPartition: [43, { partitionId: u32 }, "purged"],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
-  promoteMessage: [57, { partitionId: u32, offset: uint }, "done", { needs: "promotions" }],
+  promoteMessage: [57, { partitionId: u32, offset: uint }, "done"],
   /** Ends the deduplication windows of up to 1,000 keys within `forMs`. Ignores unknown keys. */
   shortenWindows: [
     78,
     { partitionId: u32, keys: [text], forMs: u32 },
     "done",
-    { needs: "shortenedWindows" },
   ],
   /** Ends a message in any live state, and notifies its lease holder. */
   cancelJob: [
@@ -296,7 +293,6 @@ export const queueRequests = {
       token: uint,
     },
     "cancellation",
-    { needs: "cancellations" },
   ],
   /** Replays acked messages. */
   replay: [55, {

@@ -26,7 +26,6 @@ export const receiveRequests = {
       "keyRuns?": boolean,
     },
     "received",
-    { needs: "sessionlessLeases" },
   ],
   /** Long-polls until any of the given partitions of a shard has ready messages. */
   awaitMessages: [
@@ -37,15 +36,14 @@ export const receiveRequests = {
       partitions: [u32],
       /** The maximum wait. An empty reply may arrive earlier. */
       waitMs: uint,
-      /** Since 0.7.0: set by a worker, which then attaches a consumer instead of receiving. */
+      /** Set by a worker, which then attaches a consumer instead of receiving. */
       "isWorker?": boolean,
     },
     "messagesAwaited",
     "reads",
-    { needs: "sessionlessLeases" },
   ],
   /** Cancels a wait, which then returns immediately. */
-  endWait: [28, { waitId: u32 }, "messagesAwaited", "reads", { needs: "sessionlessLeases" }],
+  endWait: [28, { waitId: u32 }, "messagesAwaited", "reads"],
 } as const;
 
 export const receiveReplies = {
@@ -56,10 +54,10 @@ export const receiveReplies = {
     deliveries: bytes,
     /** In an empty reply: the queue's default long-poll time, if it has one. */
     "waitMs?": uint,
-    /** Since 0.4.0: the offsets of the messages that are dead-lettered if this attempt fails. */
+    /** The offsets of the messages that are dead-lettered if this attempt fails. */
     "lastAttempts?": [uint],
     /**
-     * Since 0.6.0: for each message, how many of its deliveries were released; absent if none was.
+     * For each message, how many of its deliveries were released; absent if none was.
      */
     "releases?": [uint],
   }],

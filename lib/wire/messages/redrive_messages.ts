@@ -61,22 +61,18 @@ const start = {
 };
 
 export const redriveRequests = {
-  startRedrive: [84, start, "redriveReply", { needs: "redrives" }],
+  startRedrive: [84, start, "redriveReply"],
   /**
-   * Like `startRedrive`, with filters. It is a separate request because older nodes would ignore
-   * the filters and move everything.
+   * Like `startRedrive`, with filters.
    */
   startSelectiveRedrive: [
     87,
     { ...start, "deathReason?": deathReason, "ids?": [text], "limit?": uint, "awaited?": boolean },
     "redriveReply",
-    { needs: "selectiveRedrives" },
   ],
-  cancelRedrive: [85, name, "redriveReply", { needs: "redrives" }],
+  cancelRedrive: [85, name, "redriveReply"],
   /** Lists redrives, oldest first. With `id`, returns only that redrive, with its details. */
-  listRedrives: [86, { partitionId: u32, "id?": text }, "redriveList", "reads", {
-    needs: "redrives",
-  }],
+  listRedrives: [86, { partitionId: u32, "id?": text }, "redriveList", "reads"],
 } as const;
 
 export const redriveReplies = {

@@ -43,7 +43,6 @@ export const restoreRequests = {
       restoration: text,
     },
     "queueReply",
-    { needs: "restores" },
   ],
   /** Sends data for a partition. Idempotent. */
   restorePartition: [
@@ -55,10 +54,9 @@ export const restoreRequests = {
       arrival: bytes,
     },
     "arrivingReply",
-    { needs: "restores" },
   ],
   /** Makes the queues of a restore available. */
-  endRestoration: [97, { restoration: text }, "done", { needs: "restores" }],
+  endRestoration: [97, { restoration: text }, "done"],
   /**
    * Like `restoreQueue`, but the restore is aborted unless it is renewed within `RESTORE_LEASE_MS`.
    * With `replace`, an existing queue of this name stays in use until the commit.
@@ -80,7 +78,6 @@ export const restoreRequests = {
       "usedIds?": usedIds,
     },
     "queueReply",
-    { needs: "atomicRestores" },
   ],
   /**
    * Puts all staged queues of a restore in place, or none. It also succeeds, without effect, after
@@ -94,20 +91,19 @@ export const restoreRequests = {
       lastQueueId: uint,
     },
     "done",
-    { needs: "atomicRestores" },
   ],
   /** Deletes the staged queues of a restore, unless it is committed. */
-  abortRestoration: [123, { restoration: text }, "done", { needs: "atomicRestores" }],
+  abortRestoration: [123, { restoration: text }, "done"],
   /** Renews the lease of a restore. */
-  renewRestoration: [124, { restoration: text }, "done", { needs: "atomicRestores" }],
+  renewRestoration: [124, { restoration: text }, "done"],
   /** Lists the restores that are neither committed nor aborted. */
-  listRestorations: [125, {}, "restorationList", "reads", { needs: "atomicRestores" }],
+  listRestorations: [125, {}, "restorationList", "reads"],
   /**
    * Counts a shard's messages in transit, by source and target. `after` is the `next` of a reply.
    */
-  countInTransit: [126, { "after?": text }, "transitCounts", "reads", { needs: "atomicRestores" }],
+  countInTransit: [126, { "after?": text }, "transitCounts", "reads"],
   /** Adds the users that do not exist yet. */
-  restoreUsers: [98, { users: [storedUser] }, "done", { needs: "restores" }],
+  restoreUsers: [98, { users: [storedUser] }, "done"],
 } as const;
 
 export const restoreReplies = {

@@ -67,14 +67,12 @@ export const scheduleRequests = {
     "scheduleReply",
   ],
   /**
-   * Like `addSchedule`, plus `replace` and the full set of message options. It is a separate
-   * request because older nodes would ignore those.
+   * Like `addSchedule`, plus `replace` and the full set of message options.
    */
   ensureSchedule: [
     65,
     { ...name, timing: scheduleTiming, message: scheduledMessage, replace: boolean },
     "scheduleReply",
-    { needs: "scheduleUpdates" },
   ],
   removeSchedule: [61, name, "done"],
   pauseSchedule: [62, name, "scheduleReply"],
@@ -86,7 +84,6 @@ export const scheduleRequests = {
     { partitionIds: [uint], "after?": uint },
     "scheduleExport",
     "reads",
-    { needs: "scheduleExports" },
   ],
 } as const;
 
@@ -100,8 +97,7 @@ export const scheduleReplies = {
   scheduleList: [192, {
     schedules: [scheduleInfo],
     /**
-     * Whether scheduled messages go to the partitions of their keys. Older versions always use the
-     * first partition.
+     * Always `true`. Without it, deployed clients warn that scheduled messages ignore their keys.
      */
     "routesKeys?": boolean,
   }],

@@ -11,7 +11,7 @@ const heldDelivery: Reader<readonly [offset: number, deliveryCount: number]> = p
 
 /**
  * The newest log entry that the shard has confirmed to the session. If the shard lacks it, the
- * response is `partitionNotFound`. Since 0.5.0.
+ * response is `partitionNotFound`.
  */
 const confirmed = { term: uint, index: uint } as const;
 
@@ -28,7 +28,7 @@ export const sessionRequests = {
   /**
    * Removes up to 1,000 named producers whose sessions have ended: those of `user`, or else all.
    */
-  removeProducers: [108, { "user?": text }, "purged", { needs: "producerRemoval" }],
+  removeProducers: [108, { "user?": text }, "purged"],
   attachConsumer: [22, {
     sessionId: uint,
     consumerId: u32,
@@ -76,7 +76,6 @@ export const sessionRequests = {
       "held?": [heldDelivery],
     },
     "consumerControlled",
-    { needs: "consumerControl" },
   ],
   detachConsumer: [23, { sessionId: uint, consumerId: u32, partitionId: u32 }, "done"],
   /** Like `ping`, but answered by the shard's leader. It does not wake a quiesced shard. */
@@ -135,9 +134,9 @@ export const sessionPushes = {
   }],
   /** A message that was delivered to the consumer has been canceled. */
   jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
-  /** The consumer's next message is corrupt, and its repair has failed. Since 0.5.0. */
+  /** The consumer's next message is corrupt, and its repair has failed. */
   deliveryCorrupt: [207, { consumerId: uint, partitionId: uint, offset: uint }],
-  /** Reports a new lease duration, or precedes a late `deliver` frame. From feature level 6. */
+  /** Reports a new lease duration, or precedes a late `deliver` frame. */
   leaseNotice: [208, {
     consumerId: uint,
     partitionId: uint,

@@ -60,8 +60,6 @@ export const topicInfo: Reader<TopicInfo> = record({
 
 const texts: Reader<{ readonly [name: string]: string }> = mapOf(text);
 
-const needs = { needs: "topics" } as const;
-
 export const topicRequests = {
   /**
    * Creates a topic. If it exists with other options, `ifExists` selects the outcome: `reject`
@@ -79,9 +77,8 @@ export const topicRequests = {
       "portTags?": boolean,
     },
     "topicReply",
-    needs,
   ],
-  findTopic: [45, { topic: text }, "topicReply", "reads", needs],
+  findTopic: [45, { topic: text }, "topicReply", "reads"],
   deleteTopic: [
     46,
     {
@@ -94,18 +91,16 @@ export const topicRequests = {
       "whenDrained?": boolean,
     },
     "done",
-    needs,
   ],
-  subscribe: [47, { subscription }, "subscriptionReply", needs],
+  subscribe: [47, { subscription }, "subscriptionReply"],
   /** Succeeds without a change if the subscription, its topic or its target does not exist. */
-  unsubscribe: [48, { subscription }, "subscriptionReply", needs],
+  unsubscribe: [48, { subscription }, "subscriptionReply"],
   /** Lists a page of the subscriptions of a topic, of a target, or of both. */
   listSubscriptions: [
     49,
     { "topic?": text, "target?": text, "after?": text },
     "subscriptionList",
     "reads",
-    needs,
   ],
   /** Finds the queues that would get each message. It publishes nothing. */
   route: [
@@ -116,10 +111,9 @@ export const topicRequests = {
     },
     "routeReply",
     "reads",
-    needs,
   ],
   /** Lists the page of topics after a name. */
-  listTopics: [59, { "after?": text }, "topicList", "reads", needs],
+  listTopics: [59, { "after?": text }, "topicList", "reads"],
 } as const;
 
 export const topicReplies = {

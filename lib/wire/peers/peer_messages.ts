@@ -10,8 +10,7 @@
  * is packed: Raft messages (`raft_messages.ts`), snapshots (`snapshot_messages.ts`), relayed client
  * frames (`relay_messages.ts`) and replica notices. A `join` or `stale` frame holds a u64 replica
  * id; a `forgot` frame adds a u64 term. A ping holds a u64 chosen by the sender. The pong echoes
- * it, followed by two u64 times: the node's clock and the cluster clock (or 0). Versions before
- * 0.3.0 leave both frames empty.
+ * it, followed by two u64 times: the node's clock and the cluster clock (or 0).
  *
  * @module
  */
@@ -90,7 +89,7 @@ export const PeerFrameType = {
   /** The same for entries that need not be committed. */
   anyEntriesRequest: 26,
   anyEntriesResponse: 27,
-  /** Evidence about a shard's replicas (`notices`). Unknown below feature level 4. */
+  /** Evidence about a shard's replicas (`notices`). */
   notice: 22,
 } as const;
 
@@ -99,7 +98,7 @@ const hello = {
   protocol: uint,
   clusterId: text,
   nodeId: uint,
-  /** The node expected at this address. Not sent by versions 0.1.0 and 0.2.0. */
+  /** The node expected at this address. */
   "to?": uint,
   clientAddress: text,
   /** The thread at both ends of the connection; 0 if absent. */
@@ -119,11 +118,11 @@ const hello = {
   "peerAddress?": text,
   "seal?": bytes,
   /**
-   * Since 0.4.0: a random id, new at every start. It distinguishes a node from a copy of its disk.
+   * A random id, new at every start. It distinguishes a node from a copy of its disk.
    */
   "process?": uint,
   /**
-   * Since 0.4.0: marks the connection as a probe by the node with this id, which only checks
+   * Marks the connection as a probe by the node with this id, which only checks
    * whether another process already runs as that node (`copy_check.ts` in `server/broker/`).
    */
   "probeOf?": uint,
@@ -148,15 +147,15 @@ const nodeState = {
   isDiskLow: boolean,
   /**
    * How much the node can write before its disk is nearly full. Absent if the OS does not report
-   * it, and in version 0.1.0.
+   * it.
    */
   "diskRoomBytes?": uint,
-  /** Since 0.5.0: the node's memory is nearly full; and its budget for the state of its shards. */
+  /** The node's memory is nearly full; and its budget for the state of its shards. */
   "isMemoryLow?": boolean,
   "stateBytesMax?": uint,
   /**
-   * The highest feature level that the node accepts (`format/feature_level.ts`). Not sent by
-   * version 0.1.0.
+   * The highest feature level that the node accepts (`format/feature_level.ts`). A node at level 0
+   * omits it, and must still get the reason for its rejection.
    */
   level: uintOr0,
   /**
@@ -178,14 +177,14 @@ const nodeState = {
   "httpPort?": uint,
   /** The newest membership list that the node knows, if any. */
   "members?": memberList,
-  /** Since 0.4.0: the addresses at which it currently reaches other nodes. */
+  /** The addresses at which it currently reaches other nodes. */
   "reached?": [{ node: uint, address: text }],
   /**
    * When the node last saw its cluster working, in milliseconds since 1970 (`cluster_split.ts` in
-   * `server/broker/`). Since 0.4.0.
+   * `server/broker/`).
    */
   "activeAtMs?": uint,
-  /** Since 0.5.0: the shards whose replicas on this node are halted. */
+  /** The shards whose replicas on this node are halted. */
   "haltedShards?": [uint],
 } as const;
 
@@ -220,22 +219,22 @@ const connectionError = {
    */
   "removal?": bytes,
   /**
-   * Since 0.4.0: present if another process runs with the receiver's identity. Holds the signature
+   * Present if another process runs with the receiver's identity. Holds the signature
    * of that notice, empty without a shared secret.
    */
   "duplicate?": bytes,
   /**
-   * Since 0.4.0, in reply to a probe: the process id with which the probing node was last
+   * In reply to a probe: the process id with which the probing node was last
    * connected.
    */
   "lastProcess?": uint,
   /**
-   * With `removal`, since 0.4.0: the uid of the sender's cluster, which differs from the receiver's
+   * With `removal`: the uid of the sender's cluster, which differs from the receiver's
    * after a recovery.
    */
   "uid?": text,
   /**
-   * With `removal`, since 0.4.0: an upper bound on when the sender's cluster was recovered from a
+   * With `removal`: an upper bound on when the sender's cluster was recovered from a
    * lost majority.
    */
   "recoveredAtMs?": uint,

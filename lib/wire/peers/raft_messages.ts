@@ -19,11 +19,8 @@
  *  10 timeoutNow
  * ```
  *
- * Since 0.5.0, an append request may have the checksum of the entry at `previousIndex`
- * (`log_check.ts` in `server/broker/`). Older versions ignore it.
- *
- * Kinds 11 to 14 are ignored. Version 0.1.0 may send 11 and 13 right after losing leadership, and
- * expects no response.
+ * An append request may have the checksum of the entry at `previousIndex`
+ * (`log_check.ts` in `server/broker/`).
  *
  * The log records of an append request are the exact bytes on the leader's disk. `storage/` owns
  * their layout, so they are opaque here.
@@ -71,9 +68,6 @@ const RaftKindCode = {
   installSnapshot: 9,
   timeoutNow: 10,
 } as const satisfies Record<Message["kind"], number>;
-
-/** The highest of the kinds that only version 0.1.0 sends, which are ignored. */
-const oldKindMax = 14;
 
 /**
  * Encodes a Raft message without the log records of an append request, which the caller sends right
@@ -158,12 +152,11 @@ function encodeTail(message: Message): Uint8Array | undefined {
  *
  * @throws {MalformedFrameError} if the payload is malformed.
  */
-export function decodeRaftMessage(payload: Uint8Array): ReceivedRaftMessage | undefined {
+export function decodeRaftMessage(payload: Uint8Array): ReceivedRaftMessage {
   if (payload.length < headBytes) {
     throw new MalformedFrameError(`Cannot read a Raft message of ${payload.length} bytes`);
   }
   const kind = payload[0]!;
-  if (kind > RaftKindCode.timeoutNow && kind <= oldKindMax) return undefined;
   const tail = payload.subarray(headBytes);
   if (kind === RaftKindCode.appendRequest) {
     return { message: readMessage(payload, kind, noBytes), records: tail };

@@ -1,4 +1,4 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { array, assert, nat, property, tuple, uint8Array } from "fast-check";
 import type { Message } from "../../../raft/state/messages.ts";
 import { concatBytes } from "../format/bytes.ts";
@@ -53,16 +53,6 @@ Deno.test("every Raft message round-trips through encodeRaftMessage() and decode
     assertEquals([frame.type, frame.shard], [PeerFrameType.raft, 3]);
     assertEquals(decodeRaftMessage(frame.payload), { message, records: new Uint8Array(0) });
   }
-});
-
-Deno.test("decodeRaftMessage() ignores the kinds that only version 0.1.0 sends", () => {
-  const { payload } = decodeFrame(encodeRaftMessage(3, { kind: "timeoutNow", ...envelope }));
-  for (const kind of [11, 12, 13, 14]) {
-    payload[0] = kind;
-    assertEquals(decodeRaftMessage(payload), undefined);
-  }
-  payload[0] = 15;
-  assertThrows(() => decodeRaftMessage(payload), MalformedFrameError, "unknown kind: 15");
 });
 
 Deno.test("decodeRaftMessage() returns the log records of an append request separately", () => {

@@ -1,5 +1,5 @@
 /**
- * A replica with a corrupt segment requests log entries from a peer. Since feature level 4.
+ * A replica with a corrupt segment requests log entries from a peer.
  *
  * ```text
  * entriesRequest   u64 indexes, ascending

@@ -3,7 +3,7 @@
  *
  * ```text
  * flowmq backup 1 5a3c0f12                the format version, and a CRC-32C of these two lines
- * {"program":"0.3.0","takenMs":…}         a `BackupHeader`
+ * {"program":"0.8.0","takenMs":…}         a `BackupHeader`
  * blocks
  *
  * a block:

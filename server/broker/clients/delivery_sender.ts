@@ -74,10 +74,6 @@ interface Barrier {
   readonly sessionIds: readonly number[];
 }
 
-function keyOf({ sessionId, consumerId, partitionId }: ConsumerRef): string {
-  return `${sessionId}/${consumerId}/${partitionId}`;
-}
-
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
   readonly leaseNotices: LeaseNotices;

@@ -307,8 +307,7 @@ Deno.test("a lease notice precedes a first, a late and a shortened delivery, and
   const notice = { kind: "leaseNotice", consumerId: 1, partitionId: 5 };
   rig.attach([]);
   rig.requestLeaseNotices();
-  assertEquals(noticesOfNext(), [], "an extension proves nothing below level 6");
-  rig.apply({ kind: "raiseLevel", level: 6 });
+
   assertEquals(noticesOfNext(), [{ ...notice, leftMs: 30_000, leaseMs: 30_000 }]);
   rig.lateMs += 3_750;
   assertEquals(noticesOfNext(), []);
@@ -324,7 +323,7 @@ Deno.test("an attach reports the queue's lease duration only to a client that ha
   rig.apply({ kind: "raiseLevel", level: 6 });
   rig.attach([]);
   rig.sendDuration(500);
-  assertEquals(rig.notices, [], "a released client requests no notices");
+  assertEquals(rig.notices, [], "this client has requested no notices");
   rig.requestLeaseNotices();
   rig.sendDuration(30_000);
   assertEquals(rig.notices, []);
@@ -333,14 +332,16 @@ Deno.test("an attach reports the queue's lease duration only to a client that ha
   assertEquals(rig.notices, [{ ...notice, leftMs: 30_000, leaseMs: 30_000 }]);
 });
 
-for (const exemption of ["none", "old client", "only consumer", "pending command", "resend"]) {
+for (
+  const exemption of ["none", "no lease notices", "only consumer", "pending command", "resend"]
+) {
   Deno.test(`deliveries for a silent client are withdrawn (exemption: ${exemption})`, () => {
     const rig = new Rig();
     rig.attach([]);
     if (exemption !== "only consumer") {
       rig.apply({ kind: "attachConsumer", ...consumer, consumerId: 2, prefetch: 1, drain: false });
     }
-    if (exemption !== "old client") rig.silent.watch();
+    if (exemption !== "no lease notices") rig.silent.watch();
     if (exemption === "pending command") rig.silent.countPending(1);
     rig.nowMs += queueSettings({}).leaseMs;
     rig.publish(0);

@@ -39,7 +39,7 @@ export interface LongPoll {
   /** Unique on its link. */
   readonly waitId: number;
   readonly partitions: readonly number[];
-  /** Set by the workers of 0.7.0 and later. */
+  /** Set by a worker, which attaches a consumer instead of receiving. */
   readonly isWorker?: boolean | undefined;
   /** Responds with the partitions that have messages; empty on timeout. */
   respond(partitions: readonly number[]): void;

@@ -89,7 +89,7 @@ export interface Denial {
   readonly message: string;
 }
 
-/** The authentication error. Its message includes the fix, because old clients print it as is. */
+/** The authentication error. Its message includes the fix, because clients print it as is. */
 export function loginDenial(tokenHash: string | undefined): Denial {
   return tokenHash === undefined
     ? {

@@ -16,7 +16,7 @@ import type { NodeConfig } from "../common/config.ts";
 
 /**
  * How long after the bootstrap a connection from another cluster stops the node, in milliseconds.
- * An older node is never stopped this way.
+ * A node that has run for longer is never stopped this way.
  */
 const GUARD_MS = 60_000;
 

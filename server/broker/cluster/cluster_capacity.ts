@@ -48,7 +48,7 @@ export class ClusterCapacity {
     this.#freeBytes.set(node, roomBytes);
   }
 
-  /** Records a node's announced memory state. Nodes before 0.5.0 have no budget. */
+  /** Records a node's announced memory state. A node without a memory limit has no budget. */
   recordMemory(node: NodeId, isLow = false, stateBytesMax = Infinity): void {
     if (isLow) this.#lowOnMemory.add(node);
     else this.#lowOnMemory.delete(node);

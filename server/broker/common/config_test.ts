@@ -54,7 +54,7 @@ Deno.test("clusterIdsOf() depends on members and shards, not on their order", ()
   assertEquals(others.filter((id) => ids.includes(id)), []);
 });
 
-Deno.test("clusterIdsOf() includes the IDs that identify data from version 0.1.0", () => {
+Deno.test("clusterIdsOf() includes the IDs that identify data of feature level 0", () => {
   const ids = [...clusterIdsOf([member(1, 7402), member(2, 7412)])];
   assertEquals(ids.slice(0, 2), ["584cb9ddfc3e30f7", "554cb524fd3e328a"]);
 });
@@ -70,9 +70,8 @@ Deno.test("shards share the log caches, and have file descriptors reserved", () 
   };
   assertEquals([sizes(1), sizes(4), sizes(256)], [[4, 8], [1, 2], [1, 1]]);
   assertEquals(storageLimits(config({ storage: { recentBytesMax: 7 } }), 1).recentBytesMax, 7);
-  assertEquals([connectionsMax(1), connectionsMax(2, 1_024), connectionsMax(256, 1_024)], [
-    Infinity,
-    777,
-    1,
-  ]);
+  assertEquals(
+    [connectionsMax(1), connectionsMax(2, 1_024), connectionsMax(256, 1_024)],
+    [Infinity, 777, 1],
+  );
 });

@@ -75,7 +75,7 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly leader: NodeId;
   /** Whether this node leads, and so accepts proposals. */
   readonly leading: boolean;
-  /** Whether the state has the base feature level: see `server/broker/shard/level_gate.ts`. */
+  /** Whether the state has the base feature level: see `server/broker/cluster/level_gate.ts`. */
   readonly isServing: boolean;
   /**
    * Whether this node leads, is serving, and has applied all entries of earlier terms. Until then

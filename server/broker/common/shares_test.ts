@@ -38,7 +38,7 @@ Deno.test("in any order, greedy owners get their quotas and stay below their max
   );
 });
 
-Deno.test("default quotas give a tenant what it had in 0.5.0", () => {
+Deno.test("default quotas give each tenant its fair share", () => {
   const limitAmong = (count: number) => {
     const quotas = new Quotas(1, [...Array(count).keys()], () => [undefined, undefined], () => 0);
     return [limitOf(quotas.usage(0, 0, 0)), limitOf(quotas.usage(0, undefined, 0))] as const;

@@ -59,7 +59,7 @@ class RelayedLink implements ClientLink {
   readonly isNode: boolean;
   tokenHash: string | undefined;
   closed = false;
-  /** Set by the first grant. Older nodes send none. */
+  /** Set by the first grant. */
   credit: GrantedCredit | undefined;
   readonly #connections: RelayConnections;
   readonly #node: NodeId;

@@ -118,9 +118,9 @@ async function setUp() {
   return { there, back, network, outgoing, accept: () => accepted.resolve(back), lost: () => lost };
 }
 
-function outgoingOver(connections: unknown, of: (node: number) => number | undefined = () => 1) {
+function outgoingOver(connections: unknown) {
   return new OutgoingRelay(
-    { connections, levels: { of }, random: () => 0 } as unknown as RelayHost,
+    { connections, random: () => 0 } as unknown as RelayHost,
   );
 }
 
@@ -227,7 +227,6 @@ Deno.test("a link that outlives its closed relay gets a new one", () => {
 });
 
 Deno.test("a relayed client's token reaches the leader before its first request", () => {
-  const levels = new Map<number, number>();
   const seenLogins: [who: string | undefined, isNode: boolean][] = [];
   const host = {
     request: ({ tokenHash, isNode = false }: ClientLink) =>
@@ -250,25 +249,18 @@ Deno.test("a relayed client's token reaches the leader before its first request"
       return true;
     },
   };
-  const of = (node: number) => levels.get(node);
-  const outgoing = outgoingOver(peers, of);
+  const outgoing = outgoingOver(peers);
   const request = frameOf(encodeFrame(RequestType.ping, 0, 1, new Uint8Array([0xa0])));
   const ann = { tokenHash: "a".repeat(64) } as ClientLink;
-  // It is not known yet whether that node supports logins.
-  assertEquals(outgoing.forward(ann, 2, request), false);
-  levels.set(2, 1);
   for (const link of [ann, ann, {} as ClientLink, { isNode: true } as ClientLink]) {
     assertEquals(outgoing.forward(link, 2, request), true);
   }
-  levels.set(3, 0);
-  outgoing.forward({ tokenHash: "b".repeat(64) } as ClientLink, 3, request);
   const a = ann.tokenHash;
   assertEquals(seenLogins, [
     [a, false],
     [a, false],
     [undefined, false],
     [undefined, true],
-    [undefined, false],
   ]);
 });
 
@@ -299,7 +291,6 @@ Deno.test("a leader pauses deliveries to a relayed client that is not reading", 
         return true;
       },
     },
-    levels: { of: () => 1 },
     random: () => 0,
   } as unknown as RelayHost);
   const isTaken = Promise.withResolvers<void>();
@@ -345,7 +336,6 @@ function relayedClients(buffers: BufferPool): () => ClientLink {
   } as unknown as RelayHost);
   const node = new Relays({
     connections: connectionsTo((frame) => leader.receive(1, frame)),
-    levels: { of: () => 1 },
     random: () => 0,
   } as unknown as RelayHost);
   return () => {

@@ -19,7 +19,11 @@ import { RequestDispatcher } from "./request_dispatcher.ts";
 /**
  * What the leader of a shard at `level` does with a request: its reads, proposals and responses.
  */
-function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = false } = {}): string {
+function stepsOf(
+  request: ClientRequest,
+  level: number,
+  { id = 0, hasUsers = false, isDeferred = false } = {},
+): string {
   const steps: string[] = [];
   const machine = new ShardMachine({ shard: id });
   const apply = (command: Parameters<ShardMachine["apply"]>[1]) =>
@@ -39,7 +43,7 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
     hasBegunTerm: true,
     pollGuard: { polled() {} },
     machine,
-    clusterFacts: { isUpgradeDeferred: true },
+    clusterFacts: { isUpgradeDeferred: isDeferred },
     admission: {
       admit: () => undefined,
       hold: () => undefined,
@@ -73,15 +77,19 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
 
 const samples = requestsOf(1);
 
-const { level: promotionLevel } = COMMANDS.promoteMessage;
+const { level: liftLevel } = COMMANDS.liftCooldowns;
 
-Deno.test("a request is rejected with a retryable error while the shard lacks its command's level", () => {
-  assertEquals(stepsOf(samples.promoteMessage, promotionLevel - 1), "overloaded");
-  assertEquals(stepsOf(samples.promoteMessage, promotionLevel), "proposal");
+Deno.test("a request above the shard's level is retryable, unless the upgrade is deferred", () => {
+  assertEquals(stepsOf(samples.liftCooldowns, liftLevel - 1), "overloaded");
+  assertEquals(
+    stepsOf(samples.liftCooldowns, liftLevel - 1, { isDeferred: true }),
+    "unknownRequest",
+  );
+  assertEquals(stepsOf(samples.liftCooldowns, liftLevel), "proposal");
 });
 
 Deno.test("the permission is checked before the feature level", () => {
-  const steps = stepsOf(samples.promoteMessage, promotionLevel - 1, { hasUsers: true });
+  const steps = stepsOf(samples.liftCooldowns, liftLevel - 1, { hasUsers: true });
   assertEquals(steps, "read, loginRequired");
 });
 

@@ -239,8 +239,8 @@ export class ClusterSplit {
   #isFromOwnCluster({ uid }: RemovalNotice): boolean {
     const { directory: { meta }, members: { list }, nodeId } = this.#host;
     if (uid !== undefined) return list === undefined ? !isRecoveredUid(uid) : uid === list.uid;
-    // Version 0.3.0 sends no uid, after either a removal or a recovery. Assume a removal only if
-    // this node has no data or is leaving.
+    // Without a uid, the notice may follow a removal or a recovery. Assume a removal only if this
+    // node has no data or is leaving.
     return meta.standing === "blank" ||
       list?.nodes.find(({ id }) => id === nodeId)?.change === "leaving";
   }

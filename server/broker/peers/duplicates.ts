@@ -38,8 +38,7 @@ export type Verdict = "admit" | "wait" | "refuse";
 type Caller = Pick<PeerHello, "nodeId" | "process" | "peerAddress">;
 
 interface Candidate {
-  /** The process id, or the address for versions before 0.4.0, which send none. */
-  readonly key: number | string | undefined;
+  readonly process: number | undefined;
   readonly firstCallMs: number;
   lastCallMs: number;
   /**
@@ -60,28 +59,24 @@ export class DuplicateDetector {
 
   /**
    * @param contact The state of the outgoing stream to that member.
-   * @param incumbent The hello of the member's live incoming connection, if there is one.
    */
-  evaluate(caller: Caller, contact: PeerContact, incumbent?: Caller): Verdict {
+  evaluate(caller: Caller, contact: PeerContact): Verdict {
     const { nodeId, process, peerAddress } = caller;
     const nowMs = this.#clock.monotonic();
     const isElsewhere = peerAddress !== undefined && !contact.addresses.includes(peerAddress);
-    const key = process ?? (isElsewhere ? peerAddress : undefined);
     const known = this.#candidates.get(nodeId);
-    const isKnown = known !== undefined && known.key === key &&
+    const isKnown = known !== undefined && known.process === process &&
       nowMs - known.lastCallMs < REDIAL_MS_MAX;
     const candidate = isKnown
       ? known
-      : { key, firstCallMs: nowMs, lastCallMs: nowMs, isDuplicate: false };
+      : { process, firstCallMs: nowMs, lastCallMs: nowMs, isDuplicate: false };
     candidate.lastCallMs = nowMs;
-    if (candidate.isDuplicate && key !== undefined) return "refuse";
+    if (candidate.isDuplicate) return "refuse";
 
     const { answer, isFailing } = contact;
     const isContested = answer === undefined
       ? isElsewhere && !isFailing
-      : (answer.process ?? process) !== undefined
-      ? answer.process !== process
-      : isElsewhere && incumbent !== undefined && incumbent.peerAddress !== peerAddress;
+      : answer.process !== process;
     if (!isContested) return "admit";
     this.#candidates.set(nodeId, candidate);
     // Only the reply to a ping sent after the first call proves that both processes run at once.

@@ -24,13 +24,14 @@ Deno.test("a second process that claims the same address is rejected", () => {
   assertEquals(detector.evaluate({ ...original, process: 8 }, answering(7, 11)), "refuse");
 });
 
-Deno.test("a copy that runs 0.3.0 stays rejected while its original restarts", () => {
+Deno.test("a copy stays rejected while its original restarts", () => {
   let nowMs = 10;
   const detector = new DuplicateDetector({ monotonic: () => nowMs });
-  assertEquals(detector.evaluate(copy, answering(undefined, 9), original), "wait");
-  assertEquals(detector.evaluate(copy, answering(undefined, 11), original), "refuse");
-  assertEquals(detector.evaluate(copy, failing), "refuse");
-  assertEquals(detector.evaluate(original, failing), "admit");
+  const second = { ...copy, process: 8 };
+  assertEquals(detector.evaluate(second, answering(7, 9)), "wait");
+  assertEquals(detector.evaluate(second, answering(7, 11)), "refuse");
+  assertEquals(detector.evaluate(second, failing), "refuse");
+  assertEquals(detector.evaluate({ ...original, process: 9 }, failing), "admit");
   nowMs += 5_000;
-  assertEquals(detector.evaluate(copy, failing), "admit", "started again after the original ended");
+  assertEquals(detector.evaluate(second, failing), "admit", "it calls after the original ended");
 });

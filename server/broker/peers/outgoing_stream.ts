@@ -63,7 +63,7 @@ export interface StreamEvents {
 /** The process that answers on a stream. */
 interface Responder {
   readonly address: string;
-  /** Absent for versions before 0.4.0. */
+  /** Absent if the first response was not a welcome. */
   readonly process: number | undefined;
   /** When the latest answered ping was sent, in monotonic time. */
   pingedAtMs: number;

@@ -73,12 +73,6 @@ const UNIDENTIFIED_MAX = 64;
 /** How often progress on a large incoming frame is reported to its sender. */
 const PROGRESS_INTERVAL_MS = 50;
 
-/**
- * A connection that has sent no ping for this many milliseconds is assumed to belong to a process
- * that has exited.
- */
-const PING_AGE_MS_MAX = 3_000;
-
 /** An incoming connection. */
 interface PeerConnection {
   readonly stream: AcceptedStream;
@@ -92,7 +86,6 @@ interface PeerConnection {
   hasWrongProof: boolean;
   /** In monotonic time. */
   welcomedAtMs?: number;
-  pingedAtMs?: number;
   /** The connection is closing, and its frames are ignored. */
   isClosing: boolean;
   timer?: TimerId;
@@ -233,7 +226,6 @@ export class PeerListener {
     if (connection.isClosing) return;
     if (connection.from === 0) return this.#onHandshakeFrame(connection, frame);
     if (frame.type === PeerFrameType.ping) {
-      connection.pingedAtMs = this.#host.clock.monotonic();
       return connection.writer.send(encodePong(frame.payload, identity.clock?.()));
     }
     // The handshake is complete, so further proofs are redundant.
@@ -429,13 +421,11 @@ export class PeerListener {
    * closes the connection.
    */
   #admitIfUnique(connection: PeerConnection, hello: PeerHello): boolean {
-    const { clock, outgoing, proofs } = this.#host;
+    const { outgoing, proofs } = this.#host;
     const { nodeId, process = 0, peerAddress = connection.stream.remoteAddress } = hello;
     const stream = outgoing.get(nodeId)!;
     const { contact } = stream;
-    const current = this.#incoming.get(nodeId);
-    const isLive = clock.monotonic() - (current?.pingedAtMs ?? -Infinity) < PING_AGE_MS_MAX;
-    const verdict = this.#duplicates.evaluate(hello, contact, isLive ? current!.hello : undefined);
+    const verdict = this.#duplicates.evaluate(hello, contact);
     if (verdict === "admit") return true;
     if (verdict === "wait") {
       stream.verify();

@@ -31,6 +31,8 @@ class Rig {
   readonly actions: string[] = [];
   readonly passedOn: CommandOf<"inheritTexts">[] = [];
   isAvailable = true;
+  /** Whether the new partitions accept keys even while shard 0 is unavailable. */
+  acceptsKeys = false;
   /** Whether the new partitions lack the memory for their last keys. */
   isFull = false;
   readonly reconciler: GrowthReconciler;
@@ -62,7 +64,9 @@ class Rig {
     if (shard !== command.partitionId) throw new Error(`There is no partition in shard ${shard}`);
     this.passedOn.push(command);
     if (this.isFull && command.isLast) return Promise.reject(new Error("no memory"));
-    return this.isAvailable ? Promise.resolve() : Promise.reject(new Error("no leader"));
+    return this.isAvailable || this.acceptsKeys
+      ? Promise.resolve()
+      : Promise.reject(new Error("no leader"));
   }
 
   /** Publishes messages with a deduplication window. */
@@ -153,6 +157,7 @@ Deno.test("GrowthReconciler polls less often when polls are slow", async () => {
   const rig = new Rig();
   rig.clock.stepMs = 50;
   rig.isAvailable = false;
+  rig.acceptsKeys = true;
   rig.update(1, 2, 1);
   rig.apply({ kind: "purgePartition", partitionId: 7 });
   rig.reconciler.setLeading(true);
@@ -184,11 +189,10 @@ Deno.test("GrowthReconciler hands deduplication keys to their new partitions bef
     assertEquals(isLast, [...isLast.slice(1).fill(false), true]);
     const moved = texts.filter((text) => partitionOfKey(text, 3) === partition);
     assertEquals(commands.flatMap((command) => command.texts.texts), moved);
-    assertEquals([commands[0]!.from, commands[0]!.atMs, commands[0]!.texts.endsMs[0]], [
-      0,
-      1_000,
-      6_000,
-    ]);
+    assertEquals(
+      [commands[0]!.from, commands[0]!.atMs, commands[0]!.texts.endsMs[0]],
+      [0, 1_000, 6_000],
+    );
   }
   // A new leader has no record of the handover, so it repeats it.
   rig.reconciler.setLeading(false);

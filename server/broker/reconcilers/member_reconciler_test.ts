@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { ManualClock, runMicrotasks } from "../../../lib/runtime/_testing.ts";
-import { type Command, type Reply, ShardMachine } from "../../queue/mod.ts";
+import { type Command, FEATURE_LEVEL, type Reply, ShardMachine } from "../../queue/mod.ts";
 import {
   bootstrapConfiguration,
   type ConfigChangeStep,
@@ -38,15 +38,16 @@ class Rig {
   /** The reconciler's actions since the last check. */
   done: string[] = [];
 
-  constructor(id = 1, level = 2) {
+  constructor(id = 1) {
+    const level = FEATURE_LEVEL;
     this.id = id;
     this.machine = id === 0 ? this.first : new ShardMachine({ shard: id });
     this.apply({ kind: "raiseLevel", level });
     if (id !== 0) {
-      this.machine.apply({ index: ++index, term: 1, timestampMs: 1 }, {
-        kind: "raiseLevel",
-        level,
-      });
+      this.machine.apply(
+        { index: ++index, term: 1, timestampMs: 1 },
+        { kind: "raiseLevel", level },
+      );
     }
     const submit = async (shard: number, command: EncodableCommand) => {
       await Promise.resolve();
@@ -58,9 +59,10 @@ class Rig {
       if (reply.kind !== "ok") throw new Error(reply.kind);
     };
     const { members, clock } = this;
-    const host = shardHost({ clock, members, capacity: this.room, shardCount: () => 2 }, {
-      submit,
-    });
+    const host = shardHost(
+      { clock, members, capacity: this.room, shardCount: () => 2 },
+      { submit },
+    );
     this.reconciler = new MemberReconciler(runningShard(this), host);
     this.reconciler.setLeading(true);
   }
@@ -117,23 +119,24 @@ class Rig {
 /** The new replica of a node. */
 const replicaOf = (node: NodeId) => 4_096 + node;
 
-Deno.test("MemberReconciler creates the member list once all nodes support it, and is then idle", async () => {
-  const rig = new Rig(0, 1);
-  assertEquals(await rig.pass(), []);
-  rig.apply({ kind: "raiseLevel", level: 2 });
+Deno.test("MemberReconciler creates the member list, and is then idle", async () => {
+  const rig = new Rig(0);
   assertEquals(await rig.pass(), ["beginMembers"]);
   const { uid, nodes } = rig.first.members!;
-  assertEquals([uid.length, nodes.map(({ peerAddress }) => peerAddress)], [32, [
-    "n:1",
-    "n:2",
-    "n:3",
-  ]]);
+  assertEquals(
+    [uid.length, nodes.map(({ peerAddress }) => peerAddress)],
+    [32, [
+      "n:1",
+      "n:2",
+      "n:3",
+    ]],
+  );
   assertEquals(await rig.pass(60_000), []);
   assertEquals(rig.clock.timerCount, 0);
 });
 
 Deno.test("MemberReconciler replaces a lost replica without a member list", async () => {
-  const rig = new Rig(1, 1);
+  const rig = new Rig();
   rig.reconciler.onJoinRequest(replicaOf(3));
   assertEquals(await rig.pass(), ["addLearner 3", "addVoter 3, remove 3"]);
   assertEquals(rig.configuration, bootstrapConfiguration([1, 2, replicaOf(3)]));
@@ -144,13 +147,19 @@ Deno.test("MemberReconciler admits joining nodes, and reports to shard 0", async
   const rig = new Rig();
   rig.begin();
   rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
-  assertEquals(await rig.pass(), []);
+  assertEquals(await rig.pass(), ["follow 2 in 0"]);
   rig.reconciler.onJoinRequest(replicaOf(4));
   assertEquals(await rig.pass(4_000), ["addLearner 4", "follow 2 in 0"]);
   rig.apply({ kind: "addNode", peerAddress: "n:5", incarnation: "e" });
   rig.reconciler.onJoinRequest(replicaOf(5));
   const steps = await rig.pass(4_000);
-  assertEquals(steps, ["addLearner 5", "follow 2 in 0", "addVoter 4, addVoter 5", "follow 3 in 0"]);
+  assertEquals(steps, [
+    "follow 3 in 0",
+    "addLearner 5",
+    "follow 3 in 0",
+    "addVoter 4, addVoter 5",
+    "follow 3 in 0",
+  ]);
 });
 
 Deno.test("MemberReconciler does not act on a list older than the one that the shard has followed", async () => {
@@ -192,19 +201,17 @@ Deno.test("MemberReconciler does nothing on a follower", async () => {
   assertEquals(await rig.pass(), []);
 });
 
-Deno.test("MemberReconciler transfers leadership for a drain while a join hangs, at every feature level", async () => {
-  for (const level of [2, 3]) {
-    const rig = new Rig(1, level);
-    rig.begin();
-    rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
-    assertEquals(await rig.pass(), level === 2 ? [] : ["follow 2 in 0"]);
-    rig.apply({ kind: "drainNode", node: 1, isDrained: true });
-    assertEquals(await rig.pass(500), ["hand over to 3"]);
-  }
+Deno.test("MemberReconciler transfers leadership for a drain while a join hangs", async () => {
+  const rig = new Rig();
+  rig.begin();
+  rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
+  assertEquals(await rig.pass(), ["follow 2 in 0"]);
+  rig.apply({ kind: "drainNode", node: 1, isDrained: true });
+  assertEquals(await rig.pass(500), ["hand over to 3"]);
 });
 
 Deno.test("MemberReconciler reports a joining node as missing until its replica arrives", async () => {
-  const rig = new Rig(1, 3);
+  const rig = new Rig();
   rig.begin();
   rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
   await rig.pass();

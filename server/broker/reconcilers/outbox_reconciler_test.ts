@@ -253,7 +253,7 @@ Deno.test("OutboxReconciler creates a missing dead-letter queue, and adds dead-l
   assertEquals(late.requestLog, ["transferDone in 1"]);
 });
 
-Deno.test("OutboxReconciler forwards a dead-lettered request to its reply queue, if all nodes support that", async () => {
+Deno.test("OutboxReconciler forwards a dead-lettered request to its reply queue", async () => {
   const replyTo = `flowmq.replies.${"0f".repeat(16)}`;
   const request = { "flowmq-reply-to": replyTo, "flowmq-request-id": "7" };
   const death = {
@@ -287,11 +287,6 @@ Deno.test("OutboxReconciler forwards a dead-lettered request to its reply queue,
   assertEquals(rig.notes, [note, note, note]);
   // In the dead-letter queue it is an ordinary message, so no client waits for it after a redrive.
   assertEquals(rig.requests, [undefined, undefined, "7"]);
-
-  const older = new Rig(letters, request, 1);
-  older.existing.add(replyTo).add(target.queue);
-  await older.finish();
-  assertEquals(older.requestLog, ["transfer 4 to 5 in 0", "transferDone in 1"]);
 });
 
 Deno.test("OutboxReconciler drops messages for a deleted queue", async () => {
@@ -389,10 +384,9 @@ function transfersOf({ requestLog }: Rig): string[] {
   return requestLog.flatMap((request) => /^transfer (.*) in/.exec(request)?.[1] ?? []);
 }
 
-Deno.test("transfers are large from feature level 3, but read a limited number of entries", async () => {
-  const [before, rig] = [backlog(2), backlog(3)];
-  await Promise.all([before.finish(), rig.finish()]);
-  assertEquals(transfersOf(before), ["1 to 256", "257 to 512", "513 to 768", "769 to 1000"]);
+Deno.test("transfers are large, but read a limited number of entries", async () => {
+  const rig = backlog(3);
+  await rig.finish();
   assertEquals(transfersOf(rig), ["1 to 512", "513 to 1000"]);
 });
 

@@ -129,7 +129,7 @@ export class UnusedQueueReconciler extends Reconciler<"look"> {
     const nowMs = this.host.clock.monotonic();
     const { name, settings: { removeUnusedMs } } = queue;
     const watched = this.#watched.get(name);
-    // A leader that runs 0.6.0 reports a quarantined partition as unused.
+    // A quarantined queue cannot be used, so it does not count as unused.
     const isFrozen = this.host.outages?.isQuarantined(queue.partitions);
     const lastUses = isFrozen || uses.includes(null) ? undefined : uses.join();
     const isUnused = watched?.queue === queue && lastUses !== undefined &&

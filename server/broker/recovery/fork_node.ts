@@ -29,8 +29,8 @@ export function planFork(files: NodeRuntime["files"], directory: string, name: s
   const meta = files.exists(directory) ? readMeta(files, directory) : undefined;
   if (meta?.members === undefined) {
     throw new RecoveryError(
-      `Cannot fork ${directory}: it is not the data directory of a cluster member that has run ` +
-        "FlowMQ 0.3.0 or later",
+      `Cannot fork ${directory}: it has no member list. If it is the data directory of a node, ` +
+        "run that node with this version first",
     );
   }
   const { uid, nodes } = meta.members;

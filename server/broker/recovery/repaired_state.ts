@@ -101,8 +101,8 @@ function partitionsToFreeze(
   const [first] = ids;
   if (first === undefined || hasFeature(machine.level, "quarantine")) return [...ids];
   throw new RecoveryError(
-    `Partition ${first} must be taken out of service, but a quarantine needs a cluster that is ` +
-      `upgraded to 0.6.0. Use --drop-partition ${first}, which saves its messages in a file`,
+    `Partition ${first} must be taken out of service, but the data is too old for a quarantine ` +
+      `(feature level ${machine.level}). Use --drop-partition ${first}, which saves its messages in a file`,
   );
 }
 

@@ -23,7 +23,7 @@ Deno.test("LogCheck finds another entry with the same index and term", () => {
   const follower = checkOf([entry(1, 2, 1), entry(2, 2, 9)]);
   assertEquals(follower.conflictIn(append(1), leader.checksumFor(append(1))), 0);
   assertEquals(follower.conflictIn(append(2), leader.checksumFor(append(2))), 2);
-  assertEquals(follower.conflictIn(append(2), 0), 0, "an older leader sends no checksum");
+  assertEquals(follower.conflictIn(append(2), 0), 0, "the request has no checksum");
   assertEquals(follower.conflictIn(append(1, [entry(2, 2, 2)]), 0), 2);
   assertEquals(follower.conflictIn(append(1, [entry(2, 3, 2)]), 0), 0, "Raft compares terms");
 });

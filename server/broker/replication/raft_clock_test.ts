@@ -7,7 +7,7 @@ import { RaftClock } from "./raft_clock.ts";
 /** A fake Raft core that records its ticks. */
 class Rig {
   readonly time = new ManualClock();
-  readonly levels = { common: 1 };
+  readonly levels = { areAllConnected: true };
   /** The tick count of each call; negative if it may quiesce. */
   readonly notifications: number[] = [];
   readonly raft = {
@@ -78,12 +78,12 @@ Deno.test("at most half of an election timeout is skipped, and nothing while the
   assertEquals(rig.clock.idleMs, 0);
 });
 
-Deno.test("a shard may quiesce after a long idle period, if all nodes support that", async () => {
+Deno.test("a shard may quiesce after a long idle period, if all nodes are connected", async () => {
   const rig = new Rig(2);
   for (let i = 0; i < 3; i++) await rig.tickAfter(1);
-  rig.levels.common = 0;
+  rig.levels.areAllConnected = false;
   await rig.tickAfter(1);
-  rig.levels.common = 1;
+  rig.levels.areAllConnected = true;
   rig.clock.idleTicks = 0;
   await rig.tickAfter(1);
   assertEquals(rig.notifications, [1, 1, -1, 1, 1]);

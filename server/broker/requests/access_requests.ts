@@ -74,9 +74,7 @@ function listUsers(call: ShardCall): void {
  * cluster without users, and be prompted to create the first one.
  */
 function rejectUntilAdmin(call: ShardCall): void {
-  const message =
-    "The first admin is created once all nodes are up and running FlowMQ 0.2.0 or later";
-  call.reject("overloaded", message);
+  call.reject("overloaded", "The first admin is still being created");
 }
 
 /** Continues once every shard has the current users. */

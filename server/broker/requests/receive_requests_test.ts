@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { type Command, queueSettings, SettleOperation, ShardMachine } from "../../queue/mod.ts";
+import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import {
   type ClientRequest,
   decodeCommand,
@@ -7,7 +7,6 @@ import {
   decodeReply,
   encodeCommand,
   encodeRequest,
-  encodeSettle,
   type ServerReply,
 } from "../../../lib/wire/mod.ts";
 import { ManualClock } from "../../../lib/runtime/_testing.ts";
@@ -46,6 +45,7 @@ class Rig {
     const shard = {
       id: 0,
       leading: true,
+      isServing: true,
       hasBegunTerm: true,
       full: false,
       admission: {
@@ -57,7 +57,6 @@ class Rig {
       reportDamage: () => false,
       pollGuard: { polled() {} },
       machine,
-      clusterFacts: { includes: (level: number) => level === this.machine.level + 1 && level > 1 },
       access: { isOpen: true, whenOpen: (goOn: () => void) => goOn() },
       read: (done: (isCurrent: boolean) => void) => done(true),
       propose,
@@ -95,44 +94,6 @@ class Rig {
 }
 
 const receive = { kind: "receive", partitionId: 1, countMax: 5, leaseMs: 0 } as const;
-const command = encodeSettle({
-  kind: "settle",
-  sessionId: 0,
-  consumerId: 0,
-  partitionId: 1,
-  operation: SettleOperation.ack,
-  offsets: [0],
-  deliveryCounts: [1],
-});
-
-Deno.test("sessionless leases are not written before all nodes support them", () => {
-  const rig = new Rig();
-  const needed = "overloaded: This requires all nodes to be up and running FlowMQ 0.3.0 or later";
-  for (const level of [0, 1]) {
-    if (level > 0) rig.apply({ kind: "raiseLevel", level });
-    for (const request of [receive, { kind: "settle", command } as const]) {
-      assertEquals([rig.ask(request), rig.proposed], [needed, []]);
-    }
-  }
-  rig.apply({ kind: "raiseLevel", level: 2 });
-  assertEquals([rig.ask({ kind: "settle", command }), rig.proposed], ["settled", ["settle"]]);
-});
-
-Deno.test("a release is rejected before all nodes support it, with the same error as on an older node", () => {
-  const rig = new Rig();
-  const settlement = { operation: SettleOperation.return, offsets: [0], deliveryCounts: [1] };
-  const consumer = { sessionId: 5, consumerId: 1, partitionId: 1 };
-  const command = encodeSettle({ kind: "settle", ...consumer, ...settlement });
-  const answers = [0, 1, 2].map((level) => {
-    if (level > 0) rig.apply({ kind: "raiseLevel", level });
-    return rig.ask({ kind: "settle", command }).split(":")[0];
-  });
-  // At level 1, all nodes have agreed to upgrade but the shard has not yet, so the error is
-  // retryable.
-  assertEquals(answers, ["unknownRequest", "overloaded", "sessionNotFound"]);
-  assertEquals(rig.proposed, ["settle"]);
-});
-
 Deno.test("a receive from an empty partition is answered without a log entry", () => {
   const rig = new Rig();
   rig.apply({ kind: "raiseLevel", level: 2 });

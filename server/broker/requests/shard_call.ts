@@ -186,16 +186,20 @@ export class ShardCall {
 
   /**
    * Rejects the request if the shard has yet to reach a feature level, and returns whether it did.
-   * Clients retry, because the upgrade is normally finalized soon.
+   * Clients retry, unless the upgrade is deferred and so waits for an operator.
    */
   rejectAboveLevel(level: number): boolean {
-    if (this.shard.machine.level >= level) return false;
+    const isAbove = level > this.shard.machine.level;
+    if (!isAbove) return false;
     const version = LEVEL_VERSIONS[level];
-    const message = this.shard.clusterFacts.isUpgradeDeferred
-      ? `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade), ` +
-        "or lacks memory for it. Finalize it with: flowmq cluster upgrade finish"
-      : `This requires all nodes to be up and running FlowMQ ${version} or later`;
-    this.reject("overloaded", message);
+    if (this.shard.hasBegunTerm && this.shard.clusterFacts.isUpgradeDeferred) {
+      const message = `This needs FlowMQ ${version}, but a node defers the upgrade ` +
+        "(--hold-upgrade), or lacks memory for it. Finalize it with: flowmq cluster upgrade finish";
+      rejectRequest(this.link, this.frame, "unknownRequest", message, { isDeferred: true });
+    } else {
+      const message = `This requires all nodes to be up and running FlowMQ ${version} or later`;
+      this.reject("overloaded", message);
+    }
     return true;
   }
 

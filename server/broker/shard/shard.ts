@@ -70,7 +70,7 @@ import type { RaftTimings, ShardLimits } from "../common/config.ts";
 import { Deadlines } from "./deadlines.ts";
 import { FlowMeter } from "./flow_meter.ts";
 import { LeaderSearch } from "./leader_search.ts";
-import { LevelGate } from "./level_gate.ts";
+import { LevelGate } from "../cluster/level_gate.ts";
 import { loadLiveSet } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
 import { invariantWarning, openMachine } from "../snapshots/machine_codec.ts";

@@ -264,14 +264,12 @@ export class ShardPeers {
   }
 
   #receiveWhileHalted(from: NodeId, payload: Uint8Array): void {
-    const kind = decodeRaftMessage(payload)?.message.kind;
+    const kind = decodeRaftMessage(payload).message.kind;
     if (kind === "heartbeat" || kind === "appendRequest") this.#shard.followWhileHalted(from);
   }
 
   #receiveRaft(from: NodeId, payload: Uint8Array): void {
-    const received = decodeRaftMessage(payload);
-    if (received === undefined) return;
-    const { message, records } = received;
+    const { message, records } = decodeRaftMessage(payload);
     if (!this.#isForUs(from, message)) {
       // `flowmq log skip` renames all replicas, so one that missed it uses their former IDs. Only
       // a leader proves that a majority has made the repair.

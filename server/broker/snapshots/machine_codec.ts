@@ -64,8 +64,7 @@ export function* encodeMachine(parts: Iterable<SnapshotPart>): Generator<Uint8Ar
   const format = new Uint8Array(formatBytes);
   writeU32(format, 0, formatVersion);
   yield format;
-  // Default settings are omitted only above feature level 0: version 0.1.0 writes them all, and
-  // comparing replicas needs identical bytes.
+  // Default settings are omitted only above feature level 0: state version 2 has them all.
   let omitsDefaults = false;
   for (const part of parts) {
     if (part.kind === "shard") omitsDefaults = (part.level ?? 0) > 0;

@@ -64,7 +64,7 @@ function decoded(shard: number, bytes: Uint8Array, pieceBytes = bytes.length): S
   return decoder.finish();
 }
 
-Deno.test("default settings are omitted once no 0.1.0 node compares the bytes", () => {
+Deno.test("default settings are omitted above feature level 0", () => {
   const machine = new ShardMachine({ shard: 0 });
   const meta = (index: number) => ({ index, term: 1, timestampMs: index });
   const partition = { partitionId: 1, queueId: 1, queueName: "jobs", partitionNumber: 0 };

@@ -13,6 +13,7 @@
  * @module
  */
 
+import { declarationOf } from "../../../format/command_table.ts";
 import type { MessageKeys, MessageLabels } from "../../../format/feeds.ts";
 import type {
   Command,
@@ -226,6 +227,7 @@ export class Model implements ModelShard {
   }
 
   #execute(meta: CommandMeta, command: Command): ModelReply {
+    if (this.level < (declarationOf(command.kind).level ?? 0)) return refused("overloaded");
     switch (command.kind) {
       case "publish":
         return this.#publish(meta, command);
@@ -246,12 +248,10 @@ export class Model implements ModelShard {
         return { kind: "ok" };
       }
       case "rerouteTransfers":
-        if (this.level < 3) return refused("overloaded");
         this.outbox.reroute(command);
         for (const partition of byId(this.partitions)) partition.sendPending([command.queue]);
         return { kind: "ok" };
       case "divertDeadLetters": {
-        if (this.level < 3) return refused("overloaded");
         const freed = this.outbox.queuesOf(command.ids);
         this.outbox.divert(command);
         for (const partition of byId(this.partitions)) partition.sendPending(freed);
@@ -284,7 +284,6 @@ export class Model implements ModelShard {
       case "reportBatch":
       case "finishMembers":
       case "batchAnnounced": {
-        if (this.level < 3) return refused("overloaded");
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         return command.kind === "createBatch"
@@ -292,7 +291,6 @@ export class Model implements ModelShard {
           : partition.jobBatches.apply(command);
       }
       case "dropFinishedBatches":
-        if (this.level < 6) return refused("overloaded");
         return this.#partition(command.partitionId)?.jobBatches.dropFinished(command) ??
           refused("partitionNotFound");
       case "openSession":
@@ -313,7 +311,6 @@ export class Model implements ModelShard {
       case "attachConsumer":
       case "controlConsumer": {
         const isControl = command.kind === "controlConsumer";
-        if (isControl && this.level < 3) return refused("overloaded");
         const { sessionId, partitionId, prefetch } = command;
         const partition = this.#partition(partitionId);
         if (this.sessions.find(sessionId) === undefined) return refused("sessionNotFound");
@@ -351,7 +348,6 @@ export class Model implements ModelShard {
         this.level = Math.max(this.level, command.level);
         return { kind: "ok" };
       case "setCalendar": {
-        if (this.level === 0) return refused("invalidArgument");
         const laterMs = this.calendarAheadMs - command.aheadMs;
         this.calendarAheadMs = command.aheadMs;
         if (this.level >= 2 && laterMs > 0) this.schedules.markStale();
@@ -382,7 +378,6 @@ export class Model implements ModelShard {
         return { kind: "ok" };
       }
       case "throttlePartition": {
-        if (this.level < 5) return refused("overloaded");
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         partition.throttle(command.isThrottled, command.deliveries, command.historyBytes);
@@ -394,7 +389,6 @@ export class Model implements ModelShard {
         return { kind: "purged", count: partition.purge(command.leased) };
       }
       case "purgeIncoming": {
-        if (this.level < 4) return refused("overloaded");
         const { queue } = command;
         const lost = this.outbox.transfers.filter(({ target, as }) =>
           target.queue === queue && as !== "member"
@@ -439,7 +433,6 @@ export class Model implements ModelShard {
       case "saveCheckpoint":
       case "setCooldown":
       case "liftCooldowns": {
-        if (this.level < 5) return refused("overloaded");
         const sessionId = command.kind === "saveCheckpoint" ? command.sessionId ?? 0 : 0;
         if (sessionId !== 0 && !this.sessions.find(sessionId)) return refused("sessionNotFound");
         const partition = this.#partition(command.partitionId);
@@ -450,7 +443,6 @@ export class Model implements ModelShard {
       }
       case "reportProgress": {
         const { sessionId = 0 } = command;
-        if (this.level < 3) return refused("overloaded");
         if (sessionId !== 0 && this.sessions.find(sessionId) === undefined) {
           return refused("sessionNotFound");
         }
@@ -489,14 +481,13 @@ export class Model implements ModelShard {
       case "deleteQueue":
         return this.catalog.delete(command);
       case "reportUniqueKeys":
-        if (this.level < 6) return refused("overloaded");
         this.catalog.reportUniqueKeys(command);
         return { kind: "ok" };
       case "partitionDone":
         this.catalog.done(command);
         return { kind: "ok" };
       case "moveQueue":
-        return this.level === 0 ? refused("overloaded") : this.catalog.move(command);
+        return this.catalog.move(command);
       case "cancelMove":
         return this.catalog.cancelMove(command);
       case "partitionMoved":
@@ -512,7 +503,6 @@ export class Model implements ModelShard {
         throw new Error("A move is one step here: see `carried`");
       case "setUser":
       case "removeUser": {
-        if (this.level === 0) return refused("overloaded");
         const dateMs = Math.max(0, this.nowMs + this.calendarAheadMs);
         const { loginsEnded } = this.effects;
         return command.kind === "setUser"
@@ -520,7 +510,7 @@ export class Model implements ModelShard {
           : this.access.remove(command.name, dateMs, loginsEnded);
       }
       case "copyUsers":
-        return refused(this.level === 0 ? "overloaded" : "invalidArgument");
+        return refused("invalidArgument");
       case "addShards":
       case "foundShards":
       case "shardsAdded":
@@ -641,7 +631,6 @@ export class Model implements ModelShard {
 
   #receive(command: CommandOf<"receive">): ModelReply {
     const { partitionId, leaseMs } = command;
-    if (this.level < 2) return refused("overloaded");
     const partition = this.#partition(partitionId);
     if (partition === undefined) return refused("partitionNotFound");
     const lastsMs = leaseMs || partition.settings.leaseMs;

@@ -36,7 +36,6 @@ export class RedriveListModel {
     const { partitionId, id } = command;
     const redrive = this.of(partitionId).find((one) => one.id === id);
     if (command.kind === "startRedrive") {
-      if (shard.level < 2) return refused("overloaded");
       const isInChain = hasFeature(shard.level, "selectiveRedrives") &&
         partition.settings.deadLetterQueue !== "";
       if (!partition.isDeadLetterPartition && !isInChain) return refused("invalidArgument");

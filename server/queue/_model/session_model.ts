@@ -153,7 +153,6 @@ export class SessionListModel {
   }
 
   removeProducers({ user }: CommandOf<"removeProducers">): ModelReply {
-    if (this.#shard.level < 5) return refused("overloaded");
     const removed = this.all.filter((one) =>
       one.producer !== undefined && one.state === "ended" && one.user === (user ?? one.user)
     );

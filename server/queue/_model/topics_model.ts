@@ -40,7 +40,6 @@ export class TopicsModel {
   }
 
   apply(command: TopicCommand): ModelReply {
-    if (this.#model.level < 3) return refused("overloaded");
     if (command.kind === "createTopic") return this.#create(command);
     if (command.kind === "deleteTopic") return this.#delete(command);
     const { subscription } = command;

@@ -149,7 +149,7 @@ export class QueueLinks {
     if (hasDestination(settings) && isDeadLetterQueue(queue, settings)) {
       const fix = this.#allowsChains
         ? "A chain needs a queue without forDeadLetters whose name does not end in .dead"
-        : "Dead-letter chains need FlowMQ 0.4.0 on all nodes";
+        : "Dead-letter chains need feature level 3";
       return `Queue ${name} is a dead-letter queue and cannot have one of its own. ${fix}`;
     }
     const further = this.#find(target)?.settings.deadLetterQueue ?? "";
@@ -157,7 +157,7 @@ export class QueueLinks {
       return `Queue ${
         JSON.stringify(target)
       } cannot be a dead-letter queue, because it dead-letters to ` +
-        `${JSON.stringify(further)}. Dead-letter chains need FlowMQ 0.4.0 on all nodes`;
+        `${JSON.stringify(further)}. Dead-letter chains need feature level 3`;
     }
     const [source] = this.#deadLetterSources.to(queue);
     if (source !== undefined && !settings.forDeadLetters && !this.forwardsDeadLetters(settings)) {

@@ -24,8 +24,8 @@ export interface OpenRestore {
   /** Sorted by id. */
   readonly queues: ReadonlySet<CatalogQueue>;
   /**
-   * Whether its client must renew a lease, or else the leader aborts the restore. Clients of 0.3.0
-   * have no lease.
+   * Whether its client must renew a lease, or else the leader aborts the restore. A restore by
+   * `restoreQueue` has no lease.
    */
   readonly isLeased: boolean;
 }

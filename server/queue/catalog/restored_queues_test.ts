@@ -78,8 +78,10 @@ Deno.test("a restore rejects an existing queue, and a queue being restored can b
   assertEquals(catalog.restore("loop", { deadLetterQueue: "loop" }), "settingsInvalid");
   assertEquals(catalog.restore("small", {}, 1), "invalidArgument");
   assertEquals(new Catalog(1).restore("orders"), "overloaded");
+  const other = new TestShard({}, 1);
+  other.apply({ kind: "raiseLevel", level: 2 });
   assertEquals(
-    new TestShard({}, 1).outcome({ kind: "endRestoration", restoration: "", shardCount: 1 }),
+    other.outcome({ kind: "endRestoration", restoration: "", shardCount: 1 }),
     "invalidArgument",
   );
 });

@@ -115,7 +115,7 @@ Deno.test("a truncated snapshot part is rejected", () => {
   assertThrows(() => table.restore({ ...part!, rows: part!.rows.subarray(1) }), RangeError);
 });
 
-Deno.test("snapshot parts have the bytes of rows that were appended one by one, as in 0.5.0", () => {
+Deno.test("snapshot parts have the bytes of rows that were appended one by one", () => {
   const table = new HashedWindows();
   table.statesTotal = true;
   for (let n = 0; n < 3_000; n++) {

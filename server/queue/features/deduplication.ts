@@ -80,7 +80,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
         ...part,
         bases: part.bases.with(0, part.bases[0]! + shiftMs),
       }),
-      // The cluster may have older nodes.
+      // Snapshots below `windowCounts` have no total.
       restored: ({ total: _, ...part }) => part,
       retains: null,
       needs: { feature: "windowFingerprints", subject: "compact deduplication windows" },

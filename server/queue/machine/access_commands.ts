@@ -18,7 +18,6 @@ import { lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts
 import type { CommandOf } from "../../../format/commands.ts";
 import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 
 /** Creates or updates a user. */
 export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Reply {
@@ -72,9 +71,6 @@ export function restoreUsers(tables: ShardTables, command: CommandOf<"restoreUse
   const rejection = checkShard(tables, true);
   if (rejection !== undefined) return rejection;
   const { access, calendarMs, level, limits: { users: usersMax } } = tables;
-  if (!hasFeature(level, "restores")) {
-    return refused("overloaded", "Restoring users requires FlowMQ 0.3.0 or later on all nodes");
-  }
   const missing = command.users.filter(({ name }) => access.find(name) === undefined)
     .map((user) => ({ ...user, tokens: user.tokens.filter(({ hash }) => !access.hasToken(hash)) }));
   const problem = missing.map((user) => userProblem(user, level))
@@ -107,13 +103,7 @@ export function copyUsers(tables: ShardTables, command: CommandOf<"copyUsers">):
 }
 
 /** Rejects a user command that was sent to the wrong shard, or before all nodes support users. */
-function checkShard({ level, shard }: ShardTables, needsShardZero: boolean): Reply | undefined {
-  if (!hasFeature(level, "users")) {
-    return refused(
-      "overloaded",
-      "Users require all nodes to be up and running FlowMQ 0.2.0 or later",
-    );
-  }
+function checkShard({ shard }: ShardTables, needsShardZero: boolean): Reply | undefined {
   if ((shard === 0) === needsShardZero) return undefined;
   return refused(
     "invalidArgument",

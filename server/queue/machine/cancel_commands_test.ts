@@ -9,7 +9,7 @@ const { retentionMs, countMax } = CANCELLATION_BOUNDS;
 /** A shard with `count` messages, of which a consumer holds the first. */
 function shardWith(count: number) {
   const shard = new JobsShard();
-  shard.apply({ kind: "raiseLevel", level: FEATURES.cancellations });
+  shard.apply({ kind: "raiseLevel", level: FEATURES.jobRecords });
   shard.partition(1);
   const sessionId = shard.session();
   shard.publish(sessionId, 0, count);

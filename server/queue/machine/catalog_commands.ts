@@ -6,9 +6,8 @@
  * @module
  */
 
-import { declarationOf } from "../../../format/command_table.ts";
 import type { CommandOf } from "../../../format/commands.ts";
-import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasQuotas } from "../../../format/queue_info.ts";
@@ -34,20 +33,11 @@ export function defineQueue(
 }
 
 export function setPolicy(tables: ShardTables, { policy }: CommandOf<"setPolicy">): Reply {
-  if (!hasFeature(tables.level, "policies")) {
-    return refused("overloaded", "Policies require FlowMQ 0.5.0 or later on all nodes");
-  }
-  if (hasQuotas(policy) && !hasFeature(tables.level, "policyQuotas")) {
-    return refused("overloaded", "Quotas require FlowMQ 0.6.0 or later on all nodes");
-  }
+  if (hasQuotas(policy) && !hasFeature(tables.level, "policyQuotas")) return tables.notUpgraded();
   return tables.catalog?.policies.set(policy) ?? notCatalog(tables);
 }
 
 export function moveQueue(tables: ShardTables, command: CommandOf<"moveQueue">): Reply {
-  if (!hasFeature(tables.level, "queueMoves")) {
-    const message = "Moving queues requires all nodes to be up and running FlowMQ 0.2.0 or later";
-    return refused("overloaded", message);
-  }
   return tables.catalog?.move(tables.shardNumbers!.withCurrentCount(command)) ?? notCatalog(tables);
 }
 
@@ -55,7 +45,6 @@ export function reportUniqueKeys(
   tables: ShardTables,
   command: CommandOf<"reportUniqueKeys">,
 ): Reply {
-  if (!hasFeature(tables.level, "awaitedKeys")) return tables.notUpgraded();
   return tables.catalog?.reportUniqueKeys(command) ?? notCatalog(tables);
 }
 
@@ -86,11 +75,6 @@ type BackupCommand = CommandOf<
 export function applyBackupCommand(tables: ShardTables, command: BackupCommand): Reply {
   const { catalog, shardNumbers, level } = tables;
   if (catalog === undefined) return notCatalog(tables);
-  const needed = declarationOf(command.kind).level!;
-  if (level < needed) {
-    const version = LEVEL_VERSIONS[needed];
-    return refused("overloaded", `This requires FlowMQ ${version} or later on all nodes`);
-  }
   switch (command.kind) {
     case "restoreQueue":
       return catalog.stage(shardNumbers!.withCurrentCount(command));

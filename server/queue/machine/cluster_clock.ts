@@ -22,7 +22,6 @@ import { hasFeature } from "../../../format/feature_level.ts";
 export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
   const { calendarAheadMsMax } = COMMAND_BOUNDS;
   if (
-    !hasFeature(tables.level, "calendar") ||
     !isIntegerIn(aheadMs, -calendarAheadMsMax, calendarAheadMsMax)
   ) {
     return refused(

@@ -110,7 +110,7 @@ for (const [first, second] of [[200, 5_000], [5_000, 200]] as const) {
   });
 }
 
-Deno.test("below feature level 3 the first deduplication window applies, as on replicas of 0.3.0", () => {
+Deno.test("below feature level 3 the first deduplication window applies", () => {
   const shard = new Newcomer();
   shard.apply({ kind: "raiseLevel", level: 2 });
   shard.inherit(0, "a", 200);

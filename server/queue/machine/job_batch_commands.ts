@@ -27,7 +27,6 @@ export function applyJobBatchCommand(
   command: JobBatchCommand,
   meta: CommandMeta,
 ): Reply {
-  if (!hasFeature(tables.level, "jobBatches")) return tables.notUpgraded();
   const partition = tables.partition(command.partitionId);
   if (partition === undefined) return tables.absentRejection(command.partitionId);
   tables.touch(partition);
@@ -55,7 +54,6 @@ export function dropFinishedBatches(
   tables: ShardTables,
   { partitionId, records }: CommandOf<"dropFinishedBatches">,
 ): Reply {
-  if (!hasFeature(tables.level, "evictedBatches")) return tables.notUpgraded();
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   partition.jobBatches?.dropFinished(records);

@@ -95,7 +95,6 @@ export function customIdsRejection({ jobs, identity }: Partition): Reply | undef
 /** Stores the progress of jobs for their lease holder. */
 export function reportProgress(tables: ShardTables, command: CommandOf<"reportProgress">): Reply {
   const { partitionId, sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
-  if (!hasFeature(tables.level, "jobRecords")) return tables.notUpgraded();
   const session = tables.sessions.get(sessionId);
   if (session === undefined && sessionId !== 0) return sessionNotFound(sessionId);
   if (
@@ -134,7 +133,6 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
 /** Makes the entry that is being applied the checkpoint of a job, if its sender has the lease. */
 export function saveCheckpoint(tables: ShardTables, command: CommandOf<"saveCheckpoint">): Reply {
   const { partitionId, sessionId = 0, consumerId, offset, deliveryCount, sequence } = command;
-  if (!hasFeature(tables.level, "checkpoints")) return tables.notUpgraded();
   if (sessionId !== 0 && !tables.sessions.get(sessionId)) return sessionNotFound(sessionId);
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
@@ -204,7 +202,6 @@ export function cancelJob(
 
 export function setCooldown(tables: ShardTables, command: CommandOf<"setCooldown">): Reply {
   const { partitionId, key, forMs } = command;
-  if (!hasFeature(tables.level, "cooldowns")) return tables.notUpgraded();
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   if (command.isInherited && !partition.growth?.inheritsCooldown(key)) return OK;
@@ -224,7 +221,6 @@ export function setCooldown(tables: ShardTables, command: CommandOf<"setCooldown
 }
 
 export function liftCooldowns(tables: ShardTables, command: CommandOf<"liftCooldowns">): Reply {
-  if (!hasFeature(tables.level, "cooldowns")) return tables.notUpgraded();
   const partition = tables.partition(command.partitionId);
   if (partition === undefined) return tables.absentRejection(command.partitionId);
   const count = partition.features.get(COOLDOWNS)?.lift(command.key) ?? 0;

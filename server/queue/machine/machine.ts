@@ -18,6 +18,7 @@ import { copyUsers, removeUser, restoreUsers, setUser } from "./access_commands.
 import { earlyRejection, isNewBatch, type PendingPublish } from "./admission.ts";
 import { raiseLevel, setCalendar } from "./cluster_clock.ts";
 import type { Catalog } from "../catalog/catalog.ts";
+import { declarationOf } from "../../../format/command_table.ts";
 import type { Command, CommandKind, CommandMeta, CommandOf } from "../../../format/commands.ts";
 import { partsToMove } from "../moves/departures.ts";
 import type { Effects } from "../messages/effects.ts";
@@ -597,7 +598,7 @@ export class ShardMachine {
     return this.#tables.shardNumbers;
   }
 
-  /** The member list, in shard 0; `undefined` until all nodes support it. */
+  /** The member list, in shard 0; `undefined` until its first leader has created it. */
   get members(): MemberList | undefined {
     return this.#tables.members?.list;
   }
@@ -906,6 +907,7 @@ export class ShardMachine {
           ),
         };
       default: {
+        if (tables.level < (declarationOf(command.kind)?.level ?? 0)) return tables.notUpgraded();
         const handler = HANDLERS[command.kind] as Handler<CommandKind> | undefined;
         return handler ? handler(tables, command, meta) : unreachable(command as never);
       }

@@ -34,7 +34,7 @@ export class TablesRestorer {
   /** Registers a leaving partition once all its parts are read. */
   #endMove: () => void = () => {};
   /**
-   * The quarantined partitions in the snapshot's header. A snapshot of 0.6.0 may list a deleted
+   * The quarantined partitions in the snapshot's header. A snapshot of level 5 may list a deleted
    * partition, which the restore ignores.
    */
   #quarantined: readonly QuarantinedPartition[] = [];

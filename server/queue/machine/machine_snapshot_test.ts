@@ -71,7 +71,7 @@ Deno.test("ShardMachine.restore() throws on another version and on another shard
   );
 });
 
-Deno.test("a shard at level 0 writes snapshots that 0.1.0 reads, and a higher level is restored", () => {
+Deno.test("a shard at level 0 writes snapshots of state version 2, and a higher level is restored", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const [old] = snapshotOf(shard.machine);

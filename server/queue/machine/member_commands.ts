@@ -16,12 +16,6 @@ export function changeMembers(
   if (members === undefined) {
     return refused("invalidArgument", `Wrong shard ${shard}: the member list is in shard 0`);
   }
-  if (!hasFeature(level, "members")) {
-    return refused(
-      "overloaded",
-      "Membership changes require all nodes to be up and running FlowMQ 0.3.0 or later",
-    );
-  }
   if (
     !hasFeature(level, "failedJoins") && command.kind === "followMembers" &&
     command.missing !== undefined

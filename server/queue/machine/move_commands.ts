@@ -163,7 +163,6 @@ export function arriveResults(
   command: ArriveResultsCommand,
   meta: CommandMeta,
 ): Reply {
-  if (!hasFeature(tables.level, "storedResults")) return tables.notUpgraded();
   const { after, end, bytes } = command;
   if (end <= after || bytes <= 0) {
     return refused("invalidArgument", "The results of a moving partition are empty");
@@ -177,7 +176,6 @@ export function arriveResults(
 
 /** Stores job records of a partition that is moving to this shard. The reply has their progress. */
 export function arriveRecords(tables: ShardTables, command: CommandOf<"arriveRecords">): Reply {
-  if (!hasFeature(tables.level, "copiedRecords")) return tables.notUpgraded();
   const arrival = arrivalOf(tables, command);
   if (!(arrival instanceof Arrival)) return arrival;
   arrival.addRecords(command);
@@ -190,7 +188,6 @@ export function arriveCheckpoint(
   tables: ShardTables,
   command: CommandOf<"arriveCheckpoint">,
 ): Reply {
-  if (!hasFeature(tables.level, "checkpoints")) return tables.notUpgraded();
   const arrival = arrivalOf(tables, { ...command, after: 0 });
   if (!(arrival instanceof Arrival)) return arrival;
   if (arrival.partCount === 0) arrival.checkpoints.set(command.offset, tables.appliedIndex);
@@ -279,7 +276,6 @@ function arrivalOf(
   tables: ShardTables,
   { partitionId, revision, after }: Pick<ArriveStateCommand, "partitionId" | "revision" | "after">,
 ): Arrival | Reply {
-  if (!hasFeature(tables.level, "queueMoves")) return tables.notUpgraded();
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   const { arrivals, departures, partitions } = tables;
   const departure = departures.find(partitionId);

@@ -276,7 +276,6 @@ export function transferDone(tables: ShardTables, command: CommandOf<"transferDo
  * their batch waits for their target to report them.
  */
 export function purgeIncoming(tables: ShardTables, { queue }: CommandOf<"purgeIncoming">): Reply {
-  if (!hasFeature(tables.level, "transitPurges")) return tables.notUpgraded();
   let count = tables.outbox.drop(queue, ({ as }) => as !== "member");
   for (const { copies } of tables.mutableCopySources()) count += copies?.discard(queue) ?? 0;
   tables.sendPending([queue]);
@@ -288,7 +287,6 @@ export function rerouteTransfers(
   tables: ShardTables,
   { queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">,
 ): Reply {
-  if (!hasFeature(tables.level, "keyRouting")) return tables.notUpgraded();
   if (!isIntegerIn(to, from + 1, QUEUE_SETTINGS.partitions.max - 1)) {
     return refused("invalidArgument", `Cannot reroute keys from partition ${from} to ${to}`);
   }
@@ -302,7 +300,6 @@ export function divertDeadLetters(
   tables: ShardTables,
   { ids, queues }: CommandOf<"divertDeadLetters">,
 ): Reply {
-  if (!hasFeature(tables.level, "deadLetterRoutes")) return tables.notUpgraded();
   if (ids.length !== queues.length || queues.some((name) => name && queueNameProblem(name))) {
     return refused("invalidArgument", "Each diverted dead letter needs a valid queue name");
   }

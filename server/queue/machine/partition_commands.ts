@@ -175,7 +175,6 @@ export function skipPublish(tables: ShardTables, given: PublishCommand): void {
 /** Leases ready messages without a session. */
 export function receive(tables: ShardTables, command: CommandOf<"receive">): Reply {
   const { partitionId, countMax, leaseMs } = command;
-  if (!hasFeature(tables.level, "sessionlessLeases")) return tables.notUpgraded();
   const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(countMax, 1, receiveCountMax)) {
     return refused(
@@ -381,11 +380,13 @@ export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTex
   const texts = entriesOf(command.texts).map((one) => ({ ...one, endsMs: one.endsMs + laterMs }));
   if (command.awaitedKeys === undefined) partition.growth?.inherit(from, texts, isLast, isHashed);
   else if (!hasFeature(tables.level, "awaitedKeys")) return tables.notUpgraded();
-  else {partition.growth?.awaitOnly(
+  else {
+    partition.growth?.awaitOnly(
       from,
       command.awaitedKeys.map(hashKey),
       command.uniqueKeys?.map(hashKey),
-    );}
+    );
+  }
   tables.touch(partition);
   return OK;
 }
@@ -404,8 +405,7 @@ export function throttlePartition(
   tables: ShardTables,
   { partitionId, isThrottled, deliveries, historyBytes: shortened }: CommandOf<"throttlePartition">,
 ): Reply {
-  const { throttles, level } = tables;
-  if (!hasFeature(level, "throttles")) return tables.notUpgraded();
+  const { throttles } = tables;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   const history = partition.features.get(HISTORY);

@@ -1,13 +1,13 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
 import { type MessageDetails, SettleOperation } from "../../../format/commands.ts";
-import { FEATURES } from "../../../format/feature_level.ts";
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import { queueSettings } from "../../../format/settings.ts";
 
 /** A queue with order by key and a long backoff, and one session that has published `messages`. */
 function shardWith(...messages: MessageDetails[]) {
   const shard = new JobsShard();
-  shard.apply({ kind: "raiseLevel", level: FEATURES.promotions });
+  shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
   shard.apply({
     kind: "createPartition",
     partitionId: 1,

@@ -6,7 +6,6 @@
  */
 
 import type { CommandOf } from "../../../format/commands.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 import type { PartitionContent, PartitionPart } from "../../../format/machine_snapshot.ts";
 import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -41,7 +40,6 @@ export function quarantinePartition(tables: ShardTables, partitionId: number): v
 /** Resumes all paused commands and intact partitions or, with `drop`, replaces one partition. */
 export function liftQuarantine(tables: ShardTables, { drop }: CommandOf<"liftQuarantine">): Reply {
   const { quarantine } = tables;
-  if (!hasFeature(tables.level, "quarantine")) return tables.notUpgraded();
   if (drop === undefined) {
     quarantine.commands = [];
     for (const { partitionId, isDamaged } of quarantine.capture().partitions) {

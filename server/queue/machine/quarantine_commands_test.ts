@@ -165,7 +165,7 @@ Deno.test("the copies in a quarantined topic do not outlive a purge or deletion 
   }
 });
 
-Deno.test("at level 5, the leader protects a quarantined topic, and replicas follow 0.6.0", () => {
+Deno.test("at level 5, the leader protects a quarantined topic, and replicas do not", () => {
   const scene = new Scene(5);
   const id = scene.quarantine("topic:events");
   const commands: Command[] = [

@@ -28,7 +28,6 @@ export function startRedrive(tables: ShardTables, command: CommandOf<"startRedri
   const { deathReason, ids, limit, awaited } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  if (!hasFeature(tables.level, "redrives")) return tables.notUpgraded();
   const { queueName } = partition.identity;
   const problem = problemOf(command) ?? sourceProblem(tables, partition, command);
   if (problem !== undefined) return refused("invalidArgument", problem);

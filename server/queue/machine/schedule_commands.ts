@@ -47,7 +47,7 @@ export function addSchedule(
     if (isSameSchedule(existing, command)) {
       return { kind: "schedule", schedule: existing, created: false };
     }
-    // Older versions do not support `replace`.
+    // Lower levels ignore `replace`.
     if (command.replace === true && hasFeature(tables.level, "scheduleUpdates")) {
       return replace(tables, meta, existing, command);
     }

@@ -149,7 +149,6 @@ export function removeProducers(
   tables: ShardTables,
   { user }: CommandOf<"removeProducers">,
 ): Reply {
-  if (!hasFeature(tables.level, "producerRemoval")) return tables.notUpgraded();
   let count = 0;
   for (const session of tables.sessions.values()) {
     if (session.producer === undefined || session.state !== "ended") continue;
@@ -170,9 +169,6 @@ export function attachConsumer(
 ): Reply {
   const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
   const control = command.kind === "controlConsumer" ? command : undefined;
-  if (control !== undefined && !hasFeature(tables.level, "consumerControl")) {
-    return tables.notUpgraded();
-  }
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return sessionNotFound(sessionId);
   const prefetchMin = control === undefined ? 1 : 0;

@@ -22,20 +22,13 @@ import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import type { ShardCountSnapshot, ShardInitialMember } from "../../../format/machine_snapshot.ts";
 import { OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { hasFeature } from "../../../format/feature_level.ts";
 
 export function changeShards(
-  { shard, shardNumbers, members, level }: ShardTables,
+  { shard, shardNumbers, members }: ShardTables,
   command: CommandOf<"addShards" | "foundShards" | "shardsAdded">,
 ): Reply {
   if (shardNumbers === undefined) {
     return refused("invalidArgument", `Wrong shard ${shard}: the shard count is in shard 0`);
-  }
-  if (!hasFeature(level, "addedShards")) {
-    return refused(
-      "overloaded",
-      "Adding shards requires all nodes to be up and running FlowMQ 0.2.0 or later",
-    );
   }
   if (command.kind === "addShards") {
     // The nodes that bootstrap new shards must agree on the membership.

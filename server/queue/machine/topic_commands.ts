@@ -23,11 +23,8 @@ import { notCatalog } from "./catalog_commands.ts";
 type TopicCommand = CommandOf<"createTopic" | "deleteTopic" | "subscribe" | "unsubscribe">;
 
 export function applyTopicCommand(tables: ShardTables, command: TopicCommand): Reply {
-  const { catalog, level } = tables;
+  const { catalog } = tables;
   if (catalog === undefined) return notCatalog(tables);
-  if (!hasFeature(level, "topics")) {
-    return refused("overloaded", "Topics require FlowMQ 0.4.0 or later on all nodes");
-  }
   switch (command.kind) {
     case "createTopic":
       return createTopic(tables, catalog, command);
@@ -85,7 +82,7 @@ function deleteTopic(
 
 /**
  * Rejects a command that affects the target of a quarantined topic, below the feature level
- * `keptQuarantines`. Replicas would have to apply the command as 0.6.0 does: that version keeps the
+ * `keptQuarantines`. Applied at that level, the command keeps the
  * topic's copies for a purged or deleted target, and lets `autoDelete` delete the topic.
  */
 export function sourceRejection(
@@ -120,7 +117,7 @@ export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void 
 function removeTopic(tables: ShardTables, catalog: Catalog, info: QueueInfo): void {
   const { id } = info.partitions[0]!;
   catalog.deleteTopic(info.name);
-  // 0.6.0 deletes a quarantined topic, and all replicas must agree with it.
+  // Lower levels delete a quarantined topic.
   if (!hasFeature(tables.level, "keptQuarantines")) tables.departures.endQuarantine(id);
   deletePartition(tables, id);
   catalog.completeTask(id, "delete");

@@ -260,10 +260,10 @@ Deno.test("key concurrency: limits the messages in flight per key", () => {
     offset: 0,
     lease: { sessionId: 1, consumerId: 1, sinceMs: 0, endsAtMs: 1_000 },
   });
-  assertEquals([bench.view("a1").block, bench.partition.view(0).keyCounts()], [
-    undefined,
-    { keys: 1, blocked: 2 },
-  ]);
+  assertEquals(
+    [bench.view("a1").block, bench.partition.view(0).keyCounts()],
+    [undefined, { keys: 1, blocked: 2 }],
+  );
   bench.settle(consumer, nack, "a2", 200);
   assertEquals(bench.dispatch(), "a3", "a backoff blocks nothing without key order");
   bench.edit({ keyConcurrency: 3 });
@@ -350,7 +350,7 @@ Deno.test("a snapshot preserves turns, rate usage, throttling and blocked keys",
   bench.pass(100);
   const kinds = bench.restore();
   for (const kind of ["keyed", "keyTurns", "keyRests", "keyRates"]) assert(kinds.has(kind), kind);
-  assert(!kinds.has("keyRuns"), "older versions do not support it");
+  assert(!kinds.has("keyRuns"), "lower levels do not have it");
 });
 
 Deno.test("a snapshot preserves key runs", () => {
@@ -397,11 +397,14 @@ Deno.test("key runs: a held message blocks those after it, never those before it
   bench.pass(500);
   bench.settle(undefined, extend, "a2");
   bench.pass(500);
-  assertEquals([bench.view("a1").block, bench.view("a3").block], [undefined, {
-    by: "leased",
-    offset: 1,
-    lease: { sessionId: 0, consumerId: 0, sinceMs: 500, endsAtMs: 1_500 },
-  }]);
+  assertEquals(
+    [bench.view("a1").block, bench.view("a3").block],
+    [undefined, {
+      by: "leased",
+      offset: 1,
+      lease: { sessionId: 0, consumerId: 0, sinceMs: 500, endsAtMs: 1_500 },
+    }],
+  );
   assertEquals(bench.partition.view().keyCounts(), { keys: 1, blocked: 2 });
   assertEquals(bench.receive(9), "a1x2");
   bench.settle(undefined, nack, "a2", 200);

@@ -762,7 +762,7 @@ export class Lifecycle implements FeatureHost {
   #expireWaiting(offset: number, nowMs: number): void {
     const state = this.stateOf(offset);
     if (state === "parked") return;
-    // Older nodes count no deliveries here, and replicas must agree.
+    // Lower levels count no deliveries here.
     const count = this.#parksDeadLetters ? this.messages.deliveryCountOf(offset) : 0;
     // If it must be retried, that happens when it is next due. A ready message is delayed for that.
     if (this.#tryExpire(offset, count, nowMs) || state !== "ready") return;

@@ -156,8 +156,8 @@ function* partsOfMessages(messages: MessagesState): Generator<SnapshotPart> {
 }
 
 /**
- * Aligned blocks of this many offsets are never split between parts. Older versions stored keyed
- * messages in such blocks, and all versions must generate the same parts.
+ * Aligned blocks of this many offsets are never split between parts. Replicas compare their
+ * parts, so all versions must generate the same ones.
  */
 const KEYED_TOGETHER = 512;
 

@@ -164,6 +164,6 @@ Deno.test("receive is rejected until all nodes support it", () => {
   const words = { operation: ack, offsets: [0], deliveryCounts: [1] };
   for (const consumerId of [0, SHARED_CONSUMER_ID]) {
     const settle = { kind: "settle", sessionId: 0, consumerId, partitionId: 1, ...words } as const;
-    assertEquals(shard.outcome(settle), "sessionNotFound", "as on older nodes");
+    assertEquals(shard.outcome(settle), "sessionNotFound");
   }
 });

@@ -204,7 +204,7 @@ Deno.test("a local policy covers only its own virtual host, also after a restart
 
 Deno.test("quotas need their feature level, a prefix, and a maximum that is not below them", () => {
   const quotas = { memoryQuotaBytes: 0, maxMemoryBytes: 5, diskQuotaBytes: 7, maxDiskBytes: 7 };
-  assertMatch(textOf(new Rig(FEATURES.policyQuotas - 1).set("a", "a*", quotas)), /0\.6\.0/);
+  assertMatch(textOf(new Rig(FEATURES.policyQuotas - 1).set("a", "a*", quotas)), /^overloaded/);
   const rig = new Rig();
   assertMatch(textOf(rig.set("a", "*a", quotas)), /needs a pattern with a prefix/);
   assertMatch(textOf(rig.set("a", "a*", { ...quotas, diskQuotaBytes: 8 })), /at most maxDiskBytes/);

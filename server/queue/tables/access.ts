@@ -326,8 +326,7 @@ export function userProblem(user: UserRecord, level: number): string | undefined
     return !isGrantable(verb, level) || isLocal && !hasFeature(level, "localPermissions");
   });
   if (tooNew !== undefined) {
-    return `The permission ${JSON.stringify(tooNew)} requires FlowMQ 0.5.0 or later on all ` +
-      "nodes: finish the upgrade first";
+    return `The permission ${JSON.stringify(tooNew)} needs feature level 4`;
   }
   return userNameProblem(name) ?? newerFieldsProblem(user, level) ??
     allow.filter((permission) => !joins.includes(permission)).map(permissionProblem).find((
@@ -339,12 +338,12 @@ export function userProblem(user: UserRecord, level: number): string | undefined
 function newerFieldsProblem(user: UserRecord, level: number): string | undefined {
   const { name, tokens } = user;
   if (hasLimits(user) && !hasFeature(level, "userLimits")) {
-    return "User limits require FlowMQ 0.6.0 or later on all nodes: finish the upgrade first";
+    return "User limits need feature level 5";
   }
   const [password, another] = tokens.filter(isPassword);
   if (password === undefined) return undefined;
   if (!hasFeature(level, "passwords")) {
-    return "Passwords require FlowMQ 0.5.0 or later on all nodes: finish the upgrade first";
+    return "Passwords need feature level 4";
   }
   if (another !== undefined) return `A user can have only one password: ${name} would have more`;
   return passwordHashProblem(password.passwordHash!);

@@ -72,10 +72,10 @@ Deno.test("AccessTable.allows() checks the verb and the queue", () => {
   assertEquals(mayDo("cid", "orders"), ["monitor"]);
   assertEquals(mayDo("dora", "orders"), []);
   assertEquals([table.sees("bob", "orders.fr"), table.sees("bob", "bills")], [true, false]);
-  assertEquals([table.allowsSome("bob", "publish"), table.allowsSome("bob", "manage")], [
-    true,
-    false,
-  ]);
+  assertEquals(
+    [table.allowsSome("bob", "publish"), table.allowsSome("bob", "manage")],
+    [true, false],
+  );
 });
 
 Deno.test("AccessTable.allows() clears its cache when users change", () => {
@@ -145,7 +145,7 @@ Deno.test("invalid names, permissions and tokens are rejected", () => {
   assertMatch(userProblem(user("new", ["join=1"]), 1) ?? "", /is not a valid permission/);
   const canceler = user("app", ["cancel=jobs"]);
   assertEquals(userProblem(canceler, 4), undefined);
-  assertMatch(userProblem(canceler, 3) ?? "", /requires FlowMQ 0.5.0 or later on all nodes/);
+  assertMatch(userProblem(canceler, 3) ?? "", /needs feature level 4/);
   const many = <T>(count: number, item: T) => Array.from({ length: count }, () => item);
   for (
     const [change, problem] of [
@@ -194,7 +194,7 @@ Deno.test("local permissions, backup and passwords are validated, and need featu
     user("a", [], password("1")),
   ];
   for (const one of users) {
-    assertMatch(userProblem(one, 3)!, /FlowMQ 0.5.0 or later/);
+    assertMatch(userProblem(one, 3)!, /feature level 4/);
     assertEquals(userProblem(one, 4), undefined);
   }
   assertMatch(userProblem(user("a", [], password("1"), password("2")), 4)!, /only one password/);

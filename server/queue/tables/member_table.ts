@@ -49,7 +49,6 @@ export class MemberTable {
     const node = list.nodes.find(({ id }) => id === command.node);
     if (command.kind === "removeNode") return this.#remove(list, node);
     if (node === undefined) {
-      // The HTTP API of 0.4.0 matches this text to respond with 404.
       return refused("invalidArgument", `There is no node ${command.node} in the cluster`);
     }
     if (command.kind === "moveNode") {

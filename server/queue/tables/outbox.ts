@@ -411,7 +411,7 @@ export class Outbox {
   /**
    * Moves transfers to the lane of another partition. They keep their ids, and so their order,
    * unless that partition has stored a higher id (`takenId`) and would discard them as duplicates.
-   * Only a reconciler of an older version, or a recovery from a lost majority, causes that.
+   * Only an entry of a lower feature level, or a recovery from a lost majority, causes that.
    * Transfers that are no longer in the lane of `from` are skipped.
    */
   reroute(from: TransferTarget, partition: number, ids: readonly number[], takenId: number): void {

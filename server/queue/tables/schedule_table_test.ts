@@ -197,7 +197,7 @@ Deno.test("schedules wait to be rescheduled when the wall clock is set back", ()
   for (const number of [beat, rests]) assertEquals(shard.fire(number, 12_000, 13_000), "published");
 });
 
-Deno.test("a schedule that an earlier version stalled on a wrong date resumes", () => {
+Deno.test("a schedule that stalled on a wrong date at a lower level resumes", () => {
   const shard = new Shard();
   shard.apply({ kind: "raiseLevel", level: 1 });
   const [number] = [shard.add("beat", 11_000), shard.add("right", 11_000)];

@@ -111,9 +111,8 @@ function isAllowed(
   stepsMax: number,
   leased: number,
 ): boolean {
-  // Older levels define these as one step, and their logs must replay that way.
+  // Lower levels define this as one step, and their logs must replay that way.
   if (kind === "purgePartition" && !hasFeature(level, "slicedPurges")) return true;
-  if (kind === "replay" && !hasFeature(level, "slicedReplays")) return true;
   // These may visit each lease twice, but no waiting message.
   return (kind === "purgePartition" || kind === "updatePartition") &&
     steps <= stepsMax + 2 * leased;

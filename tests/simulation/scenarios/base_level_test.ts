@@ -1,6 +1,6 @@
 /**
  * Scenario tests for data and peers below the base feature level
- * (`server/broker/shard/level_gate.ts`).
+ * (`server/broker/cluster/level_gate.ts`).
  *
  * @module
  */
@@ -174,13 +174,14 @@ Deno.test("power cuts at any time between the raise and its snapshot lose nothin
 Deno.test("on a full disk, a raised shard serves without its snapshot, and writes it once there is space", async () => {
   const stage = await Stage.withOldData(3, BASE_LEVEL - 1, { nodes: 1 });
   const { nodes } = stage.cluster;
-  const { disk } = nodes[0]!;
   const hasSnapshots = () => stage.replicasOf(nodes).map(({ store }) => !!store.storedSnapshot);
   stage.restart(nodes, upgrade);
   await stage.until(() => stage.replicasOf(nodes).length === 2);
-  disk.capacityBytes = disk.usedBytes;
+  const { disk } = nodes[0]!;
+  // This leaves space for the entries of the raise, but not for a snapshot.
+  disk.capacityBytes = disk.usedBytes + 400;
   await stage.untilServing(nodes);
-  assert(hasSnapshots().includes(false));
+  assertEquals(hasSnapshots(), [false, false]);
   disk.capacityBytes = Infinity;
   await stage.until(() => !hasSnapshots().includes(false));
   await stage.checkBacklog();

@@ -17,16 +17,20 @@
  */
 
 import type { Command } from "../../queue/mod.ts";
-import type { ShardHost } from "../cluster/shard_host.ts";
+import type { ShardHost } from "./shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import type { SnapshotManager } from "../snapshots/snapshot_manager.ts";
 
 /** A follower that is up to date, but below the base level for this long, logs a warning. */
 const WARN_AFTER_MS = 10_000;
 
 type GatedShard = Pick<RunningShard, "id" | "machine" | "leader" | "status" | "proposeOwn">;
 type GateHost = Pick<ShardHost, "baseLevel" | "clock" | "log">;
-type GateSnapshots = Pick<SnapshotManager, "require" | "isRequiredPending">;
+
+/** The shard's `SnapshotManager`. */
+interface GateSnapshots {
+  require(index: number): void;
+  readonly isRequiredPending: boolean;
+}
 
 export class LevelGate {
   readonly #shard: GatedShard;
