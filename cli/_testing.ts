@@ -6,6 +6,7 @@
 
 import type { NodeConfig } from "../server/broker/mod.ts";
 import { TestCluster } from "../tests/cluster/test_cluster.ts";
+import { VirtualWorld } from "../tests/virtual/virtual_world.ts";
 import type { ExitCode } from "./terminal/exit_codes.ts";
 import { MemoryTerminal } from "./terminal/_memory_terminal.ts";
 import { SteppedClock } from "./terminal/_stepped_clock.ts";
@@ -21,14 +22,14 @@ export interface CommandOutcome {
 }
 
 /**
- * Runs a command line and captures its exit code and output. Unless the terminal has a clock, the
- * command gets a {@linkcode SteppedClock}, so that a stalled machine does not trip its timeouts.
+ * Runs a command line and captures its exit code and output. Outside virtual time, the command gets
+ * a {@linkcode SteppedClock}, so that a stalled machine does not trip its timeouts.
  */
 export async function flowmq(
   words: readonly string[],
   terminal = new MemoryTerminal(),
 ): Promise<CommandOutcome> {
-  terminal.clock ??= new SteppedClock();
+  if (VirtualWorld.current === undefined) terminal.clock ??= new SteppedClock();
   const code = await run(words, terminal);
   return { code, stdout: terminal.stdout.all, stderr: terminal.stderr.lines };
 }
@@ -50,9 +51,10 @@ export type Call = (
 export async function withNode(
   test: (call: Call, server: string, cluster: TestCluster) => Promise<void>,
   config: Partial<NodeConfig> = {},
+  startCluster = TestCluster.start,
 ): Promise<void> {
   const listen = { hostname: "127.0.0.1", port: 0 };
-  await using cluster = await TestCluster.start(1, { listen, ...config });
+  await using cluster = await startCluster(1, { listen, ...config });
   await test(
     (command, input) => {
       const words = typeof command === "string" ? command.split(" ") : command;

@@ -14,7 +14,7 @@ Deno.test("a standalone command is the listed one, and hides no command of a gro
 });
 
 Deno.test("version and pub run without the command list, unless a variable is misspelled", async () => {
-  await using cluster = await TestCluster.start();
+  await using cluster = await TestCluster.startOnSockets();
   const importMap = await Deno.makeTempFile({ suffix: ".json" });
   using _ = { [Symbol.dispose]: () => Deno.removeSync(importMap) };
   const list = new URL("commands/mod.ts", import.meta.url).href;

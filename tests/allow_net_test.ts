@@ -29,7 +29,7 @@ Deno.test({
   // The test needs a terminal from `script`, which has different flags on other systems.
   ignore: Deno.build.os !== "linux",
   async fn() {
-    await using cluster = await TestCluster.start(3, { shards: 6 });
+    await using cluster = await TestCluster.startOnSockets(3, { shards: 6 });
     const path = await Deno.makeTempFile({ suffix: ".js" });
     await Deno.writeTextFile(path, program);
     const address = formatAddress(cluster.address(1));

@@ -15,6 +15,7 @@
 import { Server, Socket } from "node:net";
 import { resolve, sep } from "node:path";
 import { cpuUsage } from "node:process";
+import { realMs } from "../testing/real_time.ts";
 import "./load_libc.ts";
 import { fromFileUrl, repositoryRoot } from "./paths.ts";
 import type { FileTime } from "./runner/file_times.ts";
@@ -39,12 +40,12 @@ export const fileTimes: Record<string, FileTime> = {};
 
 /** Starts to measure a test. @returns The function that ends the measurement. */
 function measure(file: string): () => void {
-  const [startMs, start] = [performance.now(), cpuUsage()];
+  const [startMs, start] = [realMs(), cpuUsage()];
   return () => {
     const { user, system } = cpuUsage(start);
     const { wallMs, cpuMs } = fileTimes[file] ?? { wallMs: 0, cpuMs: 0 };
     fileTimes[file] = {
-      wallMs: wallMs + Math.round(performance.now() - startMs),
+      wallMs: wallMs + Math.round(realMs() - startMs),
       cpuMs: cpuMs + Math.round((user + system) / 1_000),
     };
   };

@@ -6,6 +6,7 @@
  */
 
 import { sleep } from "../cli/terminal/waiting.ts";
+import { VirtualWorld } from "./virtual/virtual_world.ts";
 
 /** Sized for a slow, busy machine. A successful wait takes a fraction of this. */
 export const waitSeconds = 45;
@@ -13,10 +14,11 @@ export const waitSeconds = 45;
 const POLL_MS_MAX = 50;
 
 /**
- * Polls until a condition is true.
+ * Waits until a condition is true. Beside a `TestCluster`, the condition is checked when the cluster
+ * has become idle, and the timeout is in virtual time.
  *
  * @param what For the failure: "Timed out after 45 s waiting until …".
- * @param condition Polled at growing intervals. It may throw to end the wait at once.
+ * @param condition Checked at growing intervals. It may throw to end the wait at once.
  */
 export async function until(
   what: string,
@@ -24,13 +26,16 @@ export async function until(
   seconds: number = waitSeconds,
 ): Promise<void> {
   const startMs = performance.now();
+  await VirtualWorld.current?.driver.idle(POLL_MS_MAX);
   while (!await condition()) {
     const waitedMs = performance.now() - startMs;
     if (waitedMs > seconds * 1_000) {
       throw new Error(`Timed out after ${seconds} s waiting until ${what}`);
     }
     // A condition can be expensive, and its polling competes with the work that it waits for.
-    await sleep(Math.min(POLL_MS_MAX, 2 + waitedMs / 10));
+    const pauseMs = Math.min(POLL_MS_MAX, 2 + waitedMs / 10);
+    const driver = VirtualWorld.current?.driver;
+    await (driver?.sleep(pauseMs).then(() => driver.idle(POLL_MS_MAX)) ?? sleep(pauseMs));
   }
 }
 

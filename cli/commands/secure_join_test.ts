@@ -26,7 +26,7 @@ Deno.test("a join token allows only joining, for an hour, and expired ones are c
       { onReload: () => () => {} },
     );
     const { tls, adminTokenHash } = security;
-    await using cluster = await TestCluster.start(1, {
+    await using cluster = await TestCluster.startOnSockets(1, {
       listen: { hostname: "127.0.0.1", port: 0 },
       tls: tls!,
       adminTokenHash: adminTokenHash!,

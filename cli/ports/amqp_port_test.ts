@@ -21,7 +21,7 @@ async function newIdentity() {
 Deno.test("a node with TLS serves plaintext AMQP only at --amqp-plaintext", async (t) => {
   const first = await newIdentity();
   const tls = new Renewable(first.tls);
-  await using cluster = await TestCluster.start(1, { tls });
+  await using cluster = await TestCluster.startOnSockets(1, { tls });
   const node = cluster.nodes.get(1)!;
   await node.whenServing();
   async function open(settings: AmqpSettings) {

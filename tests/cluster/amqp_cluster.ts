@@ -1,5 +1,5 @@
 /**
- * Test fixture: an in-process cluster whose nodes serve AMQP. Its clock ignores stalls.
+ * Test fixture: an in-process cluster whose nodes serve AMQP.
  *
  * @module
  */
@@ -32,9 +32,9 @@ export class AmqpCluster implements AsyncDisposable {
     nodes = 1,
     settings: Partial<NodeConfig> = {},
     options: Partial<AmqpOptions> = {},
+    startCluster = TestCluster.start,
   ): Promise<AmqpCluster> {
-    const cluster = await TestCluster.start(nodes, settings);
-    cluster.ignoreStalls();
+    const cluster = await startCluster(nodes, settings);
     await Promise.all([...cluster.nodes.values()].map((node) => node.whenServing()));
     return new AmqpCluster(cluster, { messageBytesMax: settings.messageBytesMax, ...options });
   }

@@ -13,6 +13,7 @@ import { formatAddress } from "../../lib/runtime/address.ts";
 import { canCallLibc } from "../../lib/runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import { fillMemory } from "../fill_memory.ts";
+import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { CLOSE, framesOf, publishTo, RawAmqp } from "./raw_amqp.ts";
@@ -54,7 +55,12 @@ function closeOf(connection: AmqpConnection): Promise<string> {
 }
 
 Deno.test("the AMQP connection layer", async (t) => {
-  await using amqp = await AmqpCluster.start(1, { shards: 1 }, { timeouts, bufferBytes: 1 });
+  await using amqp = await AmqpCluster.start(
+    1,
+    { shards: 1 },
+    { timeouts, bufferBytes: 1 },
+    TestCluster.startOnSockets,
+  );
   const server = amqp.servers.get(1)!;
   const { address } = server;
   const node = amqp.cluster.nodes.get(1)!;

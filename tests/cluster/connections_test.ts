@@ -40,10 +40,10 @@ async function untilEnd(socket: Deno.Conn): Promise<void> {
   while (await socket.read(buffer).catch(() => null) !== null);
 }
 
-/** A client that reaches only one node, as behind a load balancer. */
-function connectThrough(cluster: TestCluster, id: number): Promise<Client> {
+/** A client that reaches only one node, as behind a load balancer. No port lists its connection. */
+function connectThrough(cluster: TestCluster, id: number, token?: string): Promise<Client> {
   const dialer = localDialer("proxy", (stream) => void cluster.nodes.get(id)!.serveClient(stream));
-  return connect(cluster.server(id), { runtime: { ...cluster.portRuntime, dialer } });
+  return connect(cluster.server(id), { token, runtime: { ...cluster.portRuntime, dialer } });
 }
 
 /** A node lists its connections only once it has applied a command. */
@@ -67,7 +67,7 @@ async function assertNotFound(client: Client, id: string): Promise<void> {
 }
 
 Deno.test("one node lists and closes the connections of all nodes and ports", async () => {
-  await using amqp = await AmqpCluster.start(3);
+  await using amqp = await AmqpCluster.start(3, {}, {}, TestCluster.startOnSockets);
   const { cluster } = amqp;
   await untilStarted(cluster);
   await using stack = new AsyncDisposableStack();
@@ -197,12 +197,12 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
   await untilStarted(cluster);
   cluster.ignoreStalls();
   await using stack = new AsyncDisposableStack();
-  const { token } = await stack.use(await cluster.connect()).users.add("ann", ["admin"]);
-  const ann = stack.use(await cluster.connect(1, "test", { token }));
+  const { token } = await stack.use(await connectThrough(cluster, 1)).users.add("ann", ["admin"]);
+  const ann = stack.use(await connectThrough(cluster, 1, token));
   const addUser = async (name: string, ...allow: string[]): Promise<Client> => {
     const { token } = await ann.users.add(name, allow);
     stack.use(await logIn(cluster.address(1), `${name}\x1b[2J\u202e${"x".repeat(1_000)}`, token));
-    return stack.use(await cluster.connect(1, "test", { token }));
+    return stack.use(await connectThrough(cluster, 1, token));
   };
   const shop = await addUser("shop", "manage=shop.*", "monitor=shop.*", "monitor:local=*");
   const onCall = await addUser("on-call", "monitor");
@@ -242,7 +242,7 @@ Deno.test("a client that connected before its user was created is listed with th
     { kind: "setUser", name: "ann", create: true, allow: ["admin"], addToken },
     "userReply",
   );
-  await using ann = await cluster.connect(1, "test", { token });
+  await using ann = await connectThrough(cluster, 1, token);
   assertEquals((await named(ann, "early")).user, "ann");
 });
 
@@ -250,7 +250,7 @@ Deno.test("closing an AMQP consumer that does not read requeues its messages and
   await using amqp = await AmqpCluster.start();
   const { cluster } = amqp;
   await untilStarted(cluster);
-  await using admin = await cluster.connect();
+  await using admin = await connectThrough(cluster, 1);
   const jobs = admin.queue("jobs");
   await jobs.publishBatch(new Array(40).fill({ body: new Uint8Array(200_000) }));
   using raw = await RawAmqp.open(amqp.servers.get(1)!.address);

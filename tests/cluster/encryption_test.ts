@@ -16,11 +16,15 @@ Deno.test("certificates of all nodes are renewed while messages flow, and no con
   const renewals: (() => Promise<void>)[] = [];
   const warnings: string[] = [];
   const log: Logger = { ...silentLogger, warn: (message) => warnings.push(message) };
-  await using cluster = await TestCluster.start(3, { log, peerSecret: "secret" }, async (host) => {
-    const tls = new Renewable(await identity(host));
-    renewals.push(async () => tls.renew(await identity(host)));
-    return { tls, peerTls: tls };
-  });
+  await using cluster = await TestCluster.startOnSockets(
+    3,
+    { log, peerSecret: "secret" },
+    async (host) => {
+      const tls = new Renewable(await identity(host));
+      renewals.push(async () => tls.renew(await identity(host)));
+      return { tls, peerTls: tls };
+    },
+  );
   await Promise.all([...cluster.nodes.values()].map((node) => node.whenServing()));
   warnings.length = 0;
 

@@ -53,7 +53,7 @@ Deno.test("there is a test for each example", () => {
 
 for (const [name, { modules = [], input = "", says }] of Object.entries(examples)) {
   Deno.test(`examples/${name} runs unmodified`, async () => {
-    await using cluster = await TestCluster.start(1);
+    await using cluster = await TestCluster.startOnSockets(1);
     const directory = await Deno.makeTempDir({ prefix: "flowmq-example-" });
     try {
       for (const file of [name, ...modules]) {

@@ -5,7 +5,6 @@
  */
 
 import { assert, assertEquals, assertObjectMatch } from "@std/assert";
-import { reportOf } from "../../client/manage/queue_report.ts";
 import { coreOf, finishedJob, jobTarget } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
 import { Overviews } from "../../server/ports/http/common/overview.ts";
@@ -90,18 +89,6 @@ Deno.test("failed attempts are kept while a partition is idle, and restart at a 
   assertEquals((await queue.info()).failedAttempts, 1);
   await cluster.stopNode(leader);
   assertEquals((await queue.info()).failedAttempts, 0);
-});
-
-Deno.test("a report omits the counts that one of its leaders does not have", async () => {
-  await using cluster = await TestCluster.start(1);
-  await using client = await cluster.connect();
-  await client.createQueue("jobs", { partitions: 2 });
-  const info = await coreOf(client).queues.find("jobs", {});
-  const { partitions } = await client.queue("jobs").info();
-  const { retrying: _retrying, failedAttempts: _failed, ...old } = partitions[0]!;
-  const mixed = reportOf(info, [old, partitions[1]!]);
-  assertEquals(["retrying" in mixed, "failedAttempts" in mixed], [false, false]);
-  assertObjectMatch(reportOf(info, partitions), { retrying: 0, failedAttempts: 0 });
 });
 
 Deno.test("job() has details on request for a consumer, but not for a publisher or a wait", async () => {

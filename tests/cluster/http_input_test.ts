@@ -82,6 +82,7 @@ Deno.test("rejected lines do not starve the event loop", async () => {
   spies.defer(() => LineResults.prototype.add = add);
   LineResults.prototype.add = function (result, isStored) {
     if (turns[0]!++ === 0) setImmediate(() => turns.unshift(0));
+    node.cluster.spend(0.01);
     add.call(this, result, isStored);
   };
   const body = "1\n".repeat(count);

@@ -25,7 +25,7 @@ function patternOf(text: string): RegExp {
 }
 
 Deno.test("the commands of docs/clients/http.md print the documented output", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   const directory = await Deno.makeTempDir();
   await Deno.writeFile(`${directory}/photo.png`, Uint8Array.from({ length: 999 }, (_, i) => i));
   const page = await Deno.readTextFile(`${repositoryRoot}docs/clients/http.md`);

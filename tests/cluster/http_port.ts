@@ -39,6 +39,15 @@ export class HttpNode implements AsyncDisposable {
     return new HttpNode(await TestCluster.start(nodes, settings), options);
   }
 
+  /** See {@linkcode TestCluster.startOnSockets}. */
+  static async startOnSockets(
+    settings: Partial<NodeConfig> = {},
+    options: Partial<HttpOptions> = {},
+    nodes = 1,
+  ): Promise<HttpNode> {
+    return new HttpNode(await TestCluster.startOnSockets(nodes, settings), options);
+  }
+
   /** Opens a node's HTTP port and returns its URL. The port of node 1 is already open. */
   open(id: number): string {
     const ignore = () => {};

@@ -218,6 +218,7 @@ Deno.test("leases are granted only while the progress of all their jobs would fi
   await client.createQueue("shop.jobs", { leaseMs: LEASE_MS, resultTtlMs: 3_600_000 });
   const queue = client.queue("shop.jobs");
   for (let i = 0; i < 10; i++) await queue.publishBatch(Array(100).fill({ body: "a" }));
+  await cluster.advance(1_000);
   const ids: string[] = [];
   await assertRejects(
     async () => {

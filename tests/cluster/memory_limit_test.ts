@@ -12,9 +12,12 @@ const memoryLimitBytes = 8 << 20;
 async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>) {
   for (let count = 0; count < 10_000; count++) {
     const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
-    if (error === undefined) continue;
-    assert(error instanceof FlowMQError, String(error));
-    return { error, count };
+    if (error !== undefined) {
+      assert(error instanceof FlowMQError, String(error));
+      return { error, count };
+    }
+    // The node measures its state periodically, and this small budget fills in a few requests.
+    await cluster.advance(100);
   }
   throw new Error("The memory never filled");
 }

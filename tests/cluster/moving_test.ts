@@ -23,9 +23,8 @@ Deno.test("a canceled move leaves the queue in place with its messages and lease
   const { shard } = (await queue.info()).partitions[0]!;
   const there = [{ queue: "jobs", partition: 0, from: shard, to: 1 - shard }];
   const moving = queue.move({ shards: [1 - shard] });
-  await until("it is on its way", async () => {
-    return (await client.queues())[0]!.partitions[0]!.movingTo !== undefined;
-  });
+  // The move would have finished before the cluster is idle.
+  while ((await client.queues())[0]!.partitions[0]!.movingTo === undefined);
   assertEquals([await queue.cancelMove(), await moving], [[], []]);
   await held.ack();
   assertEquals((await queue.info()).partitions[0]!.shard, shard);

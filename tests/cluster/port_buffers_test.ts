@@ -370,7 +370,7 @@ Deno.test("concurrent HTTP receives of large messages wait for buffers instead o
 });
 
 Deno.test("HTTP requests that each read many partitions are refused beyond their token's limit", async () => {
-  await using http = await HttpNode.start(SMALL_NODE);
+  await using http = await HttpNode.startOnSockets(SMALL_NODE);
   await using client = await http.cluster.connect();
   await client.createQueue("wide", { partitions: 64, resultTtlMs: 60_000 });
   const find = async () => (await (await fetch(`${http.url}/v1/queues/wide/jobs/a`)).json()).detail;
@@ -439,7 +439,7 @@ Deno.test("with tenants, a port's client gets its frames in parts, and other wor
     const write = (bytes: Uint8Array) => {
       if (bytes.length > 100_000) {
         events.push("part");
-        cluster.sleep(0).then(() => events.push("other"));
+        setImmediate(() => events.push("other"));
       }
       return stream.write(bytes);
     };

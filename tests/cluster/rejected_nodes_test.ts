@@ -11,7 +11,7 @@ import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.t
 import { Renewable } from "../../lib/runtime/renewable.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { until } from "../waiting.ts";
-import { ClusterClock } from "./cluster_clock.ts";
+import { VirtualWorld } from "../virtual/virtual_world.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -140,9 +140,8 @@ for (const { why, settings, members = () => ({}), said, saidBySecond = said } of
     const secured = await settings(hosts);
     const enough = new AbortController();
     const reasons: string[][] = [[], []];
-    const testClock = new ClusterClock(Date.now());
-    testClock.ignoreStalls();
-    const clock = testClock.forNode;
+    await using visit = VirtualWorld.enter();
+    const { clock, driver } = visit.world;
     const nodes = hosts.map((hostname, i) => {
       const log = {
         ...silentLogger,
@@ -168,14 +167,10 @@ for (const { why, settings, members = () => ({}), said, saidBySecond = said } of
     const isSaid = () =>
       reasons[0]!.some((reason) => said.test(reason)) &&
       reasons[1]!.some((reason) => saidBySecond.test(reason));
-    await until("both logs say why", () => {
-      // A node reports a failed dial only after a grace period.
-      testClock.jump(100);
-      return isSaid();
-    }).catch((error) => {
+    // A node reports a failed dial only after a grace period.
+    await driver.hurry(until("both logs say why", isSaid, 600)).catch((error) => {
       throw new Error(JSON.stringify(reasons), { cause: error });
     }).finally(() => enough.abort());
     await Promise.all(nodes);
-    await testClock.close();
   });
 }

@@ -29,7 +29,7 @@ async function readsInARow(
   const reading = Promise.withResolvers<void>();
   disk.read = (...args) => {
     reading.resolve();
-    for (const endMs = performance.now() + READ_MS; performance.now() < endMs;);
+    cluster.spend(READ_MS);
     if (inARow++ === 0) queueMicrotask(() => inARow = 0);
     most = Math.max(most, inARow);
     return read(...args);

@@ -183,7 +183,7 @@ Deno.test("signatures verify over HTTPS, where HTTP/2 has no Host header", async
   const authority = await createAuthority();
   const { cert, key } = await createCertificate(authority, ["127.0.0.1"]);
   const tls = new Renewable<ServerTls>({ cert, key, endsAtMs: Infinity });
-  await using node = await HttpNode.start({}, { tls });
+  await using node = await HttpNode.startOnSockets({}, { tls });
   await using first = await node.cluster.connect();
   const boss = keyOf(await first.users.add("ann", ["admin"], { sqs: true }));
   const url = node.url.replace("http:", "https:");

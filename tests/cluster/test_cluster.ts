@@ -18,21 +18,14 @@ import {
 } from "../../lib/wire/mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import { localStreams } from "../../lib/runtime/local_streams.ts";
 import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
+import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
-import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../lib/runtime/runtime.ts";
-import { realSleep } from "../../testing/real_time.ts";
+import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../server/broker/mod.ts";
-import { until } from "../waiting.ts";
-import { ClusterClock } from "./cluster_clock.ts";
-
-/**
- * The time limit for a test's use of a cluster. It far exceeds the longest test, even on a busy
- * machine.
- */
-const CLUSTER_SECONDS_MAX = 300;
+import { VirtualWorld, type Visit } from "../virtual/virtual_world.ts";
+import { until, waitSeconds } from "../waiting.ts";
 
 /** When a disk is full, publishes are rejected as on a real node. */
 const DISK_BYTES = 64 * 2 ** 30;
@@ -40,14 +33,10 @@ const DISK_BYTES = 64 * 2 ** 30;
 /** The data directory on each in-memory disk. */
 const MEMORY_PATH = "/data";
 
-/** The step of `advance()`, which is well below the election timeout. */
+/** How far `advanceUntil()` moves the clock between two checks, by default. */
 const STEP_MS = 50;
 
-/** A single node has no elections. Its clients only have to keep their sessions. */
-const SINGLE_NODE_STEP_MS = 500;
-
-/** How far `fastForward()` moves the clock between two pauses. */
-const FAST_FORWARD_MS = 1_000;
+const ADVANCE_SECONDS_MAX = 900;
 
 /**
  * An election timeout of 2 to 4 s, for nodes on the system clock. They share one thread, so on a
@@ -63,30 +52,31 @@ function needsDisk({ threads = 1, dataDirectory = MEMORY_PATH }: Partial<NodeCon
   return threads > 1 || dataDirectory !== MEMORY_PATH;
 }
 
+/** The parts of the real world that a cluster uses. */
+type Reality = "nothing" | "sockets" | "everything";
+
 /**
- * An in-process cluster. Like the test broker, its nodes have in-memory disks and a clock that can
- * jump. They also listen on loopback addresses, for commands and for the clients of other
- * protocols.
+ * An in-process cluster on the simulator's clock, network and disks. While it exists, the whole
+ * process has virtual time, and reaches the nodes at their addresses as if those were real
+ * (`tests/virtual/`). The clock moves whenever everything waits, so a test takes the same course on
+ * any machine.
  */
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
   /** The resident size that nodes in memory report. */
   residentBytes = 1;
   readonly #configs = new Map<number, NodeConfig>();
-  readonly #clock = new ClusterClock(Date.now());
   readonly #disks = new Map<number, SimulatedDisk>();
+  readonly #hasSockets: boolean;
+  /** `undefined` if the nodes have real files and the system clock. */
+  readonly #visit: Visit | undefined;
   /** The parent of the data directories; `undefined` if the disks are in memory. */
   readonly #directory: string | undefined;
-  /** Fails a test that hangs, for example while waiting for a message. */
-  readonly #deadline: ReturnType<typeof setTimeout>;
 
-  private constructor(directory: string | undefined) {
-    this.#directory = directory;
-    // Created here so that the stack trace names the test that started the cluster.
-    const error = new Error(`A test has used its cluster for more than ${CLUSTER_SECONDS_MAX} s`);
-    this.#deadline = setTimeout(() => {
-      throw error;
-    }, CLUSTER_SECONDS_MAX * 1_000);
+  private constructor(real: Reality) {
+    this.#hasSockets = real !== "nothing";
+    if (real === "everything") this.#directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
+    else this.#visit = VirtualWorld.enter();
   }
 
   /**
@@ -99,21 +89,32 @@ export class TestCluster implements AsyncDisposable {
     settingsFor?: SettingsFor,
   ): Promise<TestCluster> {
     if (needsDisk(settings)) return TestCluster.startOnDisk(count, settings, settingsFor);
-    return new TestCluster(undefined).#start(count, settings, settingsFor);
+    return new TestCluster("nothing").#start(count, settings, settingsFor);
   }
 
   /**
-   * Starts nodes with real files and the system clock, which `connect()` reaches through sockets.
-   * For tests of storage or sockets, and for benchmarks.
+   * Starts nodes in memory that listen on real sockets, for tests of TLS, WebSocket, the transport,
+   * or other processes. The clock then follows real time, and skips the machine's stalls.
+   */
+  static startOnSockets(
+    count = 1,
+    settings: Partial<NodeConfig> = {},
+    settingsFor?: SettingsFor,
+  ): Promise<TestCluster> {
+    return new TestCluster("sockets").#start(count, settings, settingsFor);
+  }
+
+  /**
+   * Starts nodes with real files, real sockets and the system clock. For tests of storage or
+   * threads, and for benchmarks.
    */
   static startOnDisk(
     count: number,
     settings: Partial<NodeConfig> = {},
     settingsFor?: SettingsFor,
   ): Promise<TestCluster> {
-    const directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
     const raft = { ...ON_DISK_TIMINGS, ...settings.raft };
-    return new TestCluster(directory).#start(count, { ...settings, raft }, settingsFor);
+    return new TestCluster("everything").#start(count, { ...settings, raft }, settingsFor);
   }
 
   async #start(
@@ -165,10 +166,11 @@ export class TestCluster implements AsyncDisposable {
     if (needsDisk(config)) {
       throw new Error(`Node ${id} sets threads or dataDirectory: use TestCluster.startOnDisk()`);
     }
-    const clock = this.#clock.forNode;
+    const world = this.#world;
+    const { clock, random } = world;
     const files = this.#disks.get(id) ?? new SimulatedDisk({
       clock,
-      random: Math.random,
+      random,
       syncMsMin: 0,
       syncMsMax: 0,
       capacityBytes: DISK_BYTES,
@@ -177,7 +179,8 @@ export class TestCluster implements AsyncDisposable {
     // The process's memory is shared with other nodes and tests, so a node neither measures it nor
     // spends time on shrinking it.
     const { collectGarbage: _collect, giveBackMemory: _giveBack, ...runtime } = denoNodeRuntime();
-    return { ...runtime, clock, files, memoryBytes: () => this.residentBytes };
+    const network = this.#hasSockets ? {} : world.networkOf(config.peerListen!.hostname);
+    return { ...runtime, ...network, clock, random, files, memoryBytes: () => this.residentBytes };
   }
 
   async stopNode(id: number): Promise<void> {
@@ -198,81 +201,68 @@ export class TestCluster implements AsyncDisposable {
   /** The runtime for a node's HTTP or AMQP port, with the nodes' clock. */
   get portRuntime(): Pick<NodeRuntime, "clock" | "random" | "secureRandom"> {
     const runtime = denoNodeRuntime();
-    return this.#directory === undefined ? { ...runtime, clock: this.#clock.forNode } : runtime;
+    const { clock, random } = this.#visit?.world ?? runtime;
+    return { ...runtime, clock, random };
   }
 
   /** The nodes' time, in milliseconds since the epoch. */
   now(): number {
-    return this.#clock.now();
+    return Date.now();
   }
 
-  /**
-   * Stops the clock whenever the machine stalls, so that short timeouts, leases and TTLs are safe
-   * to use. `now()` then falls behind `Date.now()`. Only clients from `connect()` share the clock.
-   */
-  ignoreStalls(): void {
-    this.#checkInMemory();
-    this.#clock.ignoreStalls();
-  }
+  ignoreStalls(): void {}
 
-  /** Resolves after `ms` on the nodes' clock. */
   sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#clock.forNode.setTimeout(resolve, ms));
+    return this.advance(ms);
   }
 
   /**
-   * Moves the clock of the nodes, and of the clients from `connect()`, forward. Resolves when the
-   * timers that became due have run. A test that moves the clock depends on it, so stalls are
-   * ignored from then on.
+   * Waits until the nodes and their clients have finished all work that needs no periodic timer or
+   * timeout. Use it before asserting that something has not happened.
    */
-  async advance(ms: number): Promise<void> {
-    this.ignoreStalls();
-    // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
-    const stepMs = this.#configs.size === 1 ? SINGLE_NODE_STEP_MS : STEP_MS;
-    for (let leftMs = ms; leftMs > 0;) {
-      leftMs -= this.#clock.step(Math.min(leftMs, stepMs));
-      await this.#clock.whenQuiet();
-      // Deno polls sockets when it waits for a timer, but rarely between calls of setImmediate().
-      await realSleep(0);
-    }
+  async idle(): Promise<void> {
+    if (this.#hasSockets) throw new Error("Real sockets hide what is in flight. Use until()");
+    if (await this.#world.driver.idle(waitSeconds * 1_000)) return;
+    throw new Error(`The cluster was not idle for ${waitSeconds} s`);
   }
 
-  /** Like `until()`, but advances the clock by `stepMs` after each failed check. */
-  advanceUntil(
+  /** Lets `ms` pass, and then the work of the timers that became due. */
+  async advance(ms: number): Promise<void> {
+    const { driver } = this.#world;
+    await driver.hurry(driver.sleep(ms));
+    await driver.idle(STEP_MS);
+  }
+
+  /** Like `until()`, for a condition that takes minutes. It is checked every `stepMs`. */
+  async advanceUntil(
     what: string,
     condition: () => boolean | Promise<boolean>,
     stepMs = STEP_MS,
   ): Promise<void> {
-    this.ignoreStalls();
-    return until(what, async () => await condition() || this.advance(stepMs).then(() => false));
-  }
-
-  /**
-   * Advances the clock until a promise settles. For operations that end by a timeout or a delay.
-   */
-  async advanceDuring<T>(operation: PromiseLike<T>, stepMs = STEP_MS): Promise<T> {
-    let isSettled = false;
-    const settle = () => isSettled = true;
-    operation.then(settle, settle);
-    await this.advanceUntil("the operation has ended", () => isSettled, stepMs);
-    return await operation;
-  }
-
-  /**
-   * Like `advanceDuring()`, with the same steps, but hardly pauses between them. For operations
-   * that wait for many seconds, and use neither sockets nor the system clock.
-   */
-  async fastForward<T>(operation: PromiseLike<T>): Promise<T> {
-    let isSettled = false;
-    const settle = () => isSettled = true;
-    operation.then(settle, settle);
-    await until("the operation has ended", async () => {
-      for (let ms = 0; !isSettled && ms < FAST_FORWARD_MS; ms += STEP_MS) {
-        await this.advance(STEP_MS);
+    const endMs = this.now() + ADVANCE_SECONDS_MAX * 1_000;
+    while (!await condition()) {
+      if (this.now() > endMs) {
+        throw new Error(`Timed out after ${ADVANCE_SECONDS_MAX} s waiting until ${what}`);
       }
-      return isSettled;
-    });
-    return await operation;
+      await this.advance(stepMs);
+    }
+  }
+
+  /**
+   * Keeps the clock fast although a real operation is pending, such as a read from a socket or a
+   * child process. Without one, just await the operation.
+   */
+  advanceDuring<T>(operation: PromiseLike<T>, _stepMs = STEP_MS): Promise<T> {
+    return this.#world.driver.hurry(operation);
+  }
+
+  fastForward<T>(operation: PromiseLike<T>): Promise<T> {
+    return this.advanceDuring(operation);
+  }
+
+  /** See {@linkcode VirtualWorld.spend}. */
+  spend(ms: number): void {
+    this.#world.spend(ms);
   }
 
   /** The in-memory disk of a node. */
@@ -280,8 +270,9 @@ export class TestCluster implements AsyncDisposable {
     return this.#disks.get(id)!;
   }
 
-  #checkInMemory(): void {
-    if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
+  get #world(): VirtualWorld {
+    if (this.#visit === undefined) throw new Error("Nodes on disk use the system clock");
+    return this.#visit.world;
   }
 
   /** A node's client address. */
@@ -296,26 +287,13 @@ export class TestCluster implements AsyncDisposable {
 
   /** Connects a client to a node. */
   connect(id = 1, name = "test", options: ConnectOptions = {}): Promise<Client> {
-    const runtime: ClientRuntime = {
-      clock: this.#clock.forClients,
-      dialer: { connect: (address) => this.#dial(address) },
-      random: Math.random,
-    };
+    const random = this.#visit?.world.random;
     return connect(this.server(id), {
       name,
       requestTimeoutMs: 20_000,
-      ...(this.#directory === undefined && { runtime }),
+      ...(random && { runtime: { ...denoClientRuntime(), random } }),
       ...options,
     });
-  }
-
-  #dial(address: Address): Promise<ByteStream> {
-    const server = formatAddress(address);
-    const node = this.nodes.values().find((node) => formatAddress(node.clientAddress) === server);
-    if (node === undefined) return Promise.reject(new Error("Connection refused"));
-    const [clientEnd, nodeEnd] = localStreams(server);
-    void node.serveClient(nodeEnd);
-    return Promise.resolve(clientEnd);
   }
 
   /** Waits until all nodes know the leader of shard 0. @returns The leader's node ID. */
@@ -335,15 +313,14 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.nodes.keys()].map((id) => this.stopNode(id)));
-    clearTimeout(this.#deadline);
-    await this.#clock.close();
+    await this.#visit?.[Symbol.asyncDispose]();
     if (this.#directory !== undefined) Deno.removeSync(this.#directory, { recursive: true });
   }
 }
 
 /**
  * A raw protocol connection that records the frames it receives. It does not reconnect, and an
- * election closes it if its requests are relayed. Use `ignoreStalls()` to prevent those.
+ * election closes it if its requests are relayed.
  */
 export class TestClient implements Disposable {
   readonly pushes: Frame[] = [];

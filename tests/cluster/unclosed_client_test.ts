@@ -27,7 +27,7 @@ console.log(await client.queue("prices").request("tea").then((answer) => answer.
 `;
 
 Deno.test("a program exits without close() once its publishes and acks are confirmed", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   const listen = { hostname: "127.0.0.1", port: 0 };
   const http = serveHttp(cluster.nodes.get(1)!, denoNodeRuntime(), { listen, log: silentLogger });
   const address = formatAddress(cluster.address(1));

@@ -28,7 +28,7 @@ for await (const delivery of queue.consume()) {
 `;
 
 Deno.test("the client can be imported by URL, without an import map", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using checkout = serveCheckout();
   const directory = await Deno.makeTempDir({ prefix: "flowmq-url-" });
   try {

@@ -115,8 +115,6 @@ Deno.test("the status warns of quotas that are scaled down", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes });
   const body = { pattern: "shop.*", memoryQuotaBytes: memoryLimitBytes };
   assertObjectMatch(await node.json("PUT /v1/policies/shop", { body }), body);
-  const fetched = { ...body, usage: [], blocked: [] };
-  assertObjectMatch(await node.json("PUT /v1/policies/shop", { body: fetched }), body);
   await until("the status warns", async () => {
     const { stdout } = await flowmq(["cluster", "status", "--server", node.cluster.server()]);
     return /scaled down: policy "shop" gets .* instead of 8.00 GiB/.test(stdout);

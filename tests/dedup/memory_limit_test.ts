@@ -49,6 +49,8 @@ async function repeat(
     const failed = run(count).then(() => undefined, (error: FlowMQError) => error);
     const error = await cluster.advanceDuring(failed);
     if (error !== undefined) return { count, code: error.code };
+    // The node measures its state periodically, and this small budget fills in a few requests.
+    await cluster.advance(100);
   }
   return { count: countMax, code: undefined };
 }

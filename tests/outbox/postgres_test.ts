@@ -11,7 +11,7 @@ import { numbers, relayOf, scenarios, takeValues, untilEmpty } from "./scenarios
 
 Deno.test("the outbox relay with PostgreSQL", async (t) => {
   await using db = await openPostgres();
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using client = await cluster.connect();
   await using stack = new AsyncDisposableStack();
   const sql = postgres(db.url, { connection: { application_name: "relay" }, backoff: () => 0.01 });
@@ -25,7 +25,7 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
   }
 
   await step("the postgres driver runs every statement", async () => {
-    await using fresh = await TestCluster.start(1);
+    await using fresh = await TestCluster.startOnSockets(1);
     await using own = await fresh.connect();
     for (const [name, scenario] of Object.entries(scenarios)) {
       if (!/column|invalid|full/.test(name)) continue;
@@ -88,7 +88,7 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
   });
 
   await step("a failover and lost database connections publish each row once", async () => {
-    await using three = await TestCluster.start(3, { shards: 1 });
+    await using three = await TestCluster.startOnSockets(3, { shards: 1 });
     await using own = await connect([1, 2, 3].map((id) => three.server(id)).join(","));
     await own.createQueue("failover");
     await insertNumbers(db, "failover", [1, 2_000]);

@@ -32,17 +32,17 @@ interface Recipe {
   readonly setup: string;
 }
 
-const knex = (options: string) =>
-  `import knex from "knex";
+const knex = (options: string) => `import knex from "knex";
   const db = knex(${options}), run = (text) => db.raw(text);`;
 
-const kysely = (dialect: string) =>
-  `import * as kysely from "kysely";
+const kysely = (dialect: string) => `import * as kysely from "kysely";
   const db = new kysely.Kysely({ dialect: ${dialect}, plugins: [new kysely.CamelCasePlugin()] });
   const run = (text) => kysely.sql.raw(text).execute(db);`;
 
-const drizzle = (driver: string, method: string) =>
-  `import { drizzle } from "drizzle-orm/${driver}";
+const drizzle = (
+  driver: string,
+  method: string,
+) => `import { drizzle } from "drizzle-orm/${driver}";
   const db = drizzle(url), run = (text) => db.$client.${method}(text);`;
 
 const recipes: Recipe[] = [
@@ -118,7 +118,7 @@ Deno.test("the manual's recipes for query builders", async (t) => {
   await using postgres = await openPostgres();
   using sqlite = openSqlite(`${folder}/app.db`);
   await sqlite.run("PRAGMA busy_timeout = 10000");
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using client = await cluster.connect();
 
   for (const recipe of recipes) {

@@ -86,7 +86,7 @@ export async function testS3Backups(cluster: RecipeCluster): Promise<void> {
   const inner = (await output("cat inner")).slice(FOLDER.length + 1);
   assertEquals(await list(), [recent!, outer, inner, "notes.txt"].sort());
 
-  await using empty = await TestCluster.start();
+  await using empty = await TestCluster.startOnSockets();
   const restore = `rclone cat ${FOLDER}/${outer} | flowmq restore - --server`;
   await output(`unset FLOWMQ_TOKEN; ${restore} ${empty.server()}`);
   await using restored = await empty.connect(1, "restored", { token: adminToken });

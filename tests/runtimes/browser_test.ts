@@ -15,8 +15,7 @@ import { TestCluster } from "../cluster/test_cluster.ts";
 import { until } from "../waiting.ts";
 
 /** A page that reports what it receives to the server that served it. */
-const page = (node: string, token: string) =>
-  `<!doctype html><script type="module">
+const page = (node: string, token: string) => `<!doctype html><script type="module">
   const tell = (text) => fetch("/", { method: "POST", body: text });
   let client;
   try {
@@ -43,7 +42,7 @@ Deno.test({
   // Skipped if Chromium is not installed.
   ignore: !chromium.success,
   async fn() {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.startOnSockets(3);
     const leader = await cluster.leader();
     await using admin = await cluster.connect(leader % 3 + 1);
     const boss = await admin.users.add("boss", ["admin"]);

@@ -173,7 +173,7 @@ export class Project {
    * Runs a command line that can use a node: `FLOWMQ_SERVER`, or `FLOWMQ_HTTP` for its HTTP port.
    */
   async run(line: string): Promise<ShellResult> {
-    await using cluster = await TestCluster.start(1);
+    await using cluster = await TestCluster.startOnSockets(1);
     const listen = { hostname: "127.0.0.1", port: 0 };
     const http = serveHttp(cluster.nodes.get(1)!, denoNodeRuntime(), {
       listen,

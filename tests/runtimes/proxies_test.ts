@@ -56,7 +56,7 @@ for (const proxy of ["nginx", "haproxy"]) {
     name: `the HTTP port works behind ${proxy}, under a path prefix`,
     ignore: program === undefined && !Deno.env.has("CI"),
     async fn(test) {
-      await using node = await HttpNode.start();
+      await using node = await HttpNode.startOnSockets();
       await using client = await node.cluster.connect();
       await using cleanup = new AsyncDisposableStack();
       const directory = await Deno.makeTempDir({ prefix: "flowmq-proxy-" });

@@ -4,6 +4,7 @@ import { formatAddress } from "../../../lib/runtime/address.ts";
 import { startNode } from "../../../server/broker/mod.ts";
 import { allocateAddresses } from "../../../tests/loopback.ts";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
+import { VirtualWorld } from "../../../tests/virtual/virtual_world.ts";
 import { until } from "../../../tests/waiting.ts";
 import { Renewable } from "../../../lib/runtime/renewable.ts";
 import { flowmq, withNode } from "../../_testing.ts";
@@ -96,6 +97,8 @@ Deno.test("a node that its peers cannot reach is reported as cut off by every no
 });
 
 Deno.test("flowmq cluster status tells apart two clusters that were started with the same flags", async () => {
+  // Each new world would repeat the random numbers of the last.
+  await using _ = VirtualWorld.enter();
   const uids = new Set<string>();
   for (let i = 0; i < 2; i++) {
     await using cluster = await TestCluster.start(1);
@@ -118,11 +121,15 @@ Deno.test("the status fails while the renewal of a certificate is overdue", asyn
     overdueAtMs: Date.now() + 3_600_000,
   };
   const peerTls = new Renewable(identity);
-  await withNode(async (call) => {
-    await until("it is healthy", async () => (await call("cluster status")).code === ExitCode.ok);
-    peerTls.renew({ ...identity, overdueAtMs: Date.now() - 1_000 });
-    const { code, stdout } = await call("cluster status");
-    assertEquals(code, ExitCode.failed);
-    assertMatch(stdout, /, renewal overdue\n[^]*flowmq secure renew/);
-  }, { peerTls, peerSecret: "secret" });
+  await withNode(
+    async (call) => {
+      await until("it is healthy", async () => (await call("cluster status")).code === ExitCode.ok);
+      peerTls.renew({ ...identity, overdueAtMs: Date.now() - 1_000 });
+      const { code, stdout } = await call("cluster status");
+      assertEquals(code, ExitCode.failed);
+      assertMatch(stdout, /, renewal overdue\n[^]*flowmq secure renew/);
+    },
+    { peerTls, peerSecret: "secret" },
+    TestCluster.startOnSockets,
+  );
 });

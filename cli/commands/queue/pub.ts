@@ -231,7 +231,7 @@ async function publisherOf(
   // The producer needs no cleanup: closing the client closes it.
   const producer = await queue.producer(name, { partition, create: !noCreate });
   let next = first ?? producer.nextSequence;
-  return async (body, options) => {
+  return async (body, { create: _create, ...options }) => {
     const sequence = next++;
     return { sequence, ...await producer.publish(body, { ...options, sequence }) };
   };

@@ -8,6 +8,7 @@ import {
 } from "@std/assert";
 import { Webhook, WebhookVerificationError } from "npm:standardwebhooks@1.4.2";
 import { connect } from "../../../mod.ts";
+import { VirtualWorld } from "../../../tests/virtual/virtual_world.ts";
 import { until } from "../../../tests/waiting.ts";
 import { type Call, fastTerminal, flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -95,6 +96,8 @@ Deno.test("webhook-id survives retries and moves, and differs between queues and
     await call(`sub ${queue} --post ${endpoint.url} --count 1`);
     return endpoint.requests.pop()!.headers["webhook-id"]!;
   };
+  // Each new world would repeat the random numbers of the last.
+  await using _ = VirtualWorld.enter();
   const ids: string[] = [];
   await withNode(async (call) => {
     ids.push(await firstId(call, "a.b"));

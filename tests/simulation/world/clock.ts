@@ -63,6 +63,20 @@ export class Timeline {
     return this.#order;
   }
 
+  /** The time of the next event; `Infinity` if there is none. */
+  get nextAtMs(): number {
+    while (this.#heap.length > 0 && this.#heap[0]!.run === undefined) {
+      this.#removeFirst();
+      this.#calledOff--;
+    }
+    return this.#heap[0]?.atMs ?? Infinity;
+  }
+
+  /** The error that {@linkcode fail} has recorded. */
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
+
   /** Schedules an event `delayMs` from now. A negative delay counts as zero. */
   after(delayMs: number, run: () => void): PlannedEvent {
     const atMs = Math.round((this.#nowMs + Math.max(0, delayMs)) * 1000) / 1000;
@@ -70,6 +84,11 @@ export class Timeline {
     this.#heap.push(event);
     this.#siftUp(this.#heap.length - 1);
     return event;
+  }
+
+  /** Moves the clock without running events, as a long computation does. */
+  stall(ms: number): void {
+    this.#nowMs += ms;
   }
 
   /** Cancels an event. Does nothing if it has already run. */
@@ -100,7 +119,7 @@ export class Timeline {
         Timeline.steps++;
         try {
           if (this.#failure !== undefined) throw this.#failure;
-          if (!until() && this.#happen()) return;
+          if (!until() && this.runNext()) return;
           resolve();
         } catch (error) {
           reject(error);
@@ -125,9 +144,9 @@ export class Timeline {
   }
 
   /** Runs the next event. @returns Whether there was one. */
-  #happen(): boolean {
-    const event = this.#next();
-    if (event === undefined) return false;
+  runNext(): boolean {
+    if (this.nextAtMs === Infinity) return false;
+    const event = this.#removeFirst();
     this.#advance(event.atMs);
     const { run } = event;
     event.run = undefined;
@@ -144,19 +163,15 @@ export class Timeline {
     }
   }
 
-  #next(): PlannedEvent | undefined {
+  #removeFirst(): PlannedEvent {
     const heap = this.#heap;
-    while (heap.length > 0) {
-      const first = heap[0]!;
-      const last = heap.pop()!;
-      if (heap.length > 0) {
-        heap[0] = last;
-        this.#siftDown(0);
-      }
-      if (first.run !== undefined) return first;
-      this.#calledOff--;
+    const first = heap[0]!;
+    const last = heap.pop()!;
+    if (heap.length > 0) {
+      heap[0] = last;
+      this.#siftDown(0);
     }
-    return undefined;
+    return first;
   }
 
   #siftUp(at: number): void {

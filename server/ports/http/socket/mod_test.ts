@@ -35,7 +35,7 @@ const ways: Readonly<Record<string, (address: string) => Promise<Client>>> = {
 
 for (const [way, connectTo] of Object.entries(ways)) {
   Deno.test(`the protocol travels over WebSocket, ${way}`, async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.startOnSockets(3);
     await using http = serve(cluster);
     await using client = await connectTo(http.address);
     // More than fits in flight at once, in both directions.
@@ -56,7 +56,7 @@ for (const [way, connectTo] of Object.entries(ways)) {
 
 for (const which of ["its own", "another"]) {
   Deno.test(`a client over WebSocket fails over when ${which} node, the leader, stops`, async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.startOnSockets(3);
     const leader = await cluster.leader();
     const servers = [1, 2, 3].map((id) => serve(cluster, id));
     const first = which === "its own" ? leader : leader % 3 + 1;
@@ -79,7 +79,7 @@ for (const which of ["its own", "another"]) {
 }
 
 Deno.test("authentication and TLS work over WebSocket", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using admin = await cluster.connect();
   const { token } = await admin.users.add("boss", ["admin"]);
   const authority = await createAuthority();
@@ -101,7 +101,7 @@ Deno.test("authentication and TLS work over WebSocket", async () => {
 });
 
 Deno.test("a WebSocket client that violates the protocol gets an error", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using http = serve(cluster);
   const socket = new WebSocket(`${http.url}/v1/socket`);
   const stream = await new Promise<MessageStream>((resolve) => {
@@ -119,7 +119,7 @@ Deno.test("a WebSocket client that violates the protocol gets an error", async (
 });
 
 Deno.test("a plain HTTP request to the WebSocket endpoint gets an explanation", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await using http = serve(cluster);
   const response = await fetch(`${http.url}/v1/socket`);
   assertEquals(response.status, 426);

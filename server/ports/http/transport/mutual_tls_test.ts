@@ -8,7 +8,7 @@ Deno.test("with a client CA, only probes are served without a client certificate
   const [authority, foreign] = [await createAuthority(), await createAuthority()];
   const server = await createCertificate(authority, ["127.0.0.1"]);
   const tls = new Renewable({ ...server, clientCa: authority.cert, endsAtMs: Infinity });
-  await using node = await HttpNode.start({}, { tls });
+  await using node = await HttpNode.startOnSockets({}, { tls });
   const statuses = async (certificate: object) => {
     using client = Deno.createHttpClient({ caCerts: [authority.cert], ...certificate });
     const found = [];

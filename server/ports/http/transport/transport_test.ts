@@ -19,7 +19,7 @@ const rejections = (node: HttpNode, reason: string) =>
   metric(node, `http_rejections_total{reason="${reason}"}`);
 
 Deno.test("pipelined, chunked and hand-written requests are served", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   await raw.send(
     `${PUBLISH}Content-Length: 1\r\n\r\na` +
@@ -42,7 +42,7 @@ Deno.test("pipelined, chunked and hand-written requests are served", async () =>
 });
 
 Deno.test("a head that arrives in parts is joined, and what follows it is kept", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   const last = `\na${PUBLISH}Connection: close\r\nContent-Length: 1\r\n\r\nb`;
   for (
@@ -58,7 +58,7 @@ Deno.test("a head that arrives in parts is joined, and what follows it is kept",
 });
 
 Deno.test("requests with ambiguous framing or a bad head are rejected, and store nothing", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   for (
     const [request, status] of [
       [`${PUBLISH}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`, 400],
@@ -90,7 +90,7 @@ Deno.test("requests with ambiguous framing or a bad head are rejected, and store
 });
 
 Deno.test("the rest of a request that was answered early is not mixed with the next one", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   const lines = "POST /v1/queues/none/messages?create=false HTTP/1.1\r\nHost: node\r\n" +
     "Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n";
@@ -103,14 +103,14 @@ Deno.test("the rest of a request that was answered early is not mixed with the n
 });
 
 Deno.test("a client that sends a whole oversized body before reading gets 413", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   await raw.send(`${PUBLISH}Content-Length: ${20 * MIB}\r\n\r\n${"x".repeat(20 * MIB)}`);
   assertMatch(await raw.readHead(), /^HTTP\/1.1 413 /);
 });
 
 Deno.test("Expect: 100-continue is answered only if the body is wanted", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   await raw.send(`${PUBLISH}Expect: 100-continue\r\nContent-Length: 1\r\n\r\n`);
   assertMatch(await raw.readHead(), /^HTTP\/1.1 100 /);
@@ -119,7 +119,7 @@ Deno.test("Expect: 100-continue is answered only if the body is wanted", async (
 });
 
 Deno.test("silent connections, heads, bodies and lines time out, but not a pause between lines", async () => {
-  await using node = await HttpNode.start({}, QUICK);
+  await using node = await HttpNode.startOnSockets({}, QUICK);
   node.cluster.ignoreStalls();
   const lines = `${PUBLISH}Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n`;
   using paused = await RawHttp.open(node.url);
@@ -138,14 +138,14 @@ Deno.test("silent connections, heads, bodies and lines time out, but not a pause
   }));
   await paused.send(`d\r\n{"body":"b"}\n\r\n0\r\n\r\n`);
   assertEquals((await paused.readToEnd()).match(/"offset"/g)?.length, 2);
-  assertEquals([await rejections(node, "header_timeout"), await rejections(node, "body_timeout")], [
-    1,
-    2,
-  ]);
+  assertEquals(
+    [await rejections(node, "header_timeout"), await rejections(node, "body_timeout")],
+    [1, 2],
+  );
 });
 
 Deno.test("a proxy that pauses a bulk publish gets no response before the last line", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   const line = '{"body":"a"}\n';
   await raw.send(
@@ -159,7 +159,7 @@ Deno.test("a proxy that pauses a bulk publish gets no response before the last l
 });
 
 Deno.test("a presigned SQS URL without an action is rejected instead of getting the index page", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   for (const query of ["QueueUrl=q&MessageBody=x", "X-Amz-Signature=0"]) {
     const response = await node.ask(`GET /?${query}`);
     assertMatch(`${response.status} ${await response.text()}`, /^40[03] [^]*<ErrorResponse/);
@@ -167,7 +167,7 @@ Deno.test("a presigned SQS URL without an action is rejected instead of getting 
 });
 
 Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   await raw.send(
     `${PUBLISH}Via: proxy\r\nContent-Type: application/jsonl\r\nContent-Length: 999\r\n\r\n{"body":"a"}\n`,
@@ -178,7 +178,7 @@ Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", 
 });
 
 Deno.test("unread lists count against the memory limit, and time out", async () => {
-  await using node = await HttpNode.start({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
+  await using node = await HttpNode.startOnSockets({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
   node.cluster.ignoreStalls();
   for (let i = 0; i < 10; i++) {
     await node.json("POST /v1/queues/q/messages", { body: "x".repeat(1e6) });
@@ -201,7 +201,7 @@ Deno.test("unread lists count against the memory limit, and time out", async () 
 });
 
 Deno.test("one user's unfinished uploads and wrong tokens do not lock out another user", async () => {
-  await using node = await HttpNode.start({}, SMALL);
+  await using node = await HttpNode.startOnSockets({}, SMALL);
   node.cluster.ignoreStalls();
   await using admin = await node.cluster.connect();
   const { token } = await admin.users.add("boss", ["admin"]);
@@ -223,7 +223,7 @@ Deno.test("one user's unfinished uploads and wrong tokens do not lock out anothe
 });
 
 Deno.test("a burst of uploads beyond the memory limit is stored, and a refused receive uses up no attempt", async () => {
-  await using node = await HttpNode.start({}, SMALL);
+  await using node = await HttpNode.startOnSockets({}, SMALL);
   node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
   const body = "x".repeat(1e6);
@@ -254,7 +254,7 @@ Deno.test("a burst of uploads beyond the memory limit is stored, and a refused r
 });
 
 Deno.test("SQS uploads leave memory for receives, and a refused response has the SQS error format", async () => {
-  await using node = await HttpNode.start({}, SMALL);
+  await using node = await HttpNode.startOnSockets({}, SMALL);
   node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q");
   const body = "x".repeat(1e6);
@@ -283,7 +283,7 @@ Deno.test("SQS uploads leave memory for receives, and a refused response has the
 });
 
 Deno.test("a receive whose response is cut off for memory uses up no attempt", async () => {
-  await using node = await HttpNode.start({}, SMALL);
+  await using node = await HttpNode.startOnSockets({}, SMALL);
   await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
   const body = "x".repeat(1e6);
   for (let i = 0; i < 16; i++) await node.json("POST /v1/queues/q/messages", { body });
@@ -304,7 +304,7 @@ Deno.test("a receive whose response is cut off for memory uses up no attempt", a
 });
 
 Deno.test("many tokens do not close the client of a long poll", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   await node.json("PUT /v1/queues/q");
   const as = (i: number) => ({ headers: { authorization: `Bearer token${i}` } });
   const poll = node.ask("POST /v1/queues/q/messages:receive?wait=50s", as(0));
@@ -314,7 +314,7 @@ Deno.test("many tokens do not close the client of a long poll", async () => {
 });
 
 Deno.test("a WebSocket message without end, and unread pongs, close the connection", async () => {
-  await using node = await HttpNode.start({}, SMALL);
+  await using node = await HttpNode.startOnSockets({}, SMALL);
   const part = new Uint8Array(14 + MIB);
   part.set([0, 255, 0, 0, 0, 0, 0, 16]);
   const pingBytes = 131;
@@ -335,7 +335,7 @@ Deno.test("a WebSocket message without end, and unread pongs, close the connecti
 });
 
 Deno.test("HTTP/2 has the same routes and limits", async () => {
-  await using node = await HttpNode.start({}, QUICK);
+  await using node = await HttpNode.startOnSockets({}, QUICK);
   node.cluster.ignoreStalls();
   using client = Deno.createHttpClient({ http1: false, http2: true });
   const publish = (body: BodyInit) =>
@@ -353,7 +353,7 @@ Deno.test("HTTP/2 has the same routes and limits", async () => {
 });
 
 Deno.test("an HTTP/2 connection serves 200 long polls at once, as in 0.3.0", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   await node.json("PUT /v1/queues/q");
   using client = Deno.createHttpClient({ http1: false, http2: true });
   const post = async (path: string, body = "") =>
@@ -366,7 +366,7 @@ Deno.test("an HTTP/2 connection serves 200 long polls at once, as in 0.3.0", asy
 });
 
 Deno.test("at shutdown, the next request of a busy connection gets 503 instead of a reset", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   await node.json("PUT /v1/queues/q");
   const request = `${PUBLISH}Content-Length: 1\r\n\r\na`;
   // Retried, because on a busy machine the connection can go idle, and be closed, between the two
@@ -388,7 +388,7 @@ Deno.test("the access log has a line for each request, without its query", async
     error() {},
     info: (_: string, fields = {}) => void lines.push(fields),
   };
-  await using node = await HttpNode.start({}, { hasAccessLog: true, log });
+  await using node = await HttpNode.startOnSockets({}, { hasAccessLog: true, log });
   await node.json("POST /v1/queues/q/messages?key=secret", { body: "x" });
   await until("it is logged", () => lines.length === 1);
   const [{ method, path, status, client }] = lines as [Record<string, string | number>];
