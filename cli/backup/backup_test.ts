@@ -231,7 +231,7 @@ Deno.test("flowmq backup fails if its node answers pings, but not the backup's r
         capture.read(0, "state").next()
       );
     await assertRejects(
-      () => cluster.advanceDuring(backUp(), 5_000),
+      () => backUp(),
       Error,
       "did not respond within",
     );

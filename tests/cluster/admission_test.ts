@@ -159,7 +159,7 @@ Deno.test("a schedule with a key follows its key, and keeps its deduplication", 
   await queue.schedules.resume("interest");
   await using consumer = queue.consume();
   // The schedule's second message is stored while the first is still leased.
-  const next = async () => (await cluster.advanceDuring(consumer.next())).value!;
+  const next = async () => (await consumer.next()).value!;
   const deliveries = [await next(), await next()];
   for (const { partition } of deliveries) assertEquals(partition, partitionOfKey(key, 4));
 });
@@ -369,7 +369,6 @@ Deno.test("the command line warns of a fan-out target that does not exist", asyn
 
 Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no reply", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("mails");
   await client.createQueue("orders", { feeds: [{ queue: "mails" }], feedsOnly: true });
@@ -378,7 +377,7 @@ Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no rep
   assertEquals(await captureWarnings(() => orders.publish("", timed)), []);
   const warnings = await captureWarnings(() => orders.publish("", { unique: "b" }));
   assertMatch(warnings.join(), /"orders" .* Add uniqueForMs/);
-  const request = cluster.advanceDuring(orders.request("", { timeoutMs: 1_500 }));
+  const request = orders.request("", { timeoutMs: 1_500 });
   await assertRejects(() => request, Error, "has feedsOnly");
 });
 

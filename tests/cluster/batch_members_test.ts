@@ -34,7 +34,6 @@ async function runBatch(client: Client, ...queues: string[]): Promise<string> {
 
 Deno.test("the members of a batch", async (t) => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
 
   await t.step("have their ids, results and errors, also after a redrive and a move", async () => {

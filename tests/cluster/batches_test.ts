@@ -42,7 +42,6 @@ async function take(
 
 Deno.test("job batches", async (t) => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
 
   await t.step("count every ending, and ignore forwarded headers and copies", async () => {

@@ -7,7 +7,6 @@ const bodies = (count: number) => Array.from({ length: count }, (_, i) => ({ bod
 
 Deno.test("workers on all partitions reach the concurrency limit, and never exceed it", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxConcurrency: 3, partitions: 2 });
   const queue = client.queue("jobs");
@@ -53,7 +52,7 @@ Deno.test("a new partition waits until the old one is within its share, not unti
   await using other = await cluster.connect();
   const grown = other.queue("jobs");
   while ((await grown.publish("new")).partition === 0);
-  assertEquals(await cluster.advanceDuring(grown.receive({ waitMs: 400 })), []);
+  assertEquals(await grown.receive({ waitMs: 400 }), []);
   await queue.settle([{ leaseId: first!.leaseId, operation: "ack" }]);
   const received = await grown.receive({ max: 9, waitMs: 20_000 });
   assertEquals(received.map(({ partition }) => partition), [1]);

@@ -214,7 +214,6 @@ Deno.test("leaked watch streams are charged to their user, and refused at its sh
 
 Deno.test("AMQP consumers that never ack wait at their user's share, until memory is freed", async () => {
   await using amqp = await AmqpCluster.start(1, SMALL_NODE);
-  amqp.cluster.ignoreStalls();
   const node = amqp.cluster.nodes.get(1)!;
   await using admin = await amqp.cluster.connect();
   const counts = { a: 0, b: 0 };

@@ -138,7 +138,6 @@ Deno.test("one node lists and closes the connections of all nodes and ports", as
 Deno.test("a node that is down is reported as missing, also without a quorum, and its ids are not reused", async () => {
   await using cluster = await TestCluster.start(3);
   await untilStarted(cluster);
-  cluster.ignoreStalls();
   await Promise.all(cluster.nodes.values().map((node) => node.whenServing()));
   await using admin = await connectThrough(cluster, 1);
   using _first = await logIn(cluster.address(1), "first");
@@ -147,7 +146,7 @@ Deno.test("a node that is down is reported as missing, also without a quorum, an
   await cluster.stopNode(2);
   await cluster.stopNode(3);
 
-  const { connections, missingNodes } = await cluster.advanceDuring(admin.cluster.connections());
+  const { connections, missingNodes } = await admin.cluster.connections();
   assertEquals(connections.map(({ clientName }) => clientName), ["first"]);
   assertEquals(missingNodes.map(({ nodeId }) => nodeId), [2, 3]);
   await assertRejects(() => admin.cluster.closeConnection(before.id), FlowMQError, "unreachable");
@@ -165,7 +164,6 @@ Deno.test("a node that is down is reported as missing, also without a quorum, an
 Deno.test("a node that does not respond is reported as missing after a timeout", async () => {
   await using cluster = await TestCluster.start(1);
   await untilStarted(cluster);
-  cluster.ignoreStalls();
   let isStalled = false;
   const dropped = Promise.withResolvers<void>();
   // Drops the reply, as if the node had forwarded the request to one that hangs.
@@ -183,7 +181,7 @@ Deno.test("a node that does not respond is reported as missing after a timeout",
   isStalled = true;
   const listed = admin.cluster.connections();
   await dropped.promise;
-  const { missingNodes } = await cluster.advanceDuring(listed, 500);
+  const { missingNodes } = await listed;
   assertMatch(missingNodes[0]!.reason, /connections of node 1 within/);
 });
 
@@ -195,7 +193,6 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
   };
   await using cluster = await TestCluster.start(1, { log });
   await untilStarted(cluster);
-  cluster.ignoreStalls();
   await using stack = new AsyncDisposableStack();
   const { token } = await stack.use(await connectThrough(cluster, 1)).users.add("ann", ["admin"]);
   const ann = stack.use(await connectThrough(cluster, 1, token));
@@ -234,7 +231,6 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
 Deno.test("a client that connected before its user was created is listed with that user", async () => {
   await using cluster = await TestCluster.start(1);
   await untilStarted(cluster);
-  cluster.ignoreStalls();
   const token = "an early token";
   using early = await logIn(cluster.address(1), "early", token);
   const addToken = { hash: hashToken(token), createdAtMs: 0 };

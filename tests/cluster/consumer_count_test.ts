@@ -6,7 +6,6 @@ import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a worker on several partitions is counted as one consumer", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   for (const concurrency of [1, 8]) {
     const queue = client.queue(`of ${concurrency}`);
@@ -17,14 +16,13 @@ Deno.test("a worker on several partitions is counted as one consumer", async () 
       concurrency,
       maxJobs: 24,
     });
-    await cluster.advanceDuring(Promise.resolve(worker));
+    await Promise.resolve(worker);
     assertEquals([...counts], [1], `concurrency ${concurrency}`);
   }
 });
 
 Deno.test("a worker that polls other partitions is not reported as a sessionless receiver", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 4 });
   const queue = client.queue("jobs");
@@ -51,7 +49,6 @@ Deno.test("a worker that polls other partitions is not reported as a sessionless
 
 Deno.test("a long poll that is ended right after it was sent does not stay open", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   await using client = await cluster.connect(await cluster.leader());
   await client.createQueue("jobs");
   const queue = client.queue("jobs");

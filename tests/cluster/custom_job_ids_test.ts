@@ -147,13 +147,13 @@ Deno.test("an earlier job's record does not answer for one in transit", async (t
       const filler = await queue.publish("filler", { delayMs: 3_600_000 });
       await send(client);
       const result = queue.waitForJob("order-17");
-      await cluster.fastForward(Promise.all(
+      await Promise.all(
         [() => queue.job("order-17"), () => queue.cancelJob("order-17")]
           .map((call) => assertRejects(call, FlowMQError, "in transit")),
-      ));
+      );
       await client.removeMessage(filler.id);
-      await cluster.fastForward(queue.work((job) => job.text(), { maxJobs: 1 }));
-      assertEquals(await cluster.fastForward(result), "new");
+      await queue.work((job) => job.text(), { maxJobs: 1 });
+      assertEquals(await result, "new");
     });
   }
 });

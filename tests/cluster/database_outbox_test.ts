@@ -19,7 +19,6 @@ const shortWindow = { leaseMs: 1, timeoutMs: 449, uniqueForMs: 900 };
 
 Deno.test("the outbox relay with SQLite", async (t) => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const step = (name: string, test: (db: ReturnType<typeof openSqlite>) => Promise<void>) =>
     t.step(name, async () => {
@@ -164,7 +163,6 @@ Deno.test("the outbox relay with SQLite", async (t) => {
 
 Deno.test("a busy relay shortens the windows of deleted rows, but not after a takeover", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   using db = openSqlite();
   await insertNumbers(db, "mails", [1, 10_750]);

@@ -69,16 +69,14 @@ Deno.test("a schedule with a deduplication key builds no backlog, and delivers w
   const until1 = { everyMs: 1_000, body: "again", unique: "v", uniqueUntil: "delivery" } as const;
   await queue.schedules.ensure("often", until1);
   const [old, next, after] = await Array.fromAsync({ length: 3 }, async () => {
-    const [message] = await cluster.advanceDuring(queue.receive({ waitMs: 20_000 }));
+    const [message] = await queue.receive({ waitMs: 20_000 });
     return message!;
   });
   const { key, headers, options } = old!;
-  assertEquals([old!.text(), key, headers["a"], headers["flowmq-schedule"]], [
-    "index",
-    "k",
-    "b",
-    "often",
-  ]);
+  assertEquals(
+    [old!.text(), key, headers["a"], headers["flowmq-schedule"]],
+    ["index", "k", "b", "often"],
+  );
   assertEquals([options.priority, options.ttlMs, options.unique], [4, 60_000, "u"]);
   // The first message is still being processed.
   assertEquals([next!.text(), after!.text()], ["again", "again"]);

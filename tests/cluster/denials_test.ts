@@ -16,7 +16,6 @@ import { grantUntilAllowed } from "./named_permissions.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 async function connectAdmin(cluster: TestCluster): Promise<Client> {
-  cluster.ignoreStalls();
   await using stranger = await cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);
   return await cluster.connect(1, "test", { token });

@@ -19,7 +19,6 @@ const SETTINGS = {
 
 async function start(nodes = 1): Promise<TestCluster> {
   const cluster = await TestCluster.start(nodes, SETTINGS);
-  cluster.ignoreStalls();
   return cluster;
 }
 
@@ -36,17 +35,17 @@ Deno.test("below the hard floor, only what frees space is written, also after a 
   const queue = client.queue("jobs");
   for (let i = 0; i < 30; i++) await queue.publish(new Uint8Array(100 * KIB));
   await leave(cluster, hardDiskFloor(RESERVE_BYTES) - 4 * KIB);
-  await cluster.advanceDuring(cluster.stopNode(1).then(() => cluster.startNode(1)));
-  const [job] = await cluster.advanceDuring(queue.receive({ leaseMs: HOUR_MS }));
+  await cluster.stopNode(1).then(() => cluster.startNode(1));
+  const [job] = await queue.receive({ leaseMs: HOUR_MS });
   const settle = (operation: "extend" | "ack") =>
-    cluster.advanceDuring(queue.settle([{ leaseId: job!.leaseId, operation }]));
+    queue.settle([{ leaseId: job!.leaseId, operation }]);
   await assertRejects(() => settle("extend"), FlowMQError, "purge or delete queues");
   const [ack] = await settle("ack");
   assertEquals(ack!.status, "ok");
-  await cluster.advanceDuring(client.deleteQueue("unused"));
-  await cluster.advanceDuring(queue.purge());
+  await client.deleteQueue("unused");
+  await queue.purge();
   await cluster.advance(5_000);
-  await cluster.advanceDuring(queue.publish("a"));
+  await queue.publish("a");
 });
 
 Deno.test("a job whose lease cannot be extended below the hard floor loses no attempt", async () => {
@@ -58,7 +57,7 @@ Deno.test("a job whose lease cannot be extended below the hard floor loses no at
   const [job] = await queue.receive();
   await leave(cluster, hardDiskFloor(RESERVE_BYTES) / 2);
   const extension = [{ leaseId: job!.leaseId, operation: "extend" } as const];
-  await assertRejects(() => cluster.advanceDuring(queue.settle(extension)), FlowMQError, "disk");
+  await assertRejects(() => queue.settle(extension), FlowMQError, "disk");
   await cluster.advance(10_000);
   await leave(cluster, 100 * MIB);
   assertEquals((await queue.receive()).map(({ failures }) => failures), [0]);
@@ -94,7 +93,7 @@ async function extendBesideLargeLog(
   const extensions = jobs.map(({ leaseId }) => ({ leaseId, operation: "extend" } as const));
   while (writtenBytes < 3 * RESERVE_BYTES) {
     const burst = Array.from({ length: requests }, () => queue.settle(extensions));
-    await cluster.advanceDuring(Promise.all(burst));
+    await Promise.all(burst);
     await cluster.advance(pauseMs);
   }
   return lowestBytes;
@@ -135,9 +134,7 @@ Deno.test("repeated requests leave the space for the next snapshot", async () =>
   await cluster.advance(3_000);
   await leave(cluster, RESERVE_BYTES + diskFloor(RESERVE_BYTES));
   const extensions = jobs.map(({ leaseId }) => ({ leaseId, operation: "extend" } as const));
-  await cluster.advanceDuring(
-    Promise.allSettled(Array.from({ length: 100 }, () => queue.settle(extensions))),
-  );
+  await Promise.allSettled(Array.from({ length: 100 }, () => queue.settle(extensions)));
   await cluster.advance(5_000);
   assertEquals((await client.cluster.nodeStatus()).blockedSnapshotBytes, undefined);
 });
@@ -155,7 +152,7 @@ Deno.test("a redrive waits near the maximum of disk space of its target, and the
   const { ready } = await client.queue("dead").info();
   assert(ready >= 70, `${ready}`);
   const work = client.queue("shop.jobs").work(() => {}, { maxJobs: 100 });
-  assertEquals((await cluster.advanceDuring(work)).acked, 100);
+  assertEquals((await work).acked, 100);
 });
 
 Deno.test("the node keeps serving when its own releases of jobs are refused", async () => {
@@ -166,9 +163,9 @@ Deno.test("the node keeps serving when its own releases of jobs are refused", as
   const jobs = await queue.receive({ max: 1_000, leaseMs: 8_000 });
   await leave(cluster, 32 * KIB);
   const extensions = jobs.map(({ leaseId }) => ({ leaseId, operation: "extend" } as const));
-  await assertRejects(() => cluster.advanceDuring(queue.settle(extensions)), FlowMQError, "disk");
+  await assertRejects(() => queue.settle(extensions), FlowMQError, "disk");
   await cluster.advance(10_000);
-  await cluster.advanceDuring(queue.purge());
+  await queue.purge();
 });
 
 Deno.test("a client that closes with many leases below the hard floor uses no attempts", async () => {
@@ -181,7 +178,7 @@ Deno.test("a client that closes with many leases below the hard floor uses no at
   await worker.queue("jobs").consume({ prefetch: 6_000 });
   await cluster.advanceUntil("all are leased", async () => (await queue.info()).leased === 6_000);
   await leave(cluster, hardDiskFloor(RESERVE_BYTES) - 4 * KIB);
-  await cluster.advanceDuring(worker.close());
+  await worker.close();
   await cluster.advanceUntil("the leases end", async () => (await queue.info()).leased === 0);
   assertEquals((await queue.info()).ready, 6_000);
 });
@@ -193,7 +190,7 @@ Deno.test("a purge below the hard floor records no jobs that do not fit into mem
   const queue = client.queue("jobs");
   for (let i = 0; i < 60; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
   await leave(cluster, hardDiskFloor(RESERVE_BYTES) - 4 * KIB);
-  await cluster.advanceDuring(queue.purge());
+  await queue.purge();
   await cluster.advance(2_000);
   const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
   assert(stateBytes! < stateBytesMax! / 10, `${stateBytes} of ${stateBytesMax}`);

@@ -29,7 +29,6 @@ const BODY = new Uint8Array(200_000);
 
 /** Leaves about 4 MiB for the shares. */
 async function shrinkDisks(cluster: TestCluster, ids = [1]): Promise<void> {
-  cluster.ignoreStalls();
   for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 6.25 * MIB;
   await cluster.advance(200);
 }
@@ -42,7 +41,7 @@ function isUnanswered(error: unknown): boolean {
 /** Calls `add` until it is rejected, and returns its error and the number of successes. */
 async function fill(cluster: TestCluster, add: () => Promise<unknown>) {
   for (let count = 0, calls = 0; calls < 200; calls++) {
-    const error = await cluster.advanceDuring(add().then(() => undefined, (error) => error));
+    const error = await add().then(() => undefined, (error) => error);
     if (isUnanswered(error)) continue;
     if (error instanceof FlowMQError) return { error, count };
     assertEquals(error, undefined);
@@ -88,21 +87,20 @@ async function fillAsLab(cluster: TestCluster, client: Client, ids = [1]): Promi
   await client.policies.set("shop", { pattern: "shop.*" });
   const open = new Set(Array.from({ length: 24 }, (_, i) => `lab.${i}`));
   for (const name of [...open, "shop.orders"]) {
-    await cluster.advanceDuring(client.createQueue(name));
+    await client.createQueue(name);
   }
-  cluster.ignoreStalls();
   for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 16 * MIB;
   await cluster.advance(1_000);
-  for (let i = 0; i < 6; i++) await cluster.advanceDuring(publisher(client, "shop.orders")());
+  for (let i = 0; i < 6; i++) await publisher(client, "shop.orders")();
   const errors: string[] = [];
   while (open.size > 0) {
     for (const name of open) {
       const published = client.queue(name).publish(BODY.subarray(100_000), { timeoutMs: 200 });
-      await cluster.advanceDuring(published.catch((error) => {
+      await published.catch((error) => {
         if (isUnanswered(error)) return;
         errors.push(error.message);
         open.delete(name);
-      }));
+      });
       await cluster.advance(100);
     }
   }
@@ -115,7 +113,7 @@ Deno.test("a tenant's small queues share one owner's part of the disk, under sev
   for (const error of await fillAsLab(cluster, client, [1, 2, 3])) {
     assertMatch(error, /its share of the disks.*the queues of its policy keep/);
   }
-  await cluster.advanceDuring(publisher(client, "shop.orders")());
+  await publisher(client, "shop.orders")();
 });
 
 Deno.test("reports of the disk rank a tenant as one owner, and forget its purged queues", async () => {
@@ -189,8 +187,8 @@ Deno.test("a queue that has reached its share of the disk waits, and the others 
   assertEquals((await client.cluster.nodeStatus()).isDiskLow, false);
 
   const waiting = publisher(client, "large", 30_000)();
-  await cluster.advanceDuring(client.queue("large").work(() => {}, { maxJobs: count }));
-  await cluster.advanceDuring(waiting);
+  await client.queue("large").work(() => {}, { maxJobs: count });
+  await waiting;
 });
 
 Deno.test("a purge frees the disk for another queue that waits for its share", async () => {
@@ -202,7 +200,7 @@ Deno.test("a purge frees the disk for another queue that waits for its share", a
   cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 3 * MIB;
   assertMatch((await fill(cluster, publisher(client, "second"))).error.message, /its share/);
   await client.queue("first").purge();
-  await cluster.advanceDuring(publisher(client, "second", 30_000)());
+  await publisher(client, "second", 30_000)();
 });
 
 Deno.test("the disks of a majority decide the shares, even if the leader's has space", async () => {
@@ -213,7 +211,7 @@ Deno.test("the disks of a majority decide the shares, even if the leader's has s
   assertMatch((await fill(cluster, publisher(client, "large"))).error.message, /its share/);
   await publisher(client, "small")();
   cluster.disk(leader % 3 + 1).capacityBytes = 2 ** 40;
-  await cluster.advanceDuring(publisher(client, "large", 5_000)());
+  await publisher(client, "large", 5_000)();
 });
 
 for (
@@ -250,7 +248,7 @@ for (
       assertNotMatch(text, /or purge/);
     }
     await client.editQueue("jobs", kept === "history" ? { historyMs: 0 } : { maxResults: 2 });
-    await cluster.advanceDuring(publisher(client, "jobs", 30_000)());
+    await publisher(client, "jobs", 30_000)();
   });
 }
 
@@ -262,27 +260,24 @@ Deno.test("deleted results in the active segments of idle shards are reclaimed o
   await client.policies.set("lab", { pattern: "lab.*" });
   const names = ids.map((id) => `lab.${id}`);
   for (const name of names) {
-    await cluster.advanceDuring(
-      client.createQueue(name, { resultTtlMs: 3_600_000, resultBytesMax: MIB }),
-    );
-    await cluster.advanceDuring(client.queue(name).publishBatch(Array(12).fill({ body: "a" })));
-    await cluster.advanceDuring(client.queue(name).work(() => BODY, { maxJobs: 12 }));
-    await cluster.advanceDuring(client.editQueue(name, { maxResults: 2 }));
+    await client.createQueue(name, { resultTtlMs: 3_600_000, resultBytesMax: MIB });
+    await client.queue(name).publishBatch(Array(12).fill({ body: "a" }));
+    await client.queue(name).work(() => BODY, { maxJobs: 12 });
+    await client.editQueue(name, { maxResults: 2 });
   }
   await cluster.advance(5_000);
   const before = ids.map((id) => cluster.disk(id).usedBytes);
   assert(Math.min(...before) > 6 * MIB, "nothing is reclaimed while there is space");
 
-  cluster.ignoreStalls();
   for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 2 * MIB;
   await cluster.advance(12_000);
   for (const id of ids) assert(cluster.disk(id).usedBytes < before[id - 1]! - 5 * MIB, `${id}`);
   assertEquals((await client.cluster.nodeStatus()).isDiskLow, false);
   // Its logs now end in empty segments.
-  await cluster.advanceDuring(cluster.stopNode(3));
-  await cluster.advanceDuring(cluster.startNode(3));
-  await cluster.advanceDuring(cluster.stopNode(2));
-  for (const name of names) await cluster.advanceDuring(publisher(client, name, 30_000)());
+  await cluster.stopNode(3);
+  await cluster.startNode(3);
+  await cluster.stopNode(2);
+  for (const name of names) await publisher(client, name, 30_000)();
 });
 
 Deno.test("a finding blames no queue for logs that cannot be reclaimed yet", async () => {
@@ -301,7 +296,6 @@ Deno.test("an error and a finding name dead space beside the queues, until it is
   await using cluster = await TestCluster.start(1, { ...SETTINGS, storage });
   await using client = await cluster.connect();
   for (const name of ["kept", "purged"]) await client.createQueue(name);
-  cluster.ignoreStalls();
   for (let i = 0; i < 60; i++) await publisher(client, i % 4 === 0 ? "purged" : "kept", 60_000)();
   await client.queue("purged").purge();
   // No copy of a segment fits.
@@ -320,7 +314,7 @@ Deno.test("an error and a finding name dead space beside the queues, until it is
     cluster.disk(1).usedBytes < usedBytes - MIB,
     `${cluster.disk(1).usedBytes} bytes are used`,
   );
-  await cluster.advanceDuring(publisher(client, "kept", 30_000)());
+  await publisher(client, "kept", 30_000)();
 });
 
 Deno.test("schedules that wait for the disk are reported as late, without hidden names", async () => {
@@ -331,7 +325,6 @@ Deno.test("schedules that wait for the disk are reported as late, without hidden
   await using shop = await cluster.connect(1, "test", { token });
   await client.createQueue("reports");
   await client.queue("reports").schedules.add({ everyMs: 1_000, body: "x" });
-  cluster.ignoreStalls();
   cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + MIB / 2;
   await cluster.advance(13_000);
   const status = await client.cluster.nodeStatus();
@@ -390,7 +383,6 @@ Deno.test("the findings, explain and a metric name the queue that fills the disk
 /** Creates a queue with one job, and leaves no space for a large result. */
 async function startWithFullDisk(): Promise<{ cluster: TestCluster; client: Client }> {
   const cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   const client = await cluster.connect();
   await client.createQueue("jobs", { resultTtlMs: 600_000, leaseMs: 3_000 });
   await client.queue("jobs").publish("a");
@@ -411,7 +403,7 @@ Deno.test("a consumer's ack waits until its result fits, even after extendForMs"
   await cluster.advance(12_000);
   assertEquals((await client.job(delivery.id)).state, "running");
   cluster.disk(1).capacityBytes = 2 ** 40;
-  await cluster.advanceDuring(ack);
+  await ack;
   assertEquals(await client.waitForJob(delivery.id), RESULT);
   assertEquals((await client.job(delivery.id)).attempts, 1);
 });
@@ -448,9 +440,7 @@ Deno.test("each rejected ack extends a sessionless lease, so that its job runs o
   const queue = client.queue("jobs");
   const { id, leaseId } = (await queue.receive())[0]!;
   const ack = () =>
-    cluster.advanceDuring(
-      queue.settle([{ leaseId, operation: "ack", answer: RESULT }], { timeoutMs: 500 }),
-    );
+    queue.settle([{ leaseId, operation: "ack", answer: RESULT }], { timeoutMs: 500 });
   for (let i = 0; i < 6; i++) {
     assertEquals((await assertRejects(ack, FlowMQError)).code, ErrorCode.jobRecordsFull);
     await cluster.advance(1_000);
@@ -476,7 +466,6 @@ Deno.test("the errors of a tenant at its share do not take another's quota for s
   });
   const jobs = client.queue("shop.jobs");
   await jobs.publishBatch(Array(12_000).fill({ body: "a" }));
-  cluster.ignoreStalls();
   cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 24 * MIB;
   await cluster.advance(1_000);
   await fill(cluster, publisher(client, "shop.backlog"));
@@ -485,7 +474,7 @@ Deno.test("the errors of a tenant at its share do not take another's quota for s
     const received = await jobs.receive({ max: 200 });
     await jobs.settle(received.map(({ leaseId }) => ({ leaseId, ...failure })));
     await cluster.advance(100);
-    await cluster.advanceDuring(client.queue("bank.a").publish("a", { timeoutMs: 500 }));
+    await client.queue("bank.a").publish("a", { timeoutMs: 500 });
   }
 });
 
@@ -499,7 +488,6 @@ Deno.test("a tenant within its quota can add a little while snapshots make the d
     await client.createQueue(`q${i}`, { tags: { tag: `${i}`.padEnd(30_000) } });
     await publisher(client, "other")();
   }
-  cluster.ignoreStalls();
   await cluster.advance(3_000);
   const disk = cluster.disk(1);
   disk.capacityBytes = disk.usedBytes + 2.5 * MIB;

@@ -85,7 +85,7 @@ Deno.test("a stalled subscriber does not stop another tenant's topic with evictS
   await client.editQueue("shop.feed", { maxMessages: 0 });
   const hasWaiting = async () =>
     (await client.queue("shop.feed").info()).ready === info.pendingCopies + 1;
-  await cluster.advanceDuring(until("the copies that waited have arrived", hasWaiting));
+  await until("the copies that waited have arrived", hasWaiting);
   await flowmq([...words, ...flags, "--server", cluster.server()]);
   assertEquals(await topic.subscriptions(), subscriptions);
 
@@ -102,13 +102,13 @@ Deno.test("by default a topic evicts nothing, and its advice works when it is fu
   const topic = await setUp(client, {});
   await topic.subscribe("shop.feed");
   await fill(cluster, client);
-  const refused = () => cluster.advanceDuring(topic.publish(BODY, { timeoutMs: 2_000 }));
+  const refused = () => topic.publish(BODY, { timeoutMs: 2_000 });
   const { message } = await assertRejects(refused, Error, "--evict-stalled");
   assertEquals(await targetsOf(client), ["bank.ledger", "shop.feed"]);
 
   const [advice] = /topic edit \S+ --evict-stalled/.exec(message)!;
   assertEquals((await flowmq([...advice.split(" "), "--server", cluster.server()])).code, 0);
-  await cluster.advanceDuring(topic.publish(BODY));
+  await topic.publish(BODY);
   assertEquals(await targetsOf(client), ["bank.ledger"]);
 });
 
@@ -119,7 +119,7 @@ Deno.test("a slow queue that accepts copies gets backpressure, and is not evicte
   await topic.subscribe("shop.feed");
   await topic.publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
   for (let turn = 0; turn < 10; turn++) {
-    const [delivery] = await cluster.advanceDuring(feed.receive({ waitMs: 10_000 }));
+    const [delivery] = await feed.receive({ waitMs: 10_000 });
     await feed.settle([{ leaseId: delivery!.leaseId, operation: "ack" }]);
     await cluster.advance(1_000);
     assertMatch((await topic.info()).backpressure ?? "", /is full/);
@@ -138,7 +138,7 @@ Deno.test("a working subscriber whose tenant stays at its quota is not evicted u
   await topic.subscribe("shop.work");
   await topic.publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
   for (let second = 0; second < 45; second++) {
-    const [delivery] = await cluster.advanceDuring(work.receive({ waitMs: 10_000 }));
+    const [delivery] = await work.receive({ waitMs: 10_000 });
     await cluster.advance(1_000);
     await topic.info();
     await measured();
@@ -170,7 +170,7 @@ for (
       Array.from({ length: 600 }, (_, at) => ({ body, ...hasKeys && { key: `k${at}` } })),
     );
     for (let ms = 0; ms < 45_000; ms += jobMs) {
-      const [delivery] = await cluster.advanceDuring(work.receive({ waitMs: 10_000 }));
+      const [delivery] = await work.receive({ waitMs: 10_000 });
       await cluster.advance(jobMs);
       // This request starts a measurement, as a publish would.
       await topic.info();
@@ -191,7 +191,7 @@ Deno.test("a publisher on a full topic waits for the eviction, and does not time
   const startMs = cluster.now();
   await topic.publishBatch(Array.from({ length: 60 }, () => ({ body: BODY })));
   // This is the default timeout. Test clients have a shorter one.
-  await cluster.advanceDuring(topic.publish(BODY, { timeoutMs: 30_000 }));
+  await topic.publish(BODY, { timeoutMs: 30_000 });
   assert(cluster.now() - startMs >= 20_000);
   assertEquals(await targetsOf(client), ["bank.ledger"]);
 });
@@ -258,10 +258,10 @@ Deno.test("a new leader evicts a stalled queue, and the count survives restarts"
   await publish(cluster, client, 15);
   const first = await cluster.leader();
   await cluster.stopNode(first);
-  await cluster.advanceDuring(topic.info());
+  await topic.info();
   await publish(cluster, client, 45);
   await cluster.startNode(first);
   await cluster.stopNode(await cluster.leader());
-  assertEquals((await cluster.advanceDuring(topic.info())).evictions, 1);
+  assertEquals((await topic.info()).evictions, 1);
   assertEquals(await targetsOf(client), ["bank.ledger"]);
 });

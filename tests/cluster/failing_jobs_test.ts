@@ -20,7 +20,6 @@ async function conditionOf(client: Client, queue: string): Promise<string> {
 
 Deno.test("one job that keeps failing makes its queue failing until it ends", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await using client = await node.cluster.connect();
   await client.createQueue("sync", { resultTtlMs: HOUR_MS });
   const queue = client.queue("sync");
@@ -50,7 +49,6 @@ Deno.test("one job that keeps failing makes its queue failing until it ends", as
 
 Deno.test("a queue is failing while most attempts fail, and not for rare retries or releases", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs");
   const queue = client.queue("jobs");
@@ -93,7 +91,6 @@ Deno.test("failed attempts are kept while a partition is idle, and restart at a 
 
 Deno.test("job() has details on request for a consumer, but not for a publisher or a wait", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using anonymous = await cluster.connect();
   const { token } = await anonymous.users.add("root", ["admin"]);
   await using client = await cluster.connect(1, "worker", { token });

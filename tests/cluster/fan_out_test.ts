@@ -96,7 +96,7 @@ Deno.test("a full fan-out target blocks no other target, and gets its copies whe
       if (seen.length === count) break;
     }
   };
-  await cluster.fastForward(consume());
+  await consume();
   await Promise.all(acks);
   assertEquals(seen, messages.map(({ body }) => body), "in order, each once");
   await hasHad(client, "small", count);

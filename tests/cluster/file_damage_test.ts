@@ -132,7 +132,7 @@ class Rig implements AsyncDisposable {
 
   async start(id: number): Promise<void> {
     this.#failed.delete(id);
-    await this.cluster.advanceDuring(this.cluster.startNode(id));
+    await this.cluster.startNode(id);
     this.#watch(id);
   }
 
@@ -169,7 +169,7 @@ class Rig implements AsyncDisposable {
   }
 
   async replaceDisk(id: number): Promise<void> {
-    await this.cluster.advanceDuring(this.cluster.recreateNode(id));
+    await this.cluster.recreateNode(id);
     this.#watch(id);
   }
 
@@ -193,7 +193,7 @@ class Rig implements AsyncDisposable {
     await using client = await this.cluster.connect();
     let corrupt = 0;
     const messages = peekQueue(coreOf(client), this.queue, { onCorrupt: () => corrupt++ });
-    const found = await this.cluster.advanceDuring(Array.fromAsync(messages));
+    const found = await Array.fromAsync(messages);
     return { texts: found.map((message) => message.text()), corrupt };
   }
 
@@ -330,7 +330,7 @@ Deno.test("a node whose directory was emptied confirms no more messages", async 
   // A shard looks for its file at most every 10 ms, and a write of its own may just have done so.
   await cluster.advance(10);
   const outcome = client.queue(rig.queue).publish("lost").then(() => "confirmed", () => "failed");
-  assertEquals(await cluster.advanceDuring(outcome), "failed");
+  assertEquals(await outcome, "failed");
   assert(rig.hasFailed);
   await client.close({ timeoutMs: 0 });
 });

@@ -19,11 +19,11 @@ async function finishBatches(
   while (ids.length < count) {
     const queue = queues[ids.length / 50 % queues.length]!;
     ids.push(
-      ...await cluster.fastForward(Promise.all(Array.from({ length: 50 }, async () => {
+      ...await Promise.all(Array.from({ length: 50 }, async () => {
         const batch = await client.batches.create({ completion: { queue, body: "x" } });
         await batch.seal();
         return batch.id;
-      }))),
+      })),
     );
     await client.queue(queue).purge();
     await cluster.advance(250);
@@ -33,7 +33,6 @@ async function finishBatches(
 
 Deno.test("finished batches are dropped, oldest first, before they fill the memory", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const ids = await finishBatches(cluster, client, ["a", "b", "c", "d"], 800);
   assertEquals((await client.batches.status(ids.at(-1)!)).state, "completed");
@@ -42,7 +41,6 @@ Deno.test("finished batches are dropped, oldest first, before they fill the memo
 
 Deno.test("finished batches stay while memory is free, and give way to the backlog of another queue", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const [first] = await finishBatches(cluster, client, ["orders"], 150);
   await cluster.advance(2_000);
@@ -54,7 +52,7 @@ Deno.test("finished batches stay while memory is free, and give way to the backl
     const messages = Array.from({ length: 100 }, (_, at) => {
       return { body: "x", unique: `${i} ${at}`.padEnd(200) };
     });
-    await cluster.fastForward(client.queue("backlog").publishBatch(messages));
+    await client.queue("backlog").publishBatch(messages);
   }
   await until("the oldest batch is dropped", async () => {
     await cluster.advance(250);
@@ -65,7 +63,6 @@ Deno.test("finished batches stay while memory is free, and give way to the backl
 
 Deno.test("finished batches give way while the node is low on memory", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const ids = await finishBatches(cluster, client, ["orders"], 150);
   cluster.residentBytes = 0.95 * SETTINGS.memoryLimitBytes;
@@ -79,7 +76,6 @@ Deno.test("finished batches give way while the node is low on memory", async () 
 
 Deno.test("a completion job can list its members although later batches have been dropped", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("orders", { resultTtlMs: 3_600_000 });
   const batch = await client.batches.create({ completion: { queue: "waiting", body: "x" } });

@@ -69,7 +69,7 @@ export class Stage implements AsyncDisposable {
   /** Purges `bad`, and waits for the halt. */
   async purge(): Promise<SkipRequest> {
     const purged: Promise<FlowMQError> = assertRejects(() => this.bad.purge(), FlowMQError);
-    const error = await this.cluster.advanceDuring(purged);
+    const error = await purged;
     assertEquals([error.code, error.maybeApplied], [ErrorCode.shardHalted, true]);
     return await this.halted();
   }

@@ -23,7 +23,6 @@ Deno.test("acked messages are replayed once across a failover, restarts and snap
     shards: 2,
     limits: { snapshotBytes: 20_000 },
   });
-  cluster.ignoreStalls();
   await using client = await cluster.connect(1, "tester");
   await client.createQueue("jobs", { partitions: 2, historyMs: 600_000 });
   const queue = client.queue("jobs");
@@ -58,11 +57,10 @@ Deno.test("acked messages are replayed once across a failover, restarts and snap
   const { happenings, state } = await other.messageHistory(acked[0]!.id);
   // The first consumer may also have received and released it.
   const what = happenings.map((event) => event.what);
-  assertEquals([state, what[0], what.slice(-3)], [
-    "gone",
-    "published",
-    ["leased", "acked", "replayed"],
-  ]);
+  assertEquals(
+    [state, what[0], what.slice(-3)],
+    ["gone", "published", ["leased", "acked", "replayed"]],
+  );
   assertEquals(happenings.at(-2)!.clientName, "tester");
   const comparison = await other.cluster.compareReplicas();
   for (const { replicas } of comparison) {
@@ -120,7 +118,6 @@ Deno.test("replayed messages keep key order", async () => {
 
 Deno.test("a replay follows moved keys that are far behind in its transfer", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { historyMs: 600_000 });
   const queue = client.queue("jobs");
@@ -132,8 +129,8 @@ Deno.test("a replay follows moved keys that are far behind in its transfer", asy
     const received = await queue.receive({ max: 600 });
     await queue.settle(received.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
   }
-  await cluster.advanceDuring(client.editQueue("jobs", { partitions: 3 }));
-  assertEquals((await cluster.advanceDuring(queue.replay({ since: 0 }))).count, 1_800);
+  await client.editQueue("jobs", { partitions: 3 });
+  assertEquals((await queue.replay({ since: 0 })).count, 1_800);
   await cluster.advance(2_000);
   assertEquals((await queue.info()).ready, 1_800);
 });

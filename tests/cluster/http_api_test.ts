@@ -163,7 +163,6 @@ async function firstOf(response: Response): Promise<Json> {
 
 Deno.test("the API implements every operation of /openapi.json, and responses match its schemas", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   const api = await node.json("GET /openapi.json") as {
     openapi: string;
     paths: Record<string, Record<string, Described>>;
@@ -207,7 +206,6 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
 
 Deno.test("granting the permission that a denial names allows each operation", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/orders.dead");
   await using stranger = await node.cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);

@@ -222,7 +222,6 @@ Deno.test("a 401 names the Authorization header, and a redrive needs the publish
 
 Deno.test("without a quorum, every route about a queue fails within its timeout", async () => {
   await using node = await HttpNode.start({}, {}, 3);
-  node.cluster.ignoreStalls();
   await send(node, `POST ${Q}/messages`);
   const { paths } = await node.json("GET /openapi.json") as { paths: Record<string, object> };
   await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));

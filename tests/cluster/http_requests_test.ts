@@ -190,7 +190,6 @@ Deno.test("responses stream during the upload, and many messages need little mem
 
 Deno.test("an error response has a status, a stable name and a reason", async () => {
   await using node = await HttpNode.start({ messageBytesMax: 1_000 }, { messageBytesMax: 1_000 });
-  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/small", { body: { maxMessages: 1 } });
   await node.json("POST /v1/queues/small/messages", { body: "the only one" });
   const chunked = () => new Blob(["x".repeat(2_000)]).stream();
@@ -294,7 +293,7 @@ Deno.test("HTTP requests are limited by the user's permissions", async () => {
   const status = async (what: string, token?: unknown, body?: HttpRequestOptions["body"]) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
     // The node delays its response to an unknown token.
-    const response = await node.cluster.advanceDuring(node.ask(what, { headers, body }));
+    const response = await node.ask(what, { headers, body });
     await response.body?.cancel();
     return response.status;
   };
@@ -337,13 +336,12 @@ Deno.test("a watch streams events until the client stops or the port closes", as
 
 Deno.test("without a quorum, a node fails requests in time and explains why", async () => {
   await using node = await HttpNode.start({}, {}, 3);
-  node.cluster.ignoreStalls();
   await node.json("POST /v1/queues/orders/messages", { body: "x" });
   await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));
   const response = await node.ask("POST /v1/queues/orders/messages?timeout=500ms", { body: "y" });
   assertEquals([response.status, response.headers.get("retry-after")], [503, "1"]);
   assertEquals((await response.json()).status, 503);
-  const get = (path: string) => node.cluster.advanceDuring(node.json(`GET ${path}`));
+  const get = (path: string) => node.json(`GET ${path}`);
   const { explanations } = await get("/v1/queues/orders/explanation") as {
     explanations: { reason: string; sentence: string }[];
   };

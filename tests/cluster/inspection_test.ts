@@ -13,7 +13,6 @@ const textOf = (message: PeekedMessage) => message.text();
 
 Deno.test("peek() shows messages of all partitions, oldest first, page by page, from any node", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 2 });
   const queue = client.queue("jobs");
@@ -31,12 +30,10 @@ Deno.test("peek() shows messages of all partitions, oldest first, page by page, 
     assertEquals(new Set(seen.map(({ partition }) => partition)), new Set([0, 1]));
   }
   const [first] = await all(queue.peek());
-  assertEquals([first!.key, first!.headers, first!.state, first!.deliveryCount], [
-    "key 0",
-    { number: "0" },
-    "ready",
-    0,
-  ]);
+  assertEquals(
+    [first!.key, first!.headers, first!.state, first!.deliveryCount],
+    ["key 0", { number: "0" }, "ready", 0],
+  );
   assertEquals((await queue.info()).ready, 12);
 });
 
@@ -111,22 +108,19 @@ Deno.test("message() reports the state of a message", async () => {
   const found = await client.message("a/b/0/0");
   assertEquals([found.state, found.nextOffset, found.message?.text()], ["ready", 2, "one"]);
   const { message } = found;
-  assertEquals([message?.id, message?.term, message?.index, message?.key], [
-    "a/b/0/0",
-    term,
-    index,
-    "k",
-  ]);
+  assertEquals(
+    [message?.id, message?.term, message?.index, message?.key],
+    ["a/b/0/0", term, index, "k"],
+  );
   assert(message!.publishedAtMs >= beforeMs && message!.publishedAtMs <= found.nowMs);
   await using worker = await cluster.connect(1, "worker");
   await using consumer = worker.queue("a/b").consume({ prefetch: 1 });
   const delivery = (await consumer.next()).value!;
   const { lease } = (await client.message("a/b/0/0")).message!;
-  assertEquals([lease?.consumer.clientName, lease?.consumer.held, lease?.consumer.prefetch], [
-    "worker",
-    1,
-    1,
-  ]);
+  assertEquals(
+    [lease?.consumer.clientName, lease?.consumer.held, lease?.consumer.prefetch],
+    ["worker", 1, 1],
+  );
   assert(/^127\.\d+\.\d+\.\d+:\d+$/.test(lease!.consumer.address!), lease!.consumer.address!);
   assertEquals(lease!.endsAtMs - lease!.sinceMs, 30_000);
   await delivery.ack();
@@ -196,7 +190,7 @@ Deno.test("explain() reports what blocks a queue, including a shard without a qu
     await consumer.close();
 
     await Promise.all(others.map((id) => cluster.stopNode(id)));
-    const [explanation] = await cluster.advanceDuring(client.explain("jobs/0/0"));
+    const [explanation] = await client.explain("jobs/0/0");
     assertEquals([explanation!.reason, explanation!.shard], ["noQuorum", 0]);
     for (const id of others) assert(explanation!.sentence.includes(`node ${id} (`));
     assert(explanation!.sentence.endsWith(" unreachable"), explanation!.sentence);

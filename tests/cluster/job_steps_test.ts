@@ -19,7 +19,6 @@ async function start(checkpointsPerPartition = 1_000_000): Promise<TestCluster> 
     storage: { segmentBytesMax: 256 * KIB, reserveBytes: 0 },
     limits: { machine: { checkpointsPerPartition } },
   });
-  cluster.ignoreStalls();
   return cluster;
 }
 
@@ -126,7 +125,7 @@ for (const [shortage, { checkpointsMax, begin }] of Object.entries(SHORTAGES)) {
       await cluster.advance(3_000);
       if (checkpointsMax === undefined) {
         const publish = queue.publish(new Uint8Array(300 * KIB), { timeoutMs: 1_000 });
-        await assertRejects(() => cluster.advanceDuring(publish), FlowMQError);
+        await assertRejects(() => publish, FlowMQError);
       }
       for (const step of ["extend", "checkpoint", "progress", "checkpoint"] as const) {
         for (const job of jobs) await job[step]();
@@ -150,7 +149,7 @@ Deno.test("below the floor, a job with a session keeps its lease until its check
   const saved = first!.checkpoint();
   await Promise.all([first!.extend(), second!.ack(), third!.release()]);
   leaveFree(cluster, 100 * MIB);
-  await cluster.advanceDuring(saved);
+  await saved;
   await first!.nack();
   assertEquals((await queue.job(first!.id)).state, "failed", "a later failure counts");
 });
@@ -166,7 +165,7 @@ Deno.test("a job that fails after its refused extension has succeeded uses its a
   // The extension is sent at the end of the turn, so it precedes the second lookup.
   for (let i = 0; i < 2; i++) await queue.job(job!.id);
   leaveFree(cluster, 100 * MIB);
-  await cluster.advanceDuring(extended);
+  await extended;
   await job!.nack();
   assertEquals((await queue.job(job!.id)).state, "failed");
 });
@@ -184,7 +183,7 @@ Deno.test("a job whose checkpoint passes admission and is refused by the floor u
   Admission.prototype.admit = () => undefined;
   const refused = queue.saveCheckpoint(leaseId, 1, { timeoutMs: 2_000 });
   await queue.job(id);
-  await assertRejects(() => cluster.fastForward(refused), FlowMQError);
+  await assertRejects(() => refused, FlowMQError);
   leaveFree(cluster, 100 * MIB);
   await cluster.advance(500);
   await queue.settle([{ leaseId, operation: "nack" }]);
@@ -203,7 +202,7 @@ for (const step of ["progress", "saveCheckpoint"] as const) {
       const refused = queue[step](leaseId, 1, { timeoutMs: 2_000 });
       // The node serves a connection's requests in order, so it has refused the step by then.
       await queue.job(id);
-      await assertRejects(() => cluster.fastForward(refused), FlowMQError);
+      await assertRejects(() => refused, FlowMQError);
     }
     await queue.settle([{ leaseId: leased[0]!.leaseId, operation: "nack" }]);
     await cluster.advance(60_000);
@@ -223,7 +222,7 @@ Deno.test("leases are granted only while the progress of all their jobs would fi
   await assertRejects(
     async () => {
       while (ids.length < 1_000) {
-        const leased = await cluster.advanceDuring(queue.receive({ max: 50, timeoutMs: 2_000 }));
+        const leased = await queue.receive({ max: 50, timeoutMs: 2_000 });
         ids.push(...leased.map(({ leaseId }) => leaseId));
       }
     },
@@ -272,7 +271,7 @@ Deno.test("a backlog that makes publishers wait leaves memory for the leases of 
     const { shards } = await client.cluster.nodeStatus();
     return shards[0]!.blocked?.some(({ resource }) => resource === "memory") ?? false;
   });
-  await assertRejects(() => cluster.fastForward(publisher), FlowMQError, "share of memory");
+  await assertRejects(() => publisher, FlowMQError, "share of memory");
   await using consumer = queue.consume({ prefetch: 100 });
   const first = (await consumer.next()).value!;
   const { leased } = await queue.info();
@@ -295,5 +294,5 @@ Deno.test("near its limit of checkpoints, a partition grants fewer leases, and d
   const { shards } = await client.cluster.nodeStatus();
   assertEquals(shards[0]!.blocked?.map(({ resource }) => resource), ["checkpoints"]);
   const work = queue.work(() => {}, { maxJobs: 300, concurrency: 10 });
-  assertEquals((await cluster.fastForward(work)).acked, 300);
+  assertEquals((await work).acked, 300);
 });

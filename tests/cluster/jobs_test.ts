@@ -14,7 +14,6 @@ import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("an HTTP worker reports progress and a result, which ends a long poll", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await using client = await node.cluster.connect();
   await client.createQueue("jobs", { resultTtlMs: 60_000, resultBytesMax: 20 });
   await client.queue("jobs").publish("job");

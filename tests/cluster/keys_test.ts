@@ -81,7 +81,6 @@ Deno.test("the reason why a message is blocked is reported", async () => {
 
 Deno.test("one receive gets several messages of a key, and other receivers get no later ones", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const make = async (name: string, keys: string) => {
     await client.createQueue(name, { order: "key", backoffFirstMs: 0 });

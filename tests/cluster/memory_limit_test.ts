@@ -11,7 +11,7 @@ const memoryLimitBytes = 8 << 20;
  */
 async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>) {
   for (let count = 0; count < 10_000; count++) {
-    const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
+    const error = await add(count).then(() => undefined, (error) => error);
     if (error !== undefined) {
       assert(error instanceof FlowMQError, String(error));
       return { error, count };
@@ -32,7 +32,6 @@ function keyed(client: Client, queue: string) {
 
 Deno.test("a queue that has reached its share of memory waits, and the others do not", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", { order: "key" });
   const { error, count } = await fill(cluster, keyed(client, "large"));
@@ -46,16 +45,13 @@ Deno.test("a queue that has reached its share of memory waits, and the others do
   const waiting = client.queue("large").publishBatch(
     Array.from({ length: 50 }, () => ({ body: "a", key: "last" })),
   );
-  const { acked } = await cluster.advanceDuring(
-    client.queue("large").work(() => {}, { drain: true, concurrency: 100 }),
-  );
-  await cluster.advanceDuring(waiting);
+  const { acked } = await client.queue("large").work(() => {}, { drain: true, concurrency: 100 });
+  await waiting;
   assertEquals(acked + (await client.queue("large").info()).ready, 50 * count + 50);
 });
 
 Deno.test("many queues that fill memory leave some for a new one", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.queue("other").publish("a");
   for (let i = 0; i < 10; i++) await client.createQueue(`large-${i}`, { order: "key" });
@@ -76,7 +72,6 @@ Deno.test("the smallest memory limit applies to the cluster", async () => {
 
 Deno.test("without memory for more queues, existing ones can be declared, used and deleted", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes: 1 << 20 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const create = (i: number) => client.createQueue(`q${i}`);
   const { error, count } = await fill(cluster, create);
@@ -89,25 +84,23 @@ Deno.test("without memory for more queues, existing ones can be declared, used a
 
 Deno.test("while the process is close to its limit, publishes wait and acks continue", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
   await queue.publish("a");
   cluster.residentBytes = 0.95 * memoryLimitBytes;
   await cluster.advance(500);
   await assertRejects(
-    () => cluster.advanceDuring(queue.publish("b", { timeoutMs: 1_000 })),
+    () => queue.publish("b", { timeoutMs: 1_000 }),
     FlowMQError,
     "The memory of node 1 is nearly full",
   );
   assertEquals((await queue.work(() => {}, { drain: true })).acked, 1);
   cluster.residentBytes = 0.5 * memoryLimitBytes;
-  await cluster.advanceDuring(queue.publish("c"));
+  await queue.publish("c");
 });
 
 Deno.test("a tenant within its quota can add a little while the process is low on memory", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("bank", { pattern: "bank.*" });
   cluster.residentBytes = 0.95 * memoryLimitBytes;
@@ -121,7 +114,6 @@ Deno.test("a tenant within its quota can add a little while the process is low o
 
 Deno.test("the status, the findings and explain name the queue that fills memory", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", { order: "key" });
   await fill(cluster, keyed(client, "large"));
@@ -134,7 +126,6 @@ Deno.test("the status, the findings and explain name the queue that fills memory
 
 Deno.test("a consumer gets a lower prefetch if its leases would not fit", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
   for (let i = 0; i < 20; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
@@ -170,7 +161,6 @@ Deno.test("one queue cannot fill the table of schedules", async () => {
 
 Deno.test("a move waits until there is memory for a copy of the partition", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const { partitions: [partition] } = await client.createQueue("large", { order: "key" });
   await fill(cluster, keyed(client, "large"));
@@ -179,12 +169,11 @@ Deno.test("a move waits until there is memory for a copy of the partition", asyn
   await cluster.advance(2_000);
   assertStringIncludes(JSON.stringify(await queue.info()), "There is no memory for another");
   await queue.purge();
-  assertEquals((await cluster.advanceDuring(moved)).length, 1);
+  assertEquals((await moved).length, 1);
 });
 
 Deno.test("a drained queue does not wait for the deduplication keys of its acked messages", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
   // This keeps the queue from becoming empty, which would free all keys.
@@ -198,12 +187,11 @@ Deno.test("a drained queue does not wait for the deduplication keys of its acked
   await queue.work(() => {}, { maxJobs: 100 * count, concurrency: 100 });
   const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
   assert(stateBytes! < stateBytesMax! / 4, `${stateBytes}`);
-  await cluster.advanceDuring(add(count));
+  await add(count);
 });
 
 Deno.test("a drained queue does not wait for the keys whose rate limit has refilled", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", { keyRatePerSecond: 0.5 });
   const queue = client.queue("large");
@@ -212,7 +200,7 @@ Deno.test("a drained queue does not wait for the keys whose rate limit has refil
   await queue.work(() => {}, { maxJobs: 50 * count, concurrency: 100 });
   // This batch fits only once the keys are freed.
   const batch = Array.from({ length: 2_000 }, (_, i) => ({ body: "a", key: `${i}` }));
-  await cluster.advanceDuring(queue.publishBatch(batch, { timeoutMs: 8_000 }));
+  await queue.publishBatch(batch, { timeoutMs: 8_000 });
 });
 
 /** Acks one message of the queue "source", and publishes `count` keyed messages with the ack. */
@@ -225,7 +213,6 @@ async function forward(client: Client, queue: string, count: number): Promise<vo
 
 Deno.test("transfers precede the publishers of a queue at its share, and then wait without loss", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", { fairKeys: true });
   const large = client.queue("large");
@@ -245,13 +232,12 @@ Deno.test("transfers precede the publishers of a queue at its share, and then wa
     'Queue "large" has reached its share of memory',
   );
   assert((await large.info()).ready > 50 * count);
-  await cluster.advanceDuring(large.work(() => {}, { maxJobs: total, concurrency: 100 }));
+  await large.work(() => {}, { maxJobs: total, concurrency: 100 });
   assertEquals([(await large.info()).published, (await incoming()).count], [total, 0]);
 });
 
 Deno.test("a transfer that is too large for the free memory arrives in parts", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", { order: "key" });
   await client.createQueue("small", { order: "key" });
@@ -263,7 +249,6 @@ Deno.test("a transfer that is too large for the free memory arrives in parts", a
 
 Deno.test("acks that publish to a full queue leave memory for the other queues", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect(1, "test", { requestTimeoutMs: 1_000 });
   await client.createQueue("full", { maxMessages: 1 });
   const { error } = await fill(cluster, () => forward(client, "full", 200));

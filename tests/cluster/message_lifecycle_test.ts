@@ -53,7 +53,6 @@ Deno.test("a message that fails too often or is rejected is dead-lettered once",
 
 Deno.test("a dead letter keeps its priority, does not expire, and starts afresh after a redrive", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const mail = client.queue("mail");
   await mail.publish("plain", { key: "k" });
@@ -96,7 +95,6 @@ Deno.test("a dead letter keeps its priority, does not expire, and starts afresh 
 
 Deno.test("delayed messages are delivered when due, in priority order", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   const client = await cluster.connect();
   const jobs = client.queue("jobs");
   const start = cluster.now();

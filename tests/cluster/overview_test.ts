@@ -5,7 +5,6 @@ import { Overviews } from "../../server/ports/http/common/overview.ts";
 
 Deno.test("a queue that collects routed dead letters does not need attention", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const targets = ["failed", "forwarded", "work"];
   for (const name of targets) await client.createQueue(name);
@@ -45,7 +44,6 @@ Deno.test("a queue that collects routed dead letters does not need attention", a
 
 Deno.test("the overview reports a queue as full when it rejects a publish", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const limits = [{ maxMessages: 2 }, { maxBytes: 150 }, { maxReady: 2 }, { maxReadyBytes: 150 }];
   const isFull = async (name: string) =>

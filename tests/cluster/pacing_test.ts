@@ -9,7 +9,6 @@ import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a released message is redelivered later, and its history shows why", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("calls", { historyMs: 60_000, maxDeliveries: 1 });
   const queue = client.queue("calls");

@@ -24,9 +24,7 @@ const secured = { peerSecret, adminTokenHash: hashToken("admin") };
 async function untilSecured(cluster: TestCluster): Promise<string> {
   await using admin = await connect(cluster.server(1), { token: "admin" });
   await until("there is a list", async () => (await admin.cluster.nodes()).length > 0);
-  await cluster.advanceDuring(
-    until("there is an admin", async () => (await admin.users.list()).length > 0),
-  );
+  await until("there is an admin", async () => (await admin.users.list()).length > 0);
   return (await admin.cluster.nodes())[2]!.peerAddress;
 }
 
@@ -37,13 +35,16 @@ async function untilSecured(cluster: TestCluster): Promise<string> {
 async function join(cluster: TestCluster, address: string, secret = peerSecret): Promise<number> {
   let nodeId = 0;
   await withDirectory(async (dataDirectory) => {
-    await joinCluster({
-      dataDirectory,
-      members: [parseAddress(cluster.server(1))],
-      peerAddress: parseAddress(address),
-      login: "a rotated admin token",
-      peerSecret: secret,
-    }, { ...denoNodeRuntime(), ...cluster.portRuntime });
+    await joinCluster(
+      {
+        dataDirectory,
+        members: [parseAddress(cluster.server(1))],
+        peerAddress: parseAddress(address),
+        login: "a rotated admin token",
+        peerSecret: secret,
+      },
+      { ...denoNodeRuntime(), ...cluster.portRuntime },
+    );
     nodeId = readNodeMeta(dataDirectory)!.nodeId;
   });
   return nodeId;
@@ -57,7 +58,7 @@ Deno.test("the peer secret lets a member return with a new disk, and admits or r
   await cluster.stopNode(3);
   await assertRejects(() => join(cluster, newAddress()), JoinRefusedError, "needs a join token");
   // A rejected login is retried for some seconds.
-  const withWrongSecret = () => cluster.advanceDuring(join(cluster, third, "wrong"));
+  const withWrongSecret = () => join(cluster, third, "wrong");
   await assertRejects(withWrongSecret, JoinRefusedError, "--join-token-file");
   assertEquals(await join(cluster, third), 3);
   const lookAt = [parseAddress(cluster.server(1))];

@@ -276,7 +276,6 @@ const OTHERS = /\.(constructor|close|queue|prepare|schedules|liveReports)$/;
 
 Deno.test("each call succeeds with its permission and fails without it", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using stranger = await cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);
   await using stack = new AsyncDisposableStack();
@@ -316,7 +315,6 @@ Deno.test("each call succeeds with its permission and fails without it", async (
 
 Deno.test("granting the permission that a denial names allows each call", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using stranger = await cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);
   await using admin = await cluster.connect(1, "test", { token });

@@ -94,7 +94,7 @@ Deno.test("a limit on maxBytes caps the pending bytes of an existing topic", asy
   const backpressure = async () => (await topic.info()).backpressure;
   assertEquals(await backpressure(), undefined);
   await client.policies.set("shop", { pattern: "shop.*", limits: { maxBytes: 100_000 } });
-  await until("the topic is full", async () => !!await cluster.advanceDuring(backpressure()));
+  await until("the topic is full", async () => !!await backpressure());
   assertMatch((await backpressure())!, /raise the maxBytes limit of policy "shop"/);
   await client.policies.delete("shop");
   assertEquals(await backpressure(), undefined);
@@ -189,7 +189,7 @@ Deno.test("a limit on maxBytes caps the copies that wait in a queue with feeds",
   const flood = async () => {
     for (let at = 0; at < 8; at++) {
       const body = "x".repeat(900_000);
-      await cluster.advanceDuring(client.queue("source").publish(body, { timeoutMs: 500 }));
+      await client.queue("source").publish(body, { timeoutMs: 500 });
     }
   };
   await assertRejects(flood, FlowMQError, 'raise the maxBytes limit of policy "all"');
@@ -249,8 +249,8 @@ Deno.test("a limit from a policy drops no message through a default of AMQP", as
   await channel.assertQueue("a.jobs");
   let confirmed = 0;
   for (let i = 0; i < 5; i++) {
-    const error = await amqp.cluster.advanceDuring(
-      new Promise((resolve) => channel.sendToQueue("a.jobs", Buffer.alloc(900), {}, resolve)),
+    const error = await new Promise((resolve) =>
+      channel.sendToQueue("a.jobs", Buffer.alloc(900), {}, resolve)
     );
     if (!error) confirmed++;
   }
@@ -336,8 +336,8 @@ Deno.test("under a policy, AMQP keeps drop-head, and dead-letters a nacked messa
     await channel.assertQueue(queue, { arguments: args });
     let nacked = 0;
     for (let i = 0; i < 3; i++) {
-      const error = await amqp.cluster.advanceDuring(
-        new Promise((resolve) => channel.sendToQueue(queue, Buffer.from("x"), {}, resolve)),
+      const error = await new Promise((resolve) =>
+        channel.sendToQueue(queue, Buffer.from("x"), {}, resolve)
       );
       if (error) nacked++;
     }

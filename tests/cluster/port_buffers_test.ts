@@ -52,7 +52,6 @@ for (const nodes of [1, 3]) {
   const where = nodes === 1 ? "the leader" : "a follower";
   Deno.test(`slow consumers on ${where} stay within their user's buffers, and lose no attempt`, async () => {
     await using cluster = await TestCluster.start(nodes, SMALL_NODE);
-    cluster.ignoreStalls();
     const node = cluster.nodes.get(await cluster.leader() % nodes + 1)!;
     await using client = await cluster.connect();
     await publishLarge(client, "large", 100);
@@ -74,7 +73,7 @@ for (const nodes of [1, 3]) {
     await publishLarge(client, "small", 300, new Uint8Array(100));
     await publishLarge(client, "mail", 5);
     const drain = (one: Client, queue: string) =>
-      cluster.advanceDuring(one.queue(queue).work(() => {}, { drain: true, concurrency: 100 }));
+      one.queue(queue).work(() => {}, { drain: true, concurrency: 100 });
     assertEquals((await drain(same, "small")).acked, 300);
     assertEquals((await drain(other, "mail")).acked, 5);
 
@@ -215,7 +214,6 @@ Deno.test("the copies of AMQP publishes are charged to their user, and stay with
 Deno.test("WebSocket consumers that do not read stay within the buffers, and are not disconnected", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes: 128 << 20 });
   const { cluster } = node;
-  cluster.ignoreStalls();
   const { buffers } = cluster.nodes.get(1)!;
   await using client = await cluster.connect();
   const gate = Promise.withResolvers<void>();
@@ -270,7 +268,7 @@ async function fillMemory(cluster: TestCluster, client: Client): Promise<void> {
   for (let i = 0, size = 512; size >= 1; i++) {
     const messages = Array.from({ length: size }, (_, j) => ({ body: "a", key: `${i}/${j}` }));
     const published = client.queue("large").publishBatch(messages, { timeoutMs: 200 });
-    await cluster.advanceDuring(published).catch(() => size /= 8);
+    await published.catch(() => size /= 8);
   }
 }
 
@@ -288,16 +286,16 @@ Deno.test("only the AMQP connection that publishes to a queue without memory is 
   const publishing = await blocked.createConfirmChannel();
   const isBlocked = once(blocked, "blocked");
   for (let i = 0; i < EXCESS; i++) publishing.sendToQueue("large", Buffer.from("a"));
-  assertMatch((await amqp.cluster.advanceDuring(isBlocked))[0], /"large" .* share of memory/);
+  assertMatch((await isBlocked)[0], /"large" .* share of memory/);
 
   const otherChannel = await other.createConfirmChannel();
   otherChannel.sendToQueue("small", Buffer.from("b"));
-  await amqp.cluster.advanceDuring(otherChannel.waitForConfirms());
+  await otherChannel.waitForConfirms();
 
   const isUnblocked = once(blocked, "unblocked");
   const consuming = await blocked.createChannel();
   await consuming.consume("large", (message) => message && consuming.ack(message));
-  await amqp.cluster.advanceDuring(Promise.all([isUnblocked, publishing.waitForConfirms()]));
+  await Promise.all([isUnblocked, publishing.waitForConfirms()]);
   await consuming.close();
   assertEquals(events, []);
 });
@@ -319,7 +317,6 @@ function publishOverBoth(node: HttpNode, body: string): Promise<Response>[] {
 Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20 });
   const { cluster } = node;
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("small");
   await fillMemory(cluster, client);
@@ -327,7 +324,7 @@ Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds", async ()
   assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);
   await cluster.advance(3_000);
   await client.queue("large").purge();
-  assertEquals((await cluster.advanceDuring(waiting)).map(({ status }) => status), [201, 200]);
+  assertEquals((await waiting).map(({ status }) => status), [201, 200]);
 });
 
 Deno.test("HTTP and SQS report a shortage after a second if the waiting requests fill half of the buffers", async () => {
@@ -337,7 +334,6 @@ Deno.test("HTTP and SQS report a shortage after a second if the waiting requests
     { messageBytesMax },
   );
   const { cluster } = node;
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("small");
   await fillMemory(cluster, client);
@@ -350,7 +346,7 @@ Deno.test("HTTP and SQS report a shortage after a second if the waiting requests
   assertMatch(text, /within 1000 ms.*share of memory/);
   assert(cluster.now() - startMs < 10_000);
   await client.queue("large").purge();
-  await cluster.advanceDuring(Promise.all(waiting));
+  await Promise.all(waiting);
 });
 
 Deno.test("concurrent HTTP receives of large messages wait for buffers instead of failing", async () => {
@@ -386,7 +382,6 @@ Deno.test("HTTP requests that each read many partitions are refused beyond their
 
 Deno.test("the waits for one large result are answered as fast as their client reads", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
-  cluster.ignoreStalls();
   const node = cluster.nodes.get(1)!;
   await using worker = await cluster.connect();
   await worker.createQueue("jobs", { resultTtlMs: 600_000 });
@@ -471,7 +466,6 @@ Deno.test("a scan is charged for its last page while it waits for the next", asy
 
 Deno.test("receives wait for memory although small messages lower their queue's average size", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
-  cluster.ignoreStalls();
   const node = cluster.nodes.get(1)!;
   await using client = await cluster.connect();
   await publishLarge(client, "mixed", 160, new Uint8Array(400_000));
@@ -485,7 +479,7 @@ Deno.test("receives wait for memory although small messages lower their queue's 
   await cluster.advance(500);
   const { bytes } = node.buffers;
   for (const one of slow) one.resume();
-  const received = await cluster.advanceDuring(receives);
+  const received = await receives;
   await Promise.all(slow.map(({ client }) => client.close()));
   assert(bytes < 24 << 20, `${bytes}`);
   assert(received.every(({ length }) => length > 0));
@@ -493,7 +487,6 @@ Deno.test("receives wait for memory although small messages lower their queue's 
 
 Deno.test("the slow clients of one user within a port leave buffers for those of another", async () => {
   await using cluster = await TestCluster.start(1, { ...SMALL_NODE, memoryLimitBytes: 64 << 20 });
-  cluster.ignoreStalls();
   const node = cluster.nodes.get(1)!;
   await using admin = await cluster.connect();
   await admin.users.add("root", ["admin"]);

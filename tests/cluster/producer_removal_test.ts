@@ -19,7 +19,6 @@ async function produce(client: Client, name: string, partition = 0): Promise<num
 
 Deno.test("producer rm removes the closed producers of a removed user, in all shards", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
-  cluster.ignoreStalls();
   const server = cluster.server(1);
   const token = (await flowmq(["user", "add", "admin", "--allow", "admin", "-s", server])).stdout
     .trim();
@@ -80,14 +79,11 @@ Deno.test("producers and consumers report a refused session, until producers are
 
 Deno.test("a named producer that times out reports why its message was rejected", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxMessages: 1 });
   await using producer = await client.queue("jobs").producer("one", { timeoutMs: 2_000 });
   await producer.publish("a");
-  const error = await cluster.advanceDuring(
-    assertRejects(() => producer.publish("b"), FlowMQError),
-  ) as FlowMQError;
+  const error = await assertRejects(() => producer.publish("b"), FlowMQError) as FlowMQError;
   assertEquals(error.code, ErrorCode.requestTimeout);
   assertMatch(error.message, /full/);
 });

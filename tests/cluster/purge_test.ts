@@ -47,7 +47,7 @@ Deno.test("dlq purge also removes the dead letters that are parked in their sour
   await overfill(client, "jobs.dead");
   await client.queue("jobs").publish("live", { delayMs: 60_000 });
   const purge = ["queue", "dlq", "purge", "jobs", "--json", "--server", cluster.server()];
-  const { stdout, stderr } = await cluster.advanceDuring(flowmq(purge));
+  const { stdout, stderr } = await flowmq(purge);
   assertEquals([JSON.parse(stdout), stderr], [{ name: "jobs", purged: 200 }, []]);
   assertEquals((await client.queue("jobs").info()).delayed, 1);
   assertEquals((await client.queue("jobs.dead").incoming()).count, 0);

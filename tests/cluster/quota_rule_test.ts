@@ -20,7 +20,9 @@ async function fill(
   add: (i: number) => Promise<unknown>,
 ): Promise<FlowMQError> {
   for (let count = 0; count < 10_000; count++) {
-    const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
+    // The node measures its use periodically, and these small budgets fill in a few requests.
+    await cluster.advance(100);
+    const error = await add(count).then(() => undefined, (error) => error);
     if (error === undefined) continue;
     assert(error instanceof FlowMQError, String(error));
     if (error.resource !== undefined) return error;
@@ -66,7 +68,6 @@ for (const resource of ["memory", "disk"] as const) {
 
   Deno.test(`a stated ${resource} quota is reserved against tenants and other queues`, async () => {
     await using cluster = await TestCluster.start(1, { ...SETTINGS, shards: 2 });
-    cluster.ignoreStalls();
     await using client = await cluster.connect();
     await client.policies.set("bank", { pattern: "bank.*", [quotaField]: bytes });
     await client.policies.set("shop", { pattern: "shop.*" });
@@ -85,7 +86,6 @@ for (const resource of ["memory", "disk"] as const) {
 
   Deno.test(`at a tenant's maximum of ${resource}, the error, the status and explain agree`, async () => {
     await using cluster = await TestCluster.start(1, { ...SETTINGS, memoryLimitBytes: 256 * MIB });
-    cluster.ignoreStalls();
     await using client = await cluster.connect();
     await client.policies.set("shop", { pattern: "shop.*", [maxField]: bytes });
     await cluster.advance(1_000);
@@ -101,43 +101,36 @@ for (const resource of ["memory", "disk"] as const) {
     assertEquals(await blocked(client), [`${resource} of tenant shop`]);
     await client.queue("shop.a").purge();
     await cluster.advanceUntil("it is admitted", async () => (await blocked(client)).length === 0);
-    await cluster.advanceDuring<unknown>(use(cluster, client, "shop.a"));
+    await use(cluster, client, "shop.a");
   });
 }
 
 Deno.test("a burst of publishes does not overshoot a tenant's maximum", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes: 256 * MIB });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: MIB });
   const names = Array.from({ length: 60 }, (_, i) => `shop.${i}`);
   await Promise.all(names.map((name) => client.queue(name).publish("a")));
   await cluster.advance(1_000);
-  await cluster.advanceDuring(
-    Promise.allSettled(names.map((name) => USES.memory(cluster, client, name))),
-  );
+  await Promise.allSettled(names.map((name) => USES.memory(cluster, client, name)));
   const used = await useOf(client, "shop", "memory");
   assert(used > 0.5 * MIB && used < 1.05 * MIB, `${used}`);
 });
 
 Deno.test("one message in each of many queues does not overshoot a maximum of disk space", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 2 * MIB });
   const names = Array.from({ length: 60 }, (_, i) => `shop.${i}`);
   await Promise.all(names.map((name) => client.queue(name).publish("a")));
   await cluster.advance(1_000);
-  const results = await cluster.advanceDuring(
-    Promise.allSettled(names.map((name) => USES.disk(cluster, client, name))),
-  );
+  const results = await Promise.allSettled(names.map((name) => USES.disk(cluster, client, name)));
   const { length } = results.filter(({ status }) => status === "fulfilled");
   assert(length >= 15 && length <= 25, `${length}`);
 });
 
 Deno.test("copies for many empty queues wait at a maximum of disk space, and drain", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 2 * MIB });
   await client.topics.create("shop.events");
@@ -151,14 +144,11 @@ Deno.test("copies for many empty queues wait at a maximum of disk space, and dra
   await cluster.advance(3_000);
   const { pendingCopies } = await client.topic("shop.events").info();
   assert(pendingCopies >= 25 && pendingCopies < 40, `${pendingCopies}`);
-  await cluster.advanceDuring(
-    Promise.all(names.map((name) => client.queue(name).work(() => {}, { maxJobs: 1 }))),
-  );
+  await Promise.all(names.map((name) => client.queue(name).work(() => {}, { maxJobs: 1 })));
 });
 
 Deno.test("dead-letter queues are not created above a maximum, and their messages wait", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes: 256 * MIB });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: MIB });
   await cluster.advance(1_000);
@@ -179,7 +169,6 @@ Deno.test("dead-letter queues are not created above a maximum, and their message
 
 Deno.test("the batches that waiting dead letters keep count toward a maximum of disk space", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 8 * MIB });
   await client.createQueue("shop.a.dead", { maxMessages: 1 });
@@ -202,7 +191,7 @@ Deno.test("the batches that waiting dead letters keep count toward a maximum of 
   await cluster.advance(20_000);
   assert(written() < before + 3, "rejected transfers are written to the log");
   await client.queue("shop.a.dead").purge();
-  await cluster.advanceDuring(queue.publish(new Uint8Array(300_000)));
+  await queue.publish(new Uint8Array(300_000));
 });
 
 Deno.test("a batch that is estimated above a small quota is stored", async () => {
@@ -211,12 +200,11 @@ Deno.test("a batch that is estimated above a small quota is stored", async () =>
   await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 100 * KIB });
   await cluster.advance(1_000);
   const batch = Array.from({ length: 1_000 }, () => ({ body: "a", priority: 1 }));
-  await cluster.advanceDuring(client.queue("shop.a").publishBatch(batch, { timeoutMs: 2_000 }));
+  await client.queue("shop.a").publishBatch(batch, { timeoutMs: 2_000 });
 });
 
 Deno.test("a node that starts far above its budget drains, and its margin is bounded", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   {
     await using client = await cluster.connect();
     for (let i = 0; i < 500; i++) await USES.memory(cluster, client, "large");
@@ -229,12 +217,12 @@ Deno.test("a node that starts far above its budget drains, and its margin is bou
   const before = await client.cluster.nodeStatus();
   assert(before.stateBytes! > 1.4 * before.stateBytesMax!);
   await client.createQueue("small");
-  await cluster.advanceDuring(client.queue("small").publish("a"));
+  await client.queue("small").publish("a");
   const publish = [{ queue: "small", body: "b" }];
-  await cluster.advanceDuring(Promise.all([
+  await Promise.all([
     client.queue("large").work((job) => job.ack({ publish }), { maxJobs: 50 }),
     client.queue("small").work(() => {}, { maxJobs: 51 }),
-  ]));
+  ]);
   await fill(cluster, (i) => client.queue(`small-${i}`).publish("a", { timeoutMs: 500 }));
   const after = await client.cluster.nodeStatus();
   assert(after.stateBytes! - before.stateBytes! < before.stateBytesMax! / 10);
@@ -252,7 +240,6 @@ const LEAKS = {
 for (const [what, requestOf] of Object.entries(LEAKS)) {
   Deno.test(`a user's leaked ${what} are refused, and leave the other tenant its quota`, async () => {
     await using cluster = await TestCluster.start(1, SETTINGS);
-    cluster.ignoreStalls();
     await using admin = await cluster.connect();
     await admin.users.add("admin", ["admin"]);
     const login = async (name: string) => {
@@ -276,6 +263,6 @@ for (const [what, requestOf] of Object.entries(LEAKS)) {
     assertEquals(await blocked(admin), ["memory of user shop"]);
     await fill(cluster, () => USES.memory(cluster, bank, "bank.a"));
     assert(await useOf(admin, "bank", "memory") > 0.95 * 0.75 * MIB);
-    await cluster.advanceDuring(bank.queue("bank.a").work(() => {}, { maxJobs: 1 }));
+    await bank.queue("bank.a").work(() => {}, { maxJobs: 1 });
   });
 }

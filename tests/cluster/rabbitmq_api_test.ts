@@ -11,7 +11,7 @@ interface Page {
 async function get(node: HttpNode, path: string, login?: string) {
   const bytes = String.fromCharCode(...new TextEncoder().encode(login));
   const headers = login === undefined ? {} : { authorization: `Basic ${btoa(bytes)}` };
-  const response = await node.cluster.advanceDuring(node.ask(`GET /api/${path}`, { headers }), 100);
+  const response = await node.ask(`GET /api/${path}`, { headers });
   return { status: response.status, headers: response.headers, body: await response.json() };
 }
 
@@ -60,7 +60,6 @@ Deno.test("the queue route counts ready and leased messages of all partitions", 
 
 Deno.test("the queue route measures publish and delivery rates between requests", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await using client = await node.cluster.connect();
   const queue = client.queue("jobs");
   await queue.publish("before");

@@ -4,7 +4,6 @@ import { TestClient, TestCluster } from "./test_cluster.ts";
 
 Deno.test("a receive without a wait time uses the queue's default", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await using client = await node.cluster.connect();
   await using other = await node.cluster.connect();
   for (const partitions of [1, 3]) {
@@ -12,7 +11,7 @@ Deno.test("a receive without a wait time uses the queue's default", async () => 
     await client.createQueue(queue.name, { partitions });
     const tookMs = async (receive: () => Promise<unknown>) => {
       const startMs = node.cluster.now();
-      await node.cluster.advanceDuring(receive());
+      await receive();
       return node.cluster.now() - startMs;
     };
     assert(await tookMs(() => queue.receive()) < 1_000, "no default is set");
@@ -37,7 +36,6 @@ Deno.test("a receive without a wait time uses the queue's default", async () => 
 
 Deno.test("concurrent long polls are served together, and wake at once for the next message", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs");
   const jobs = client.queue("jobs");
@@ -60,7 +58,6 @@ Deno.test("concurrent long polls are served together, and wake at once for the n
 
 Deno.test("a receiver gets the messages of partitions that another client has added", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await using other = await cluster.connect();
   await client.createQueue("jobs");
@@ -72,7 +69,7 @@ Deno.test("a receiver gets the messages of partitions that another client has ad
   );
   const startMs = cluster.now();
   for (let left = 16; left > 0;) {
-    const messages = await cluster.fastForward(jobs.receive({ max: 16, waitMs: 60_000 }));
+    const messages = await jobs.receive({ max: 16, waitMs: 60_000 });
     assert(messages.length > 0, `${left} messages were not received`);
     await jobs.settle(messages.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
     left -= messages.length;

@@ -29,7 +29,6 @@ async function stateOf(queue: Queue): Promise<string> {
 
 Deno.test("a lease can be settled at any node, even after the node that granted it has failed", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const [other, last] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
   await using client = await cluster.connect(other);
@@ -70,7 +69,6 @@ Deno.test("a lease can be settled at any node, even after the node that granted 
 
 Deno.test("a lease expires on time, and that counts as a failed attempt", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxDeliveries: 2, backoffFirstMs: 0 });
   const queue = client.queue("jobs");
@@ -133,7 +131,6 @@ Deno.test("an older shared lease is as valid as the newest, and does not affect 
 
 Deno.test("a long poll gets a message on arrival, and none after the poll has ended", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await using other = await cluster.connect(2);
   for (const partitions of [1, 6]) {

@@ -66,7 +66,6 @@ Deno.test("a redrive continues without its client, and preserves each message", 
 
 Deno.test("failovers during a redrive neither lose nor duplicate dead letters", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const count = 1_500;
   await client.createQueue("mail");
@@ -93,7 +92,6 @@ Deno.test("failovers during a redrive neither lose nor duplicate dead letters", 
 
 Deno.test("a redrive can be canceled, and fails when its only destination is deleted", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const mail = client.queue("mail");
   await client.createQueue("mail");
@@ -113,7 +111,7 @@ Deno.test("a redrive can be canceled, and fails when its only destination is del
   await mail.startRedrive({ to: "attic", ratePerSecond: 1 });
   await until("one has moved", async () => (await mail.redrives())[1]!.moved > 0);
   await client.deleteQueue("attic");
-  const { state, to, reason } = await cluster.advanceDuring(ended(client, "mail"));
+  const { state, to, reason } = await ended(client, "mail");
   assertEquals([state, to], ["failed", "attic"]);
   assertMatch(reason!, /Queue "attic" no longer exists/);
   assertEquals((await mail.redrives()).length, 2);
@@ -127,7 +125,7 @@ Deno.test("a rate-limited redrive skips the dead letters that stay without delay
   await bury(client, "mail", 2);
   const before = await client.queue("mail").publish("before");
   await client.queue("mail").startRedrive({ ratePerSecond: 1 });
-  const { moved, left } = await cluster.advanceDuring(ended(client, "mail"));
+  const { moved, left } = await ended(client, "mail");
   const after = await client.queue("mail").publish("after");
   assertEquals([moved, left], [2, 1_000]);
   // One log entry covers many dead letters.
@@ -373,7 +371,6 @@ Deno.test("a redrive leaves a letter that is too large, and counts what it canno
 
 Deno.test("an awaited redrive is cancelled by its signal, and fails when an operator cancels it", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("mail", { maxMessages: 1 });
   await bury(client, "mail", 3);

@@ -27,7 +27,6 @@ function work(client: Client, queue: string, handle: (delivery: Delivery) => unk
 
 Deno.test("concurrent requests each get their own reply", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   await using worker = await cluster.connect(1);
   await using client = await cluster.connect(2);
   await client.createQueue("jobs", { partitions: 3 });
@@ -150,17 +149,15 @@ Deno.test("a dead-lettered request fails with its error, and can be redriven lat
     }
   })();
   const rejected = await assertRejects(() => queue.request("bad"), RequestFailedError);
-  assertEquals([rejected.reason, rejected.detail, rejected.deliveryCount], [
-    "rejected",
-    "no such customer",
-    1,
-  ]);
+  assertEquals(
+    [rejected.reason, rejected.detail, rejected.deliveryCount],
+    ["rejected", "no such customer", 1],
+  );
   const failed = await assertRejects(() => queue.request("hard"), RequestFailedError);
-  assertEquals([failed.reason, failed.detail, failed.deliveryCount], [
-    "maxDeliveries",
-    "too hard",
-    2,
-  ]);
+  assertEquals(
+    [failed.reason, failed.detail, failed.deliveryCount],
+    ["maxDeliveries", "too hard", 2],
+  );
   const letters = await queue.deadLetters();
   assertEquals(letters.map((letter) => new TextDecoder().decode(letter.body)), ["bad", "hard"]);
   assertEquals(letters.map((letter) => [letter.id, letter.text(), letter.value]), [
@@ -178,7 +175,6 @@ Deno.test("a dead-lettered request fails with its error, and can be redriven lat
 
 Deno.test("a request over HTTP returns the worker's reply", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   await using worker = await node.cluster.connect();
   await worker.createQueue("prices");
   work(worker, "prices", (delivery) => {

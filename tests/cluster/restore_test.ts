@@ -572,14 +572,13 @@ Deno.test("a restore keeps auto-delete queues, and skips temporary and half-dele
 Deno.test("a backup of a node with full memory fits a node of that size, and a smaller one says why not", async () => {
   const { cluster, inside } = await startNode(1, 8 << 20);
   await using _ = cluster;
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { order: "key" });
   let count = 0;
   for (let isStored = true; isStored; count += isStored ? 100 : 0) {
     const batch = Array.from({ length: 100 }, (_, i) => ({ body: "a", key: `${count + i}` }));
     const published = client.queue("jobs").publishBatch(batch, { timeoutMs: 1_000 });
-    isStored = await cluster.advanceDuring(published.then(() => true, () => false));
+    isStored = await published.then(() => true, () => false);
   }
 
   await using same = await TestCluster.start(1, { memoryLimitBytes: 8 << 20 });

@@ -16,7 +16,6 @@ const SETTINGS = {
 
 async function start(): Promise<TestCluster> {
   const cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   return cluster;
 }
 
@@ -44,7 +43,7 @@ Deno.test("jobs save checkpoints and complete while their tenant is above its me
   await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 100 * KIB });
   await cluster.advance(1_000);
   const work = queue.work((job) => job.saveCheckpoint(1), { maxJobs: 20, onFailure() {} });
-  assertEquals((await cluster.advanceDuring(work)).acked, 20);
+  assertEquals((await work).acked, 20);
 });
 
 Deno.test("above a maximum of disk space, leased jobs save checkpoints, and deliveries slow down", async () => {
@@ -63,7 +62,7 @@ Deno.test("above a maximum of disk space, leased jobs save checkpoints, and deli
   const used = await diskOfShop(client);
   assert(used > 0.9 * MIB && used < 1.6 * MIB, `${used}`);
   await queue.purge();
-  await cluster.advanceDuring(queue.publish("a"));
+  await queue.publish("a");
 });
 
 Deno.test("a burst of checkpoints waits at the allowance, until jobs that have one finish", async () => {
@@ -77,11 +76,11 @@ Deno.test("a burst of checkpoints waits at the allowance, until jobs that have o
   const burst = Promise.allSettled(ids.map((id) => save(id).then(() => savedCount++)));
   // If the clock moved during the writes, the admitted checkpoints would time out too.
   await until("the admitted checkpoints are saved", () => savedCount > 35);
-  const results = await cluster.fastForward(burst);
+  const results = await burst;
   const saved = ids.filter((_, at) => results[at]!.status === "fulfilled");
   assert(saved.length > 35 && saved.length < 46, `${saved.length}`);
   const waiting = ids.find((id) => !saved.includes(id))!;
-  const error = await assertRejects(() => cluster.fastForward(save(waiting)), FlowMQError);
+  const error = await assertRejects(() => save(waiting), FlowMQError);
   assertStringIncludes(error.message, 'raise --max-disk of policy "shop"');
   assertEquals(await save(saved[0]!, 60_000), "ok");
   await queue.settle(saved.slice(0, 5).map((leaseId) => ({ leaseId, operation: "ack" })));
@@ -103,14 +102,14 @@ Deno.test("acks that publish wait near a maximum of disk space, and their pipeli
   let ackedCount = 0;
   const burst = Promise.allSettled(acks.map((ack) => ack(5_000).then(() => ackedCount++)));
   await until("the admitted acks are confirmed", () => ackedCount >= 10);
-  const results = await cluster.fastForward(burst);
+  const results = await burst;
   const waiting = acks.filter((_, at) => results[at]!.status === "rejected");
   // Ten fit the maximum. Eight more may be in transit, and eight in queues that were empty.
   assert(waiting.length >= 120 - 30 && waiting.length <= 110, `${waiting.length}`);
   const { reason } = results.findLast((one) => one.status === "rejected")!;
   assertStringIncludes(reason.message, "no disk space for more messages in transit");
   const workers = names.map((name) => client.queue(name).work(() => {}, { maxJobs: 10 }));
-  await cluster.advanceDuring(Promise.all([...waiting.map((ack) => ack(600_000)), ...workers]));
+  await Promise.all([...waiting.map((ack) => ack(600_000)), ...workers]);
 });
 
 Deno.test("the last disk space is kept for consuming, purging and deleting, also after a restart", async () => {
@@ -125,26 +124,26 @@ Deno.test("the last disk space is kept for consuming, purging and deleting, also
     disk.capacityBytes = disk.usedBytes + 0.7 * MIB;
     await cluster.advance(500);
     const options = { timeoutMs: 500 };
-    await cluster.advanceDuring(
-      Promise.allSettled(ids.map((id) => queue.saveCheckpoint(id, "c".repeat(20_000), options))),
+    await Promise.allSettled(
+      ids.map((id) => queue.saveCheckpoint(id, "c".repeat(20_000), options)),
     );
     const freeBytes = disk.capacityBytes - disk.usedBytes;
     assert(freeBytes > 0.24 * MIB, `${freeBytes}`);
   }
-  await cluster.advanceDuring(cluster.stopNode(1));
+  await cluster.stopNode(1);
   disk.capacityBytes = disk.usedBytes + 0.2 * MIB;
-  await cluster.advanceDuring(cluster.startNode(1));
+  await cluster.startNode(1);
   await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
   const error = await assertRejects(
-    () => cluster.advanceDuring(client.createQueue("new")),
+    () => client.createQueue("new"),
     FlowMQError,
   );
   assertStringIncludes(error.message, "are kept for requests that free space");
-  await cluster.advanceDuring(client.queue("jobs").work(() => {}, { maxJobs: 1 }));
-  await cluster.advanceDuring(client.deleteQueue("unused"));
-  await cluster.advanceDuring(client.queue("jobs").purge({ leased: true }));
+  await client.queue("jobs").work(() => {}, { maxJobs: 1 });
+  await client.deleteQueue("unused");
+  await client.queue("jobs").purge({ leased: true });
   await cluster.advance(5_000);
-  await cluster.advanceDuring(client.createQueue("new"));
+  await client.createQueue("new");
 });
 
 /** Creates a job with a single attempt, and leaves no space for the messages or results of acks. */
@@ -174,7 +173,7 @@ Deno.test("a worker whose ack times out in a shortage loses no attempt", async (
     return state === "completed";
   });
   stop.abort();
-  await cluster.advanceDuring(work);
+  await work;
 });
 
 Deno.test("a lease whose ack was refused is released before it expires", async () => {
@@ -232,9 +231,7 @@ Deno.test("a move that has closed its partition finishes below the floor", async
     return isFull ? 0.2 * MIB : 4 * MIB;
   };
   await cluster.advance(500);
-  await cluster.advanceDuring(
-    queue.move({ shards: [1 - partitions[0]!.shard], timeoutMs: 20_000 }),
-  );
+  await queue.move({ shards: [1 - partitions[0]!.shard], timeoutMs: 20_000 });
   assertEquals(disk.freeBytes("/"), 0.2 * MIB);
 });
 
@@ -251,9 +248,7 @@ Deno.test("a cycle of acks drains while its tenant is above its maximum of disk 
     for (const { leaseId, headers, value } of await queue.receive()) {
       const next = { queue: "shop.jobs", body: value as Uint8Array, headers: { step: "2" } };
       const ack = { leaseId, ...headers.step === "1" && { publish: [next] } };
-      await cluster.advanceDuring(
-        queue.settle([{ ...ack, operation: "ack" }], { timeoutMs: 10_000 }),
-      );
+      await queue.settle([{ ...ack, operation: "ack" }], { timeoutMs: 10_000 });
       acked++;
     }
     await cluster.advance(100);
@@ -261,12 +256,12 @@ Deno.test("a cycle of acks drains while its tenant is above its maximum of disk 
 });
 
 /** Leases 100 jobs, and saves checkpoints until they are refused. Only the first one is small. */
-async function fillWithCheckpoints(cluster: TestCluster, queue: Queue): Promise<string[]> {
+async function fillWithCheckpoints(queue: Queue): Promise<string[]> {
   const saved: string[] = [];
   for (const { leaseId } of await queue.receive({ max: 100 })) {
     const checkpoint = "c".repeat(saved.length === 0 ? 1_000 : 60_000);
     try {
-      await cluster.advanceDuring(queue.saveCheckpoint(leaseId, checkpoint, { timeoutMs: 2_000 }));
+      await queue.saveCheckpoint(leaseId, checkpoint, { timeoutMs: 2_000 });
     } catch (error) {
       assert(error instanceof FlowMQError && error.resource === "disk", `${error}`);
       return saved;
@@ -297,10 +292,10 @@ for (const limit of ["their tenant's maximum", "the disk reserve"]) {
       await client.editQueue("shop.jobs", { resultTtlMs: mayWait ? 1_000 : 3_600_000 });
       if (isLow) cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 1.2 * MIB;
       await cluster.advance(500);
-      for (const leaseId of await fillWithCheckpoints(cluster, queue)) {
+      for (const leaseId of await fillWithCheckpoints(queue)) {
         await cluster.advanceUntil("the job has settled", async () => {
           try {
-            await cluster.advanceDuring(queue.settle([{ leaseId, ...settle }]));
+            await queue.settle([{ leaseId, ...settle }]);
             return true;
           } catch (error) {
             if (mayWait && `${error}`.includes("cannot store the results")) return false;

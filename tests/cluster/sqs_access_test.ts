@@ -67,7 +67,7 @@ Deno.test("an SQS access key authenticates its user, with that user's permission
 
   // The node delays these responses, to slow down guessing.
   const refused = (key: Key | undefined, change?: HeadersInit) =>
-    node.cluster.advanceDuring(ask(node, key, "ListQueues", {}, change));
+    ask(node, key, "ListQueues", {}, change);
   assertEquals(await refused(undefined), "403 MissingAuthenticationToken;Sender");
   assertEquals(await refused(someKey), "403 InvalidClientTokenId;Sender");
   const mistyped = { ...shop, secretAccessKey: boss.secretAccessKey };
@@ -254,8 +254,7 @@ async function postSigned(
 
 Deno.test("STS GetCallerIdentity validates a key and names its user", async () => {
   await using node = await HttpNode.start();
-  const identityOf = (key: Key) =>
-    node.cluster.advanceDuring(postSigned(node.url, key, "sts", "GetCallerIdentity"));
+  const identityOf = (key: Key) => postSigned(node.url, key, "sts", "GetCallerIdentity");
   assertStringIncludes(await identityOf(someKey), "<Arn>arn:aws:iam::000000000000:root</Arn>");
 
   await using client = await connect(node.cluster.server());

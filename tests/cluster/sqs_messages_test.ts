@@ -358,7 +358,6 @@ Deno.test("a message carries its trace header", async () => {
 
 Deno.test("a long poll returns as soon as one message is available", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   const queue = await SqsQueue.make(node, "waiting", { ReceiveMessageWaitTimeSeconds: "20" });
   const began = node.cluster.now();
   const waiting = queue.do<{ Messages: Message[] }>("ReceiveMessage", { MaxNumberOfMessages: 3 });
@@ -369,7 +368,7 @@ Deno.test("a long poll returns as soon as one message is available", async () =>
 });
 
 Deno.test("a disconnected receiver leases no message", async () => {
-  await using node = await HttpNode.start();
+  await using node = await HttpNode.startOnSockets();
   const queue = await SqsQueue.make(node, "left");
   const headers = { "x-amz-target": "AmazonSQS.ReceiveMessage" };
   const body = { QueueUrl: queue.url, WaitTimeSeconds: 20 };
@@ -482,7 +481,6 @@ Deno.test("a FIFO queue deduplicates messages", async () => {
 
 Deno.test("a FIFO queue supports only a queue-level delay", async () => {
   await using node = await HttpNode.start();
-  node.cluster.ignoreStalls();
   const queue = await SqsQueue.make(node, "later.fifo", { FifoQueue: "true", DelaySeconds: "2" });
   const options = { MessageGroupId: "1", MessageDeduplicationId: "1", DelaySeconds: 0 };
   await queue.send("a", options);
@@ -575,7 +573,7 @@ Deno.test("messages of a group are delivered together and in order", async () =>
     await queue.do("ChangeMessageVisibility", { ReceiptHandle, VisibilityTimeout: 0 });
   }
   assertEquals(bodiesOf(await queue.receive()), ["4a"]);
-  assertEquals(await node.cluster.advanceDuring(queue.receive({ WaitTimeSeconds: 1 })), []);
+  assertEquals(await queue.receive({ WaitTimeSeconds: 1 }), []);
 });
 
 Deno.test("a dead letter preserves the original message", async () => {

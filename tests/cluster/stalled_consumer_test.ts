@@ -21,7 +21,7 @@ Deno.test("the signal of a purged job aborts, and the worker counts it as lost",
   }, { maxJobs: 1, leaseMs: 3_000 });
   await until("the job starts", () => given !== undefined);
   await queue.purge({ leased: true });
-  const { acked, lost } = await cluster.fastForward(report);
+  const { acked, lost } = await report;
   assertInstanceOf(given!.reason, LeaseExpiredError);
   assertEquals([acked, lost], [0, 1]);
 });
@@ -98,9 +98,9 @@ Deno.test("partition, offset and delivery count grow with every delivery of a ke
   await queue.move({ shards: [1 - (await queue.info()).partitions[0]!.shard] });
   await settleEach((delivery) => delivery.ack());
   for (const partitions of [2, 5]) {
-    await cluster.fastForward(client.editQueue("jobs", { partitions }));
+    await client.editQueue("jobs", { partitions });
     await publish();
-    await cluster.fastForward(settleEach((delivery) => delivery.ack()));
+    await settleEach((delivery) => delivery.ack());
     await until("the queue has grown", async () => (await queue.info()).growingFrom === undefined);
   }
   assert([...tokens.values()].some((token) => token >> 96n > 1n));

@@ -49,7 +49,6 @@ async function start(nodes: number, settings: Partial<NodeConfig>) {
   const opened = (shard: RunningShard) => void shards.push(shard);
   const observer = { opened, ready: () => {}, durable: () => {}, applied: () => {} };
   const cluster = await TestCluster.start(nodes, { ...settings, observer });
-  cluster.ignoreStalls();
   return { cluster, running: () => shards.filter(({ isClosed }) => !isClosed) };
 }
 

@@ -121,7 +121,7 @@ for (const [rows, requestOf] of Object.entries(WAITS)) {
       send(requestOf(partitionId, id)).catch((error) => errors.push(error.message));
     const waits = Array.from({ length: 2 * ROWS }, (_, id) => wait(large, id));
     await until("the excess is rejected", () => errors.length >= 2 * ROWS - SHARE);
-    await cluster.fastForward(Promise.all([...waits, wait(small, 2 * ROWS)]));
+    await Promise.all([...waits, wait(small, 2 * ROWS)]);
     assertEquals(errors.length, 2 * ROWS - SHARE);
     for (const error of errors) {
       assertStringIncludes(error, `Queue "large" has reached its share of the shard's ${rows}`);
@@ -148,7 +148,6 @@ for (const [rows, limit] of [["queues", "queues"], ["partitions", "partitionsPer
 
 Deno.test("a tenant's new queue does not wait for another's thousands of partitions", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   for (const name of ["shop", "bank"]) await client.policies.set(name, { pattern: `${name}.*` });
   await cluster.advance(1_000);

@@ -18,7 +18,9 @@ const memoryLimitBytes = 16 << 20;
 /** Calls `add` until it fails, and returns the message of its error. */
 async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>): Promise<string> {
   for (let count = 0; count < 10_000; count++) {
-    const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
+    // The node measures its use periodically, and these small budgets fill in a few requests.
+    await cluster.advance(100);
+    const error = await add(count).then(() => undefined, (error) => error);
     if (error === undefined) continue;
     assert(error instanceof FlowMQError, String(error));
     return error.message;
@@ -43,12 +45,12 @@ function deduplicated(client: Client, queue: string, count = 50): (i: number) =>
 /** Keeps only the deduplication keys. */
 const FORGETFUL = { maxMessages: 1, overflow: "dropOldest" } as const;
 
-async function assertUsable(cluster: TestCluster, client: Client, length = 300): Promise<void> {
-  await cluster.advanceDuring(client.createQueue("bank.pay"));
-  await cluster.advanceDuring(client.topics.create("bank.events"));
-  await cluster.advanceDuring(client.topic("bank.events").subscribe("bank.pay"));
+async function assertUsable(client: Client, length = 300): Promise<void> {
+  await client.createQueue("bank.pay");
+  await client.topics.create("bank.events");
+  await client.topic("bank.events").subscribe("bank.pay");
   const batch = Array.from({ length }, (_, i) => ({ body: "a", unique: `${i}` }));
-  await cluster.advanceDuring(client.queue("bank.pay").publishBatch(batch, { timeoutMs: 1_000 }));
+  await client.queue("bank.pay").publishBatch(batch, { timeoutMs: 1_000 });
 }
 
 async function usedFraction(client: Client): Promise<number> {
@@ -58,7 +60,6 @@ async function usedFraction(client: Client): Promise<number> {
 
 Deno.test("a tenant's deduplication keys in many queues and shards leave memory for others", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxQueues: 100 });
   await client.policies.set("some", { pattern: "shop.1*", defaults: { leaseMs: 1_000 } });
@@ -70,12 +71,11 @@ Deno.test("a tenant's deduplication keys in many queues and shards leave memory 
     assertMatch(await fill(cluster, deduplicated(client, name)), /the queues of its policy use/);
   }
   assert(await usedFraction(client) < 0.93);
-  await assertUsable(cluster, client);
+  await assertUsable(client);
 });
 
 Deno.test("tenants that fill memory first leave another its guarantee", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const tenants = ["lab.", "lab-", "lab/", "shop."];
   for (const [i, prefix] of tenants.entries()) {
@@ -85,7 +85,7 @@ Deno.test("tenants that fill memory first leave another its guarantee", async ()
   for (const prefix of tenants) {
     const before = await usedFraction(client);
     for (const name of [`${prefix}1`, `${prefix}2`]) {
-      await cluster.advanceDuring(client.createQueue(name, FORGETFUL));
+      await client.createQueue(name, FORGETFUL);
       await fill(cluster, deduplicated(client, name, 100));
     }
     await cluster.advance(1_000);
@@ -98,14 +98,13 @@ Deno.test("tenants that fill memory first leave another its guarantee", async ()
 
 Deno.test("a new tenant gets the free memory that is also guaranteed to others", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("old", FORGETFUL);
   await fill(cluster, deduplicated(client, "old", 500));
   for (const name of ["bank", "shop"]) await client.policies.set(name, { pattern: `${name}.*` });
   await cluster.advance(1_000);
   // About 180 KiB are free, and one batch may take half of that.
-  await assertUsable(cluster, client, 150);
+  await assertUsable(client, 150);
 });
 
 Deno.test("guarantees are measured once per check, and not for policies that refine a tenant", () => {
@@ -140,7 +139,6 @@ Deno.test("guarantees are measured once per check, and not for policies that ref
 
 Deno.test("a tenant's queues and subscriptions leave memory for those of others", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*" });
   await client.createQueue("shop.in");
@@ -153,21 +151,20 @@ Deno.test("a tenant's queues and subscriptions leave memory for those of others"
   assertMatch(message, /their definitions use .* queues of its policy.* Delete unused/);
   assertNotMatch(message, /not listed here/);
   await fill(cluster, (i) => client.createQueue(`shop.${i}`));
-  await assertUsable(cluster, client);
+  await assertUsable(client);
   await client.deleteQueue("shop.in");
   await client.createQueue("shop.again");
 });
 
 Deno.test("a large queue leaves room within its tenant, even after others have grown", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*" });
   for (const name of ["shop.large", "shop.out", "bank"]) await client.createQueue(name, FORGETFUL);
   await cluster.advance(1_000);
   await fill(cluster, deduplicated(client, "shop.large", 500));
   await fill(cluster, deduplicated(client, "bank"));
-  await cluster.advanceDuring(client.queue("shop.out").publish("a", { timeoutMs: 200 }));
+  await client.queue("shop.out").publish("a", { timeoutMs: 200 });
 });
 
 Deno.test("a tenant's schedules in many queues leave rows for others", async () => {
@@ -189,7 +186,6 @@ Deno.test("a tenant's schedules in many queues leave rows for others", async () 
 
 Deno.test("a tenant's custom job ids in many queues leave memory for those of others", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*" });
   await cluster.advance(1_000);
@@ -202,12 +198,11 @@ Deno.test("a tenant's custom job ids in many queues leave memory for those of ot
     await client.createQueue(name, { resultTtlMs: 60_000 });
     if (name !== "bank") assertMatch(await fill(cluster, (i) => add(name, i)), /share of memory/);
   }
-  for (let i = 0; i < 5; i++) await cluster.advanceDuring(add("bank", i));
+  for (let i = 0; i < 5; i++) await add("bank", i);
 });
 
 Deno.test("errors, the status and explain name deduplication keys, and a command that frees them", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large", FORGETFUL);
   await fill(cluster, deduplicated(client, "large", 500));
@@ -231,7 +226,6 @@ Deno.test("errors, the status and explain name deduplication keys, and a command
 
 Deno.test("an error blames the queues that fill memory, and names only visible ones", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using admin = await cluster.connect();
   await admin.users.add("admin", ["admin"]);
   const { token } = await admin.users.add("bank", ["manage=bank.*", "publish=bank.*"]);
@@ -259,7 +253,6 @@ for (const shards of [1, 4]) {
   for (const pattern of ["shop.*", "other.*"]) {
     Deno.test(`an error advises deleting empty queues with a history (${shards} shards, policy ${pattern})`, async () => {
       await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards });
-      cluster.ignoreStalls();
       await using client = await cluster.connect();
       await client.policies.set("shop", { pattern });
       await cluster.advance(1_000);
@@ -268,16 +261,15 @@ for (const shards of [1, 4]) {
       const error = await fill(cluster, create);
       assertStringIncludes(error, "Delete unused queues");
       assertNotMatch(error, /purge|Other queues/);
-      for (let i = 0; i < 20; i++) await cluster.advanceDuring(client.deleteQueue(`shop.${i}`));
+      for (let i = 0; i < 20; i++) await client.deleteQueue(`shop.${i}`);
       await cluster.advance(1_000);
-      await cluster.advanceDuring(create(0));
+      await create(0);
     });
   }
 }
 
 Deno.test("reports of memory rank a tenant's many queues above another's larger queue", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
-  cluster.ignoreStalls();
   await using admin = await cluster.connect();
   await admin.users.add("admin", ["admin"]);
   const { token } = await admin.users.add("shop", [

@@ -210,10 +210,9 @@ export class TestCluster implements AsyncDisposable {
     return Date.now();
   }
 
-  ignoreStalls(): void {}
-
+  /** Resolves after `ms` on the nodes' clock, for a handler that takes time. */
   sleep(ms: number): Promise<void> {
-    return this.advance(ms);
+    return new Promise((resolve) => setTimeout(resolve, ms));
   }
 
   /**
@@ -252,12 +251,8 @@ export class TestCluster implements AsyncDisposable {
    * Keeps the clock fast although a real operation is pending, such as a read from a socket or a
    * child process. Without one, just await the operation.
    */
-  advanceDuring<T>(operation: PromiseLike<T>, _stepMs = STEP_MS): Promise<T> {
+  advanceDuring<T>(operation: PromiseLike<T>): Promise<T> {
     return this.#world.driver.hurry(operation);
-  }
-
-  fastForward<T>(operation: PromiseLike<T>): Promise<T> {
-    return this.advanceDuring(operation);
   }
 
   /** See {@linkcode VirtualWorld.spend}. */

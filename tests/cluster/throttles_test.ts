@@ -48,7 +48,6 @@ async function settleAll(
 
 Deno.test("retries that fill memory slow deliveries down, until the consumer succeeds again", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queue = await backlog(client, 100_000, BACKOFF);
   await settleAll(queue, "nack");
@@ -57,13 +56,12 @@ Deno.test("retries that fill memory slow deliveries down, until the consumer suc
     await settleAll(queue, "nack");
   }
   await assertBelow(client, 1.15);
-  await cluster.fastForward(queue.work(() => {}, { maxJobs: 5_000, concurrency: 100 }));
+  await queue.work(() => {}, { maxJobs: 5_000, concurrency: 100 });
   assertEquals((await queue.info()).acked, 5_000);
 });
 
 Deno.test("records that fill memory slow deliveries down, also after a restart, until they are freed", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using before = await cluster.connect();
   await settleAll(await backlog(before, 60_000, RECORDS), "ack");
   await before.close();
@@ -83,7 +81,6 @@ for (
 ) {
   Deno.test(`${what} stop growing before publishers or consumers wait`, async () => {
     await using cluster = await TestCluster.start(1, SETTINGS);
-    cluster.ignoreStalls();
     await using client = await cluster.connect();
     const queue = await backlog(client, 3_000, { ...settings, ...BACKOFF });
     const failure = { operation: "nack", reason: "x".repeat(900) } as const;
@@ -100,12 +97,11 @@ for (
 
 Deno.test("a paced consumer does not refill its prefetch before its acks show their cost", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queue = await backlog(client, 60_000, RECORDS);
   await settleAll(queue, "ack");
   await using consumer = queue.consume({ prefetch: 500 });
-  await cluster.advanceDuring(consumer.next());
+  await consumer.next();
   await cluster.advance(2_000);
   const { leased } = await queue.info();
   assert(leased < 100, `${leased}`);
@@ -130,7 +126,6 @@ Deno.test("a purge that outlasts a check of its throttle frees the custom ids of
     memoryLimitBytes: 64 << 20,
     limits,
   });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", RECORDS);
   const queue = client.queue("jobs");
@@ -175,7 +170,7 @@ Deno.test("a backlog that expires does not fill memory with records", async () =
   using undo = new DisposableStack();
   undo.adopt(NodeMemory.prototype.check, (check) => NodeMemory.prototype.check = check);
   NodeMemory.prototype.check = () => {};
-  await cluster.advanceDuring(client.editQueue("jobs", { ttlMs: 1 }));
+  await client.editQueue("jobs", { ttlMs: 1 });
   await cluster.advance(1_000);
   assertEquals((await queue.info()).ready, 0);
   await assertBelow(client, 1);
@@ -183,24 +178,23 @@ Deno.test("a backlog that expires does not fill memory with records", async () =
 
 Deno.test("many histories shrink instead of blocking their publishers", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const queues = Array.from({ length: 12 }, (_, at) => client.queue(`q${at}`));
   const failure = { operation: "nack", reason: "x".repeat(900) } as const;
   // The first history is idle and not throttled when the others lower its share.
   for (const queue of queues) {
     await client.createQueue(queue.name, { historyMs: 3_600_000, ...BACKOFF });
-    await cluster.advanceDuring(queue.publishBatch(Array(10).fill({ body: "a" })));
+    await queue.publishBatch(Array(10).fill({ body: "a" }));
     for (let i = 0; i < (queue === queues[0] ? 40 : 10); i++) {
       const received = await queue.receive({ max: 10 });
       await queue.settle(received.map(({ leaseId }) => ({ leaseId, ...failure })));
       await cluster.advance(100);
-      await cluster.advanceDuring(queue.publishBatch(Array(10).fill({ body: "a" })));
+      await queue.publishBatch(Array(10).fill({ body: "a" }));
     }
   }
   await assertBelow(client, 1.05);
   await cluster.advance(10_000);
-  for (const queue of queues) await cluster.advanceDuring(queue.publish("more"));
+  for (const queue of queues) await queue.publish("more");
   const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
   assert(stateBytes! > 0.8 * stateBytesMax!, "Only the excess is evicted");
 });

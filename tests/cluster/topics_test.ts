@@ -229,7 +229,6 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
 
 Deno.test("routing keys, and mistakes with topics", async (t) => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const topic = client.queue("topic:t");
   const [source, sink] = [client.queue("source"), client.queue("sink")];

@@ -17,8 +17,8 @@ async function inTransitTo(queue: Queue): Promise<number> {
   return (await queue.incoming({ limit: 0 })).count;
 }
 
-async function drain(cluster: TestCluster, queue: Queue, maxJobs: number): Promise<void> {
-  const { acked } = await cluster.fastForward(queue.work(() => {}, { maxJobs }));
+async function drain(queue: Queue, maxJobs: number): Promise<void> {
+  const { acked } = await queue.work(() => {}, { maxJobs });
   assertEquals(acked, maxJobs);
 }
 
@@ -39,15 +39,15 @@ Deno.test("acks wait once the bytes in transit to their target reach its share",
   // The client sends these two as one command.
   const [first, second] = [await next(), await next()];
   const waiting = assertRejects(() => first.ack(to("full")), Error, '"full" is full or slow: 10 ');
-  await cluster.fastForward(second.ack(to("healthy")));
-  await cluster.fastForward(waiting);
+  await second.ack(to("healthy"));
+  await waiting;
   assertEquals(await inTransitTo(full), 10);
 
   const last = (await next()).ack(to("full"));
-  await drain(cluster, full, 12);
+  await drain(full, 12);
   await last;
   await (await next()).ack(to("full", BODY.repeat(20)));
-  await drain(cluster, full, 1);
+  await drain(full, 1);
 });
 
 Deno.test("dead letters are parked beyond their share in bytes, and count in their source", async () => {
@@ -63,7 +63,7 @@ Deno.test("dead letters are parked beyond their share in bytes, and count in the
   await source.publishBatch(batchOf(12));
   await source.work((job) => job.reject(), { maxJobs: 12 });
   assertEquals([await inTransitTo(full), (await source.info()).delayed], [5, 7]);
-  await drain(cluster, full, 13);
+  await drain(full, 13);
 });
 
 Deno.test("publishers wait before overflowing dead letters exceed their share in bytes", async () => {
@@ -80,12 +80,12 @@ Deno.test("publishers wait before overflowing dead letters exceed their share in
   });
   for (let at = 0; at < 11; at++) await source.publish(BODY);
   await assertRejects(
-    () => cluster.advanceDuring(source.publish(BODY, { timeoutMs: 500 })),
+    () => source.publish(BODY, { timeoutMs: 500 }),
     Error,
     'Queue "source" is full: too many dead letters wait',
   );
   assertEquals([await inTransitTo(full), (await source.info()).dropped], [10, 0]);
-  await drain(cluster, full, 11);
+  await drain(full, 11);
   await source.publish(BODY);
 });
 
@@ -95,13 +95,13 @@ Deno.test("a replay waits at its share in bytes", async () => {
   await client.createQueue("jobs", { maxMessages: 12, historyMs: 3_600_000 });
   const jobs = client.queue("jobs");
   await jobs.publishBatch(batchOf(12));
-  await drain(cluster, jobs, 12);
+  await drain(jobs, 12);
   await jobs.publishBatch(batchOf(12, "x"));
   await jobs.replay({ since: new Date(0) });
   await cluster.advance(1_000);
   // It counts the average size, which is half a body.
   assertEquals(await inTransitTo(jobs), 10);
-  await drain(cluster, jobs, 24);
+  await drain(jobs, 24);
 });
 
 Deno.test("publishers that keep a cycle of acks full do not make it stop", async () => {
@@ -121,9 +121,9 @@ Deno.test("publishers that keep a cycle of acks full do not make it stop", async
       if (++steps === 150) stop.abort();
     }, { concurrency: 1, signal: stop.signal })
   );
-  const results = await cluster.fastForward(Promise.all(workers));
+  const results = await Promise.all(workers);
   isDone = true;
-  await cluster.advanceDuring(publishing);
+  await publishing;
   assert(steps >= 150 && published >= 8, `${steps} steps, ${published} messages`);
   assert(published < 30, "The queues and both shares hold 30 messages");
   for (const { acked } of results) assert(acked >= 60);
@@ -135,9 +135,7 @@ Deno.test("without a policy, a source's maxBytes does not limit the copies of it
   await client.createQueue("slow", { maxMessages: 1 });
   await client.createQueue("source", { feeds: [{ queue: "slow" }], feedsOnly: true, maxBytes: 1 });
   for (let at = 0; at < 8; at++) {
-    await cluster.advanceDuring(
-      client.queue("source").publish(BODY.repeat(90), { timeoutMs: 500 }),
-    );
+    await client.queue("source").publish(BODY.repeat(90), { timeoutMs: 500 });
   }
   await until("all wait", async () => (await client.queue("slow").info()).waitingInTransit === 7);
 });

@@ -66,7 +66,7 @@ Deno.test("only the acks that publish to a full queue wait, and explain names it
   await ack("mails", 1_000);
   await blocked(client.queue("mails"));
   await assertRejects(
-    () => cluster.advanceDuring(ack("mails", 1)),
+    () => ack("mails", 1),
     Error,
     'Queue "mails" is full or slow: 999 messages',
   );
@@ -105,10 +105,10 @@ Deno.test("waiting copies respect a length limit, are reported, and are purged",
   const status = await client.cluster.nodeStatus();
   const metrics = (isRestricted: boolean) =>
     JSON.stringify(nodeMetrics({ status, clusterId: "", threads: [], isRestricted }));
-  assertEquals([metrics(false).includes('"slow"'), metrics(true).includes('"slow"')], [
-    true,
-    false,
-  ]);
+  assertEquals(
+    [metrics(false).includes('"slow"'), metrics(true).includes('"slow"')],
+    [true, false],
+  );
   const { messages, waitingCopies, blockedQueues } = status.shards[0]!.transit!;
   assertEquals([messages, waitingCopies, blockedQueues], [10, 85, 1]);
 
@@ -157,7 +157,7 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
   }
   assert(published >= 17);
   const { message } = await assertRejects(
-    () => cluster.advanceDuring(topic.publish(body, { timeoutMs: 500 })),
+    () => topic.publish(body, { timeoutMs: 500 }),
     Error,
     "--max-pending-bytes",
   );
@@ -165,12 +165,12 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
   // The new leader measures again, and its estimate can be lower by a message.
   await client.topics.edit("events", { maxPendingBytes: 3 << 18 });
   await cluster.stopNode(await cluster.leader());
-  await until("it is full again", () => cluster.advanceDuring(isFull()));
+  await until("it is full again", () => isFull());
   assertMatch((await client.explain("topic:events")).at(-1)!.sentence, /^Publishes wait/);
 
   const waiting = topic.publish("last");
-  assertEquals(await cluster.advanceDuring(slow.purge()) >= published, true);
-  await cluster.advanceDuring(waiting);
+  assertEquals(await slow.purge() >= published, true);
+  await waiting;
 });
 
 for (const path of ["directly", "through a topic", "as a fallback"]) {
@@ -201,12 +201,12 @@ for (const path of ["directly", "through a topic", "as a fallback"]) {
     await topic.unsubscribe(target);
     await cluster.advance(3_000);
     await until("it continues", async () => await backpressure() === undefined);
-    for (let at = 0; at < 20; at++) await cluster.advanceDuring(topic.publish(body));
+    for (let at = 0; at < 20; at++) await topic.publish(body);
 
     // Leaving one queue after another keeps no more than twice the limit.
     await client.createQueue("shop.next", { maxMessages: 1 });
     await topic.subscribe("shop.next");
-    await cluster.advanceDuring(topic.publishBatch(batchOf(30, body)));
+    await topic.publishBatch(batchOf(30, body));
     await topic.unsubscribe("shop.next");
     for (let turn = 0; turn < 3; turn++) {
       await cluster.advance(3_000);
@@ -214,7 +214,7 @@ for (const path of ["directly", "through a topic", "as a fallback"]) {
     }
     await client.editQueue("shop.feed", { maxMessages: 0 });
     const isComplete = async () => (await feed.info()).ready === 31;
-    await cluster.advanceDuring(until("the confirmed copies have arrived", isComplete));
+    await until("the confirmed copies have arrived", isComplete);
   });
 }
 
@@ -225,12 +225,12 @@ Deno.test("a topic with too many waiting copies is reported as blocked", async (
   const slow = await subscribe(client, "slow", 1);
   const topic = client.topic("events");
   await topic.publishBatch(batchOf(100));
-  const publish = () => cluster.advanceDuring(topic.publish("x", { timeoutMs: 500 }));
+  const publish = () => topic.publish("x", { timeoutMs: 500 });
   await assertRejects(publish, Error, "flowmq explain topic:events");
   const owners = async () =>
     (await client.cluster.nodeStatus()).shards[0]!.blocked?.map(({ owner }) => owner.name);
   assertEquals(await owners(), ["topic:events"]);
-  await cluster.advanceDuring(slow.purge());
+  await slow.purge();
   assertEquals(await owners() ?? [], []);
 });
 
@@ -243,7 +243,7 @@ Deno.test("messages that a blocked subscriber does not match leave the byte limi
   await topic.subscribe("slow", { routingKey: "rare" });
   for (const body of ["a", "b"]) await topic.publish(body, { routingKey: "rare" });
   await blocked(client.queue("slow"));
-  for (let at = 0; at < 40; at++) await cluster.advanceDuring(topic.publish("x".repeat(100_000)));
+  for (let at = 0; at < 40; at++) await topic.publish("x".repeat(100_000));
   assertEquals((await topic.info()).pendingCopies, 1);
 });
 
@@ -267,7 +267,7 @@ Deno.test("a queue with feeds applies backpressure before its copies fill the di
   await client.createQueue("slow", { maxMessages: 1 });
   await client.createQueue("source", { feeds: [{ queue: "slow" }], feedsOnly: true });
   const publish = (queue: string) =>
-    cluster.advanceDuring(client.queue(queue).publish("x".repeat(900_000), { timeoutMs: 500 }));
+    client.queue(queue).publish("x".repeat(900_000), { timeoutMs: 500 });
   const flood = async () => {
     for (let at = 0; at < 50; at++) await publish("source");
   };
@@ -277,7 +277,6 @@ Deno.test("a queue with feeds applies backpressure before its copies fill the di
 
 Deno.test("a purge during a move removes no later message, and stores none twice", async () => {
   await using cluster = await TestCluster.start(3, SMALL);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const slow = await subscribe(client, "slow", 5);
   const topic = client.topic("events");
@@ -293,10 +292,10 @@ Deno.test("a purge during a move removes no later message, and stores none twice
     assertEquals(await slow.purge(), 40);
     const bodies = Array.from({ length: 12 }, (_, at) => `${round}/${at}`);
     await topic.publishBatch(bodies.map((body) => ({ body })));
-    await cluster.advanceDuring(moved);
+    await moved;
     const received: string[] = [];
     const options = { maxJobs: bodies.length, concurrency: 1 };
-    await cluster.advanceDuring(slow.work((job) => void received.push(job.text()), options));
+    await slow.work((job) => void received.push(job.text()), options);
     assertEquals(received, bodies);
     assertEquals([(await slow.incoming({ limit: 0 })).count, (await slow.info()).ready], [0, 0]);
   }

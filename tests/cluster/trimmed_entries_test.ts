@@ -45,7 +45,6 @@ class Rig implements AsyncDisposable {
       },
       ...settings,
     });
-    rig.cluster.ignoreStalls();
     return rig;
   }
 
@@ -141,7 +140,7 @@ Deno.test("delayed messages keep only their own size, through restarts, a snapsh
 
   // Only the node that caught up by snapshot can win the election: the other lacks this message.
   await cluster.stopNode(other);
-  await cluster.fastForward(client.queue("filler").publish("last"));
+  await client.queue("filler").publish("last");
   await client.close();
   await cluster.stopNode(leader);
   await cluster.startNode(other);
@@ -238,7 +237,7 @@ Deno.test("messages of trimmed entries are dead-lettered, redriven and replayed"
     );
   await arrival("jobs.dead", rejected);
   assertEquals(
-    (await cluster.advanceDuring(queue.redriveDeadLetters({ to: "again" }))).moved,
+    (await queue.redriveDeadLetters({ to: "again" })).moved,
     rejected.length,
   );
   await arrival("again", rejected);
@@ -246,7 +245,7 @@ Deno.test("messages of trimmed entries are dead-lettered, redriven and replayed"
 
   // Only the history keeps the acked messages while the others are removed.
   await rig.compact(client, keepsOnly(acked.length));
-  assertEquals((await rig.cluster.advanceDuring(queue.replay({ since: 0 }))).count, acked.length);
+  assertEquals((await queue.replay({ since: 0 })).count, acked.length);
   await arrival("jobs", acked);
   assertEquals(textsOf(await drain(client)), textsOf(acked));
 });

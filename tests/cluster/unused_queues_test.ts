@@ -12,7 +12,6 @@ Deno.test("an unused queue expires with its messages, and queues with waiting co
   };
   const log: Logger = { debug: () => {}, info, warn: () => {}, error: () => {} };
   await using cluster = await TestCluster.start(3, { shards: 2, log });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const removeUnusedMs = 1_500;
   const used = ["consumed", "received", "leased"];

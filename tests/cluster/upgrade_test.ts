@@ -137,7 +137,6 @@ for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as co
     const heldLevel = FEATURE_LEVEL - 1;
     const settings = { shards: 2, threads, holdsUpgrade: true, heldLevel };
     await using cluster = await TestCluster.start(nodes, settings);
-    if (threads === 1) cluster.ignoreStalls();
     await using before = await cluster.connect();
     await before.createQueue("empty");
     await before.createQueue("large", { order: "key" });

@@ -21,7 +21,6 @@ function jobs(count: number, partitions = 1) {
 
 Deno.test("a worker with concurrency 1 leases one job at a time across partitions, and completes all", async () => {
   await using cluster = await TestCluster.start(1, { shards: 3 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 6 });
   const queue = client.queue("jobs");
@@ -47,7 +46,6 @@ Deno.test("a worker with concurrency 1 leases one job at a time across partition
 
 Deno.test("an idle worker gets its share, and all concurrent jobs can come from one partition", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 4 });
   const queue = client.queue("jobs");
@@ -168,7 +166,7 @@ Deno.test("drain waits for messages that a rate limit or a key holds back, but n
       assertEquals((await queue.work(() => {}, { drain: true })).acked, 0);
     }),
   );
-  await cluster.advanceDuring(drained);
+  await drained;
 });
 
 Deno.test("a worker does not create a deleted queue again, and resumes when it exists", async () => {
@@ -186,7 +184,7 @@ Deno.test("a worker does not create a deleted queue again, and resumes when it e
   assertMatch(warnings.join(), /"ordered" was deleted/);
   await client.createQueue("ordered", { order: "key" });
   await queue.publish("job");
-  assertEquals((await cluster.advanceDuring(report)).acked, 1);
+  assertEquals((await report).acked, 1);
 });
 
 Deno.test("onFailure gets messages that fail the schema, and has the queue's type", async () => {

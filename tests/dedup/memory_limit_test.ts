@@ -8,20 +8,17 @@ Deno.test("deduplication windows make only their own queue wait, until they end"
   // The limit leaves 192 KiB for the state. The budget of the earlier levels has no effect.
   const settings = { memoryLimitBytes: 1 << 20, limits: { machine: { rememberedBytes: 1 } } };
   await using cluster = await TestCluster.start(1, settings);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("large");
   await client.createQueue("small");
   const publish = (queue: string, batch: number, count: number) =>
-    cluster.advanceDuring(
-      client.queue(queue).publishBatch(
-        Array.from({ length: count }, (_, n) => ({
-          body: "",
-          unique: `${batch}/${n}`,
-          uniqueForMs: 60_000,
-        })),
-        { timeoutMs: 1_000 },
-      ),
+    client.queue(queue).publishBatch(
+      Array.from({ length: count }, (_, n) => ({
+        body: "",
+        unique: `${batch}/${n}`,
+        uniqueForMs: 60_000,
+      })),
+      { timeoutMs: 1_000 },
     );
   let batches = 0;
   let error: FlowMQError | undefined;
@@ -47,7 +44,7 @@ async function repeat(
 ) {
   for (let count = 0; count < countMax; count++) {
     const failed = run(count).then(() => undefined, (error: FlowMQError) => error);
-    const error = await cluster.advanceDuring(failed);
+    const error = await failed;
     if (error !== undefined) return { count, code: error.code };
     // The node measures its state periodically, and this small budget fills in a few requests.
     await cluster.advance(100);
@@ -62,7 +59,6 @@ function publishWindows(client: Client, keys: readonly string[]) {
 
 Deno.test("messages that a growth holds back do not take the memory that it needs to finish", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1, memoryLimitBytes: 1 << 20 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { order: "key", maxConcurrency: 2, leaseMs: 600_000 });
   const queue = client.queue("jobs");
@@ -73,7 +69,7 @@ Deno.test("messages that a growth holds back do not take the memory that it need
   await queue.publishBatch([{ body: "", key: "a" }, { body: "", key: "b" }]);
   const consumer = queue.consume({ prefetch: 2 });
   const leased = [(await consumer.next()).value!, (await consumer.next()).value!];
-  await cluster.advanceDuring(client.editQueue("jobs", { partitions: 2 }));
+  await client.editQueue("jobs", { partitions: 2 });
   let next = 0;
   const held = () => {
     while (partitionOfKey(`${++next}`, 2) === 0);
@@ -92,7 +88,6 @@ Deno.test("messages that a growth holds back do not take the memory that it need
 
 Deno.test("shortening windows cannot take the memory of other queues", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1, memoryLimitBytes: 1 << 20 });
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const { partitions } = await client.createQueue("jobs");
   await client.createQueue("other");
@@ -111,5 +106,5 @@ Deno.test("shortening windows cannot take the memory of other queues", async () 
   // A window with an end of its own takes twenty times the memory.
   const { code } = await repeat(cluster, 100, (n) => shorten([`${n}`], 200_000 + 10_000 * n));
   assertEquals(code, ErrorCode.limitReached);
-  await cluster.advanceDuring(client.queue("other").publish("fits", { timeoutMs: 1_000 }));
+  await client.queue("other").publish("fits", { timeoutMs: 1_000 });
 });

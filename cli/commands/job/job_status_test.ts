@@ -20,7 +20,6 @@ Deno.test("flowmq job get and job wait report results and failures by exit code"
 
 Deno.test("the commands show a retrying job, the job that it blocks, and its dead letter", async () => {
   await withNode(async (call, _, cluster) => {
-    cluster.ignoreStalls();
     await using client = await cluster.connect();
     const settings = { order: "key", resultTtlMs: 3_600_000, historyMs: 3_600_000 } as const;
     await client.createQueue("mail", settings);

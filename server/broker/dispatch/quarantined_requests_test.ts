@@ -70,16 +70,14 @@ class Scene implements AsyncDisposable {
   }
 
   async run(...words: string[]): Promise<string> {
-    const { stdout, stderr } = await this.cluster.advanceDuring(
-      flowmq([...words, "-s", this.cluster.server()]),
-    );
+    const { stdout, stderr } = await flowmq([...words, "-s", this.cluster.server()]);
     return stdout + stderr.join("\n");
   }
 
   async send(request: ClientRequest, shard: number): Promise<void> {
     await using other = await this.cluster.connect();
     const sent = coreOf(other).shards.request("test", request as never, { timeoutMs: 500 }, shard);
-    await this.cluster.advanceDuring(sent.catch(() => {}));
+    await sent.catch(() => {});
   }
 
   /** Decoding a snapshot checks the invariants. */

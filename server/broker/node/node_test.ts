@@ -104,7 +104,6 @@ Deno.test("a consumer that reattaches gets only the deliveries that it lacks", a
 
 Deno.test("any node serves any client", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
-  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -129,7 +128,6 @@ Deno.test("any node serves any client", async () => {
 
 Deno.test("a cluster survives the stop of its leader, and the node catches up", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -337,7 +335,6 @@ Deno.test("a node on a wildcard address advertises the address that the client c
 
 Deno.test("a node relays status requests for a node that the client cannot reach", async () => {
   await using cluster = await TestCluster.start(3);
-  cluster.ignoreStalls();
   using client = await TestClient.connect(cluster.address(1));
   for (const nodeId of [1, 2, 3]) {
     const status = await client.request({ kind: "nodeStatus", nodeId });

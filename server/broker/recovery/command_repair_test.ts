@@ -42,7 +42,7 @@ async function check(nodes: number, kind: string, bug: Bug): Promise<void> {
       const leader = stage.replicas.get(stage.status(1).leader);
       if (!leader?.hasBegunTerm) continue;
       const outcome = new Promise<Outcome>((done) => leader.propose(sample.slice(), done));
-      if ((await cluster.advanceDuring(outcome)).kind === "applied") return;
+      if ((await outcome).kind === "applied") return;
     }
   };
   const appliedIndex = Math.max(...cluster.nodes.keys().map((id) => stage.status(id).appliedIndex));
@@ -50,14 +50,14 @@ async function check(nodes: number, kind: string, bug: Bug): Promise<void> {
   await propose();
   if (bug === "miscount") {
     await using publisher = await cluster.connect();
-    await cluster.advanceDuring(publisher.queue(bad.name).publish("detects").catch(() => {}));
+    await publisher.queue(bad.name).publish("detects").catch(() => {});
   }
 
   await stage.quarantine();
   // An operator does not repeat the command that lifts a quarantine.
   if (kind !== "liftQuarantine") await propose();
   await using again = await cluster.connect();
-  await cluster.advanceDuring(again.queue(neighbor).publish("after"));
+  await again.queue(neighbor).publish("after");
   const messages = await Array.fromAsync(again.queue(neighbor).peek());
   assertEquals(messages.map((message) => message.text()), ["before", "after"]);
   assertEquals((await again.queue(stage.good.name).info()).ready, 1);

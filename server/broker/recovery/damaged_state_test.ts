@@ -72,8 +72,8 @@ Deno.test("a snapshot that breaks an invariant is read by the tools and the node
 
   stage.errors.length = 0;
   await cluster.startNode(1);
-  await using client = await cluster.advanceDuring(cluster.connect());
-  assertEquals((await cluster.advanceDuring(client.queue(bad.name).info())).ready, ready);
+  await using client = await cluster.connect();
+  assertEquals((await client.queue(bad.name).info()).ready, ready);
   assertEquals(stage.errors, [{ shard: 1 }]);
   // A follower rejects such a snapshot, and keeps its own state.
   const state = encodeMachine(stage.replicas.get(1)!.machine.capture().parts());
@@ -97,12 +97,11 @@ Deno.test("keyless messages avoid a quarantined partition until it is lifted", a
   const { cluster, client } = stage;
   const running = client.queue("wide");
   const frozen = await quarantineOne(stage, running);
-  const run = (...words: string[]) =>
-    cluster.advanceDuring(flowmq([...words, "-s", cluster.server()]));
+  const run = (...words: string[]) => flowmq([...words, "-s", cluster.server()]);
   const partitionsOf = async (queue: Queue) => {
     const used = new Set<number>();
     for (let i = 0; i < 12; i++) {
-      used.add((await cluster.advanceDuring(queue.publish("x"))).partition);
+      used.add((await queue.publish("x")).partition);
     }
     return [...used].sort();
   };
@@ -117,7 +116,7 @@ Deno.test("keyless messages avoid a quarantined partition until it is lifted", a
   await cluster.advance(100);
   assertEquals(await partitionsOf(running), healthy);
   const keyed = Array.from({ length: 20 }, (_, i) => ({ key: `${i}`, body: "x" }));
-  await cluster.advanceDuring(assertRejects(() => running.publishBatch(keyed), FlowMQError));
+  await assertRejects(() => running.publishBatch(keyed), FlowMQError);
 
   await run("quarantine", "lift", "--shard=1");
   await cluster.advance(2_000);
@@ -130,8 +129,7 @@ Deno.test("a consumer serves the healthy partitions, and the quarantined one aft
   const { cluster, client } = stage;
   const queue = client.queue("wide");
   const frozen = await quarantineOne(stage, queue);
-  const run = (...words: string[]) =>
-    cluster.advanceDuring(flowmq([...words, "-s", cluster.server()]));
+  const run = (...words: string[]) => flowmq([...words, "-s", cluster.server()]);
 
   // A drain must not report that the queue is empty.
   const drain = await run("sub", "wide", "--no-wait");
@@ -143,9 +141,9 @@ Deno.test("a consumer serves the healthy partitions, and the quarantined one aft
   await using consumer = other.queue("wide").consume();
   await cluster.advance(10_000);
   await other.queue("wide").publish("during");
-  const { value: during } = await cluster.advanceDuring(consumer.next());
+  const { value: during } = await consumer.next();
   assertEquals(during!.text(), "during");
   await run("quarantine", "lift", "--shard=1");
-  const { value: lifted } = await cluster.advanceDuring(consumer.next());
+  const { value: lifted } = await consumer.next();
   assertEquals([lifted!.text(), lifted!.partition], ["before", frozen]);
 });

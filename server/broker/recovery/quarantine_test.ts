@@ -28,7 +28,7 @@ import { planRecovery } from "./recovery_plan.ts";
 import { inspectSurvivor, RecoveryError } from "./survivor.ts";
 
 function run({ cluster }: Stage, ...words: string[]) {
-  return cluster.advanceDuring(flowmq([...words, "-s", cluster.server()]));
+  return flowmq([...words, "-s", cluster.server()]);
 }
 
 async function exported(stage: Stage, queue: string): Promise<string[]> {
@@ -42,9 +42,8 @@ async function conditions(client: Client): Promise<Record<string, string>> {
   return Object.fromEntries(queues.values().map(({ name, condition }) => [name, condition]));
 }
 
-async function assertQuarantined(stage: Stage, operation: Promise<unknown>): Promise<void> {
-  const rejected: Promise<FlowMQError> = assertRejects(() => operation, FlowMQError);
-  const error = await stage.cluster.advanceDuring(rejected);
+async function assertQuarantined(operation: Promise<unknown>): Promise<void> {
+  const error = await assertRejects(() => operation, FlowMQError);
   assertEquals(error.code, ErrorCode.shardHalted);
   assertStringIncludes(error.message, "is quarantined");
 }
@@ -61,7 +60,7 @@ Deno.test("a rejected purge of a quarantined queue keeps the messages in transit
     await stage.quarantine();
     await using other = await cluster.connect();
     await other.topic("news").publish("copy");
-    await assertQuarantined(stage, other.queue(bad.name).purge());
+    await assertQuarantined(other.queue(bad.name).purge());
   }
   await run(stage, "quarantine", "lift", "--shard=1");
   await stage.serving();
@@ -87,13 +86,13 @@ Deno.test("a quarantined partition keeps its data, rejects changes, and resumes 
 
     await using other = await cluster.connect();
     const queue = other.queue(bad.name);
-    await assertQuarantined(stage, queue.publish("x"));
-    await assertQuarantined(stage, queue.purge());
-    await assertQuarantined(stage, queue.receive());
-    await assertQuarantined(stage, other.deleteQueue(bad.name));
+    await assertQuarantined(queue.publish("x"));
+    await assertQuarantined(queue.purge());
+    await assertQuarantined(queue.receive());
+    await assertQuarantined(other.deleteQueue(bad.name));
     const dump = new LoggedMessages(cluster.disk(1), "/data/shard-1", 1).read(bad.name);
     assertEquals(Array.from(dump, ({ fate }) => fate), ["ready", "ready"]);
-    await assertQuarantined(stage, other.editQueue(bad.name, { maxDeliveries: 3 }));
+    await assertQuarantined(other.editQueue(bad.name, { maxDeliveries: 3 }));
     assertEquals((await queue.schedules.list()).length, 1);
     assertStringIncludes((await run(stage, "definitions", "export")).stdout, "yearly");
     assertStringIncludes((await run(stage, "explain", bad.name)).stdout, "is quarantined");
@@ -154,23 +153,23 @@ Deno.test("a recovery counts the messages of a quarantined partition, and reuses
   await cluster.startNode(1);
   await using client = await cluster.connect(1);
   const lift = flowmq(["quarantine", "lift", "--shard=1", "-s", cluster.server(1)]);
-  assertEquals((await cluster.advanceDuring(lift)).code, 0);
+  assertEquals((await lift).code, 0);
   assert((await client.queue(bad.name).publish("new")).offset > 1_000_000);
   assertEquals((await client.queue(bad.name).info()).ready, 2);
 });
 
 Deno.test("a publisher whose batch halted the shard continues after the quarantine", async () => {
   await using stage = await Stage.start(1);
-  const { cluster, bad } = stage;
+  const { bad } = stage;
   {
     using _ = plantCommandBug((command) => command.kind === "publish" && command.count === 2);
     const published = Promise.allSettled([bad.publish("a"), bad.publish("b")]);
     await stage.quarantine();
-    await cluster.advanceDuring(published);
-    await assertQuarantined(stage, bad.publish("rejected"));
+    await published;
+    await assertQuarantined(bad.publish("rejected"));
   }
   await run(stage, "quarantine", "lift", "--shard=1");
-  await cluster.advanceDuring(bad.publish("c"));
+  await bad.publish("c");
   assertEquals(await exported(stage, bad.name), ["secret body", "c"]);
 });
 
@@ -194,13 +193,13 @@ Deno.test("a skipped copy of a topic waits without filling the log, and arrives 
     await client.topic("events").publish("poison");
     assert((await stage.repair(1, await stage.halted())).isPaused);
     await stage.serving();
-    await cluster.advanceDuring(bad.publish("direct"));
+    await bad.publish("direct");
     const { lastIndex } = stage.status(1);
     await cluster.advance(30_000);
     assert(stage.status(1).lastIndex < lastIndex + 10);
     assertEquals(stage.status(1).pausedCommands, ["transfer"]);
     // Another partition of the queue would get the message again.
-    await assertQuarantined(stage, client.deleteQueue(bad.name));
+    await assertQuarantined(client.deleteQueue(bad.name));
     await withDirectory(async (directory) => {
       const file = `${directory}/backup`;
       assertEquals((await run(stage, "backup", file, "--queue", bad.name)).code, 0);
@@ -336,7 +335,7 @@ Deno.test("waitForJob() waits through a halt and a quarantine", async () => {
   for (const result of ["other", "done"]) {
     await (await consumer.next()).value!.ack({ answer: result });
   }
-  assertEquals(await cluster.advanceDuring(waiting), "done");
+  assertEquals(await waiting, "done");
 });
 
 Deno.test("every request for a quarantined partition is rejected, or reads what it read before", async () => {
@@ -354,7 +353,7 @@ Deno.test("every request for a quarantined partition is rejected, or reads what 
   const send = async (request: typeof requests[number]) => {
     await using other = await cluster.connect();
     const sent = coreOf(other).shards.request("test", request as never, {}, 1);
-    const response = await cluster.advanceDuring(sent.catch(({ message }) => message));
+    const response = await sent.catch(({ message }) => message);
     return JSON.stringify(
       response,
       (name, value) => /^(nowMs|isQuarantined|bytes|segmentBytes)$/.test(name) ? undefined : value,

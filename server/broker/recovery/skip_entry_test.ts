@@ -39,7 +39,7 @@ Deno.test("an exception halts one shard on all nodes, also after a restart, and 
   }
   for (const node of [1, 2, 3]) {
     await using client = await cluster.connect(node);
-    await cluster.advanceDuring(client.queue(good.name).publish("more"));
+    await client.queue(good.name).publish("more");
     const error = await assertRejects(() => client.queue(bad.name).publish("x"), FlowMQError);
     assertEquals(error.code, ErrorCode.shardHalted);
     assertStringIncludes(error.message, "Shard 1 is halted");
@@ -72,7 +72,7 @@ Deno.test("an exception on the leader alone causes only a failover, and a restar
   const { leader } = stage.status(1);
   const { machine: faulty } = stage.replicas.get(leader)!;
   using _ = plantCommandBug((command, machine) => command.kind === "publish" && machine === faulty);
-  await cluster.advanceDuring(bad.publish("second"));
+  await bad.publish("second");
   assertEquals(stage.status(leader).failedEntry?.command, "publish");
   assertEquals(stage.findings(), ["warning halted"]);
   await cluster.advanceUntil("it knows the leader", () => stage.status(leader).leader !== 0);
@@ -107,14 +107,14 @@ Deno.test("a node that was down cannot skip the entry, and copies the repaired s
   await using stage = await Stage.start(3);
   const { cluster } = stage;
   await cluster.stopNode(3);
-  await cluster.advanceDuring(stage.bad.publish("second"));
+  await stage.bad.publish("second");
   using _ = plantCommandBug(purges(stage.bad.name));
   const request = await stage.purge();
   for (const node of [1, 2]) await stage.repair(node, request);
   await assertRejects(() => stage.skip(3, request), RecoveryError, "this node was behind");
 
   const { failed } = await cluster.startNode(3);
-  assertStringIncludes((await cluster.advanceDuring(failed)).message, "flowmq log skip");
+  assertStringIncludes((await failed).message, "flowmq log skip");
   await cluster.stopNode(3);
   await cluster.startNode(3);
   assertEquals((await stage.recovered()).ready, 3);
@@ -140,7 +140,7 @@ Deno.test("a forgotten node that applied the entry without an exception does not
   for (const node of others) await stage.skip(node, { ...request, force: true });
   for (const node of others) await cluster.startNode(node);
 
-  assertEquals((await cluster.advanceDuring(failed)).name, "ReplicaLostError");
+  assertEquals((await failed).name, "ReplicaLostError");
   await cluster.stopNode(lucky);
   await cluster.startNode(lucky);
   assertEquals((await stage.recovered()).ready, 2);
@@ -350,7 +350,7 @@ Deno.test("a publish that fails only in a replay needs force, and the later mess
 
 Deno.test("a retry of a skipped publish is rejected, and its publisher continues", async () => {
   await using stage = await Stage.start(3);
-  const { cluster, bad } = stage;
+  const { bad } = stage;
   const { machine } = stage.replicas.get(1)!;
   const index = machine.appliedIndex;
   using _ = plantCommandBug((command, { appliedIndex }) => {
@@ -360,9 +360,9 @@ Deno.test("a retry of a skipped publish is rejected, and its publisher continues
   const request = await stage.halted();
   await stage.repair(1, request);
   await stage.repairTogether([2, 3], request);
-  const outcomes = await cluster.advanceDuring(published);
+  const outcomes = await published;
   assertEquals(outcomes.map(({ status }) => status), ["rejected", "rejected"]);
-  assertEquals((await cluster.advanceDuring(bad.publish("c"))).offset, 3);
+  assertEquals((await bad.publish("c")).offset, 3);
   assertEquals(await bodiesIn(stage), ["secret body", "c"]);
 });
 
@@ -387,7 +387,7 @@ Deno.test("an entry that cannot be decoded halts only its shard, and can be skip
   const leader = stage.replicas.get(stage.status(1).leader) as Shard;
   leader.propose(encodeCommand({ kind: "purgePartition", partitionId: 1 }).fill(0xff, 16));
   const request = await stage.halted();
-  await stage.cluster.advanceDuring(stage.good.publish("more"));
+  await stage.good.publish("more");
   for (const { skipped } of await stage.repairTogether([1, 2, 3], request)) {
     assertEquals(skipped.command, "undecodable");
   }
@@ -402,7 +402,7 @@ Deno.test("an entry of a newer feature level asks for an upgrade, and cannot be 
   const leader = stage.replicas.get(1) as Shard;
   const request = { shard: 1, index: leader.store.lastIndex() + 1, term: leader.term, force: true };
   leader.propose(encodeCommand({ kind: "raiseLevel", level: 99 }));
-  assertStringIncludes((await cluster.advanceDuring(failed)).message, "too old for its cluster");
+  assertStringIncludes((await failed).message, "too old for its cluster");
   await cluster.stopNode(1);
   assertThrows(() => previewSkip(cluster.disk(1), "/data", request), Error, "too old for its");
 });

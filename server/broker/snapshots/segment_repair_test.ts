@@ -134,12 +134,12 @@ Deno.test("replicas that are all corrupt in different places repair each other i
     for (const message of texts.keys()) rig.locate(id, message);
   }
   await using client = await cluster.connect();
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
 });
 
 function untilHealthy(cluster: TestCluster): Promise<void> {
   const status = () => flowmq(["cluster", "status", "--server", cluster.server()]);
-  const isHealthy = async () => (await cluster.advanceDuring(status())).code === 0;
+  const isHealthy = async () => (await status()).code === 0;
   return cluster.advanceUntil("the cluster is healthy", isHealthy, 1_000);
 }
 
@@ -153,7 +153,7 @@ Deno.test("replicas repair each other although each has another corrupt entry in
   const isRepaired = () => [1, 2, 3].every((id) => rig.shard(id).repair.repaired === 1);
   await cluster.advanceUntil("all nodes are repaired", isRepaired);
   await using client = await cluster.connect();
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
 });
 
 for (const nodes of [1, 3]) {
@@ -170,8 +170,7 @@ for (const nodes of [1, 3]) {
       i > 10 && rig.locate(1, i).path === rig.locate(1, i + 2).path
     );
     await rig.corrupt(() => lost);
-    const run = (...words: string[]) =>
-      cluster.advanceDuring(flowmq([...words, "--server", cluster.server()]));
+    const run = (...words: string[]) => flowmq([...words, "--server", cluster.server()]);
     const id = `jobs/0/${lost}`;
 
     const sub = await run("sub", "jobs", "--no-wait");
@@ -179,8 +178,8 @@ for (const nodes of [1, 3]) {
     assertStringIncludes(sub.stderr.join(), `cannot read message ${id}`);
     await using client = await cluster.connect();
     const working = client.queue("jobs").work(() => {}, { drain: true });
-    await assertRejects(() => cluster.advanceDuring(Promise.resolve(working)), Error, id);
-    assertEquals((await cluster.advanceDuring(drain(client, "other"))).length, texts.length);
+    await assertRejects(() => Promise.resolve(working), Error, id);
+    assertEquals((await drain(client, "other")).length, texts.length);
 
     const status = await run("cluster", "status");
     assertEquals(status.code, 1);
@@ -196,7 +195,7 @@ for (const nodes of [1, 3]) {
     await cluster.advance(10_000);
     assertEquals((await run("msg", "rm", id)).code, 0);
     await untilHealthy(cluster);
-    assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts.slice(lost + 1));
+    assertEquals(await drain(client, "jobs"), texts.slice(lost + 1));
   });
 }
 
@@ -241,12 +240,12 @@ Deno.test("corrupt copies in transit hold up no earlier copy, and can be purged 
   await rig.corrupt(() => 20);
   const run = async (...words: string[]) => {
     const server = ["--server", cluster.server()];
-    const { code, stdout } = await cluster.advanceDuring(flowmq([...words, ...server]));
+    const { code, stdout } = await flowmq([...words, ...server]);
     return { code, text: stdout.replaceAll(/\s+/g, " ") };
   };
   await using client = await cluster.connect();
   const jobs = client.queue("jobs");
-  await cluster.advanceDuring(client.editQueue("jobs", { maxMessages: 0 }));
+  await client.editQueue("jobs", { maxMessages: 0 });
   await cluster.advanceUntil("the earlier arrive", async () => (await jobs.info()).ready === 21);
   await cluster.advance(6_000);
   for (const words of [["cluster", "status"], ["explain", "topic:events"]]) {
@@ -262,7 +261,7 @@ Deno.test("corrupt copies in transit hold up no earlier copy, and can be purged 
   await cluster.advanceUntil("the later arrive", async () => {
     return (await jobs.info()).ready === texts.length;
   });
-  const received = await cluster.advanceDuring(drain(client, "jobs"));
+  const received = await drain(client, "jobs");
   assertEquals(received, ["first", ...texts.toSpliced(20, 1)]);
 });
 
@@ -272,7 +271,7 @@ Deno.test("a delivery that hits corruption waits for the repair, and keeps its o
   const leader = await rig.scrub();
   rig.flip(leader, 20);
   await using client = await cluster.connect(leader);
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
   assertEquals(rig.shard(leader).repair.repaired, 1);
   assert(rig.shard(leader).leading);
 });
@@ -310,7 +309,7 @@ Deno.test("a receive that hits corruption waits for the repair, and the leader k
   await using client = await cluster.connect(leader);
   const received: string[] = [];
   while (received.length < texts.length) {
-    const messages = await cluster.advanceDuring(client.queue("jobs").receive({ max: 15 }));
+    const messages = await client.queue("jobs").receive({ max: 15 });
     assert(!rig.shard(leader).isClosed);
     received.push(...messages.map((one) => one.text()));
   }
@@ -329,7 +328,7 @@ Deno.test("messages that cannot be read use up no attempts, and reads of them fa
   await using client = await cluster.connect(1, "test", { requestTimeoutMs: 1_000 });
   const jobs = client.queue("jobs");
   const fails = async (request: Promise<unknown>) => {
-    const error = await assertRejects(() => cluster.advanceDuring(request), Error);
+    const error = await assertRejects(() => request, Error);
     assertStringIncludes(Deno.inspect(error), "corrupt segment");
   };
   await fails(jobs.receive({ max: 5 }));
@@ -337,7 +336,7 @@ Deno.test("messages that cannot be read use up no attempts, and reads of them fa
   await fails(client.cancelJob("jobs/0/0"));
   await withDirectory(async (path) => {
     const backup = flowmq(["backup", `${path}/backup`, "--server", cluster.server()]);
-    const { code, stderr } = await cluster.advanceDuring(backup);
+    const { code, stderr } = await backup;
     assert(code !== 0 && code !== 3, "a retry cannot help");
     assertStringIncludes(
       stderr.join(),
@@ -367,7 +366,7 @@ Deno.test("a transfer that cannot be read is reported as blocked, and arrives af
   const { path, offset } = rig.locate(1, 0);
   await rig.corrupt(() => 0);
   await using client = await cluster.connect();
-  await cluster.advanceDuring(client.editQueue("jobs", { maxMessages: 0 }));
+  await client.editQueue("jobs", { maxMessages: 0 });
   const leader = await cluster.leader();
   const blocked = () => cluster.nodes.get(leader)!.status().shards[0]!.transit?.blocked[0];
   await cluster.advanceUntil("it is reported", () => blocked() !== undefined);
@@ -375,7 +374,7 @@ Deno.test("a transfer that cannot be read is reported as blocked, and arrives af
   cluster.disk(1).flipBit(path, offset + 200, 0);
   const jobs = client.queue("jobs");
   await cluster.advanceUntil("all arrive", async () => (await jobs.info()).ready > texts.length);
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), ["first", ...texts]);
+  assertEquals(await drain(client, "jobs"), ["first", ...texts]);
 });
 
 Deno.test("a bad sector that a delivery or a peer's request hits is repaired, and stops no node", async () => {
@@ -385,7 +384,7 @@ Deno.test("a bad sector that a delivery or a peer's request hits is repaired, an
   const [first] = [1, 2, 3].filter((id) => id !== leader);
   for (const id of [leader, first!]) rig.breakSector(id, 20);
   await using client = await cluster.connect(leader);
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
   assertEquals([1, 2, 3].filter((id) => rig.shard(id).isClosed), []);
   assertEquals(rig.shard(leader).repair.repaired, 1);
 });
@@ -401,7 +400,7 @@ Deno.test("a halted replica sends its intact copy of an entry", async () => {
   await client.queue("other").publish("x");
   await cluster.advanceUntil("it halts", () => rig.shard(halted).failedEntry !== undefined);
   for (const id of [leader, other]) rig.flip(id, 20);
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
 });
 
 Deno.test("a repair rejects the entry of a peer whose log has diverged", async () => {
@@ -417,7 +416,7 @@ Deno.test("a repair rejects the entry of a peer whose log has diverged", async (
   };
   rig.flip(leader, 20);
   await using client = await cluster.connect(leader);
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
 });
 
 Deno.test("replicas with latent corruption can skip an entry, and then repair each other", async () => {
@@ -427,7 +426,7 @@ Deno.test("replicas with latent corruption can skip an entry, and then repair ea
   using _ = plantCommandBug(({ kind }) => kind === "purgePartition");
   {
     await using client = await cluster.connect(leader);
-    await assertRejects(() => cluster.advanceDuring(client.queue("jobs").purge()));
+    await assertRejects(() => client.queue("jobs").purge());
   }
   const request = { shard: 0, ...rig.shard(leader).failedEntry! };
   await cluster.advanceUntil("a second node halts", () => {
@@ -441,7 +440,7 @@ Deno.test("replicas with latent corruption can skip an entry, and then repair ea
   }
   await Promise.all([1, 2, 3].map((id) => cluster.startNode(id)));
   await using client = await cluster.connect();
-  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals(await drain(client, "jobs"), texts);
 });
 
 Deno.test("a shard on another thread is scrubbed and repaired", async () => {
@@ -489,7 +488,7 @@ Deno.test("the entries that a large snapshot needs are computed after startup", 
   // Entry 1 holds no message, but counts as live until the set is known.
   await cluster.advanceUntil("the live set is known", () => !store.isLive(1));
   await using again = await cluster.connect();
-  assertEquals(await cluster.advanceDuring(drain(again, "jobs")), texts);
+  assertEquals(await drain(again, "jobs"), texts);
 });
 
 Deno.test("a follower catches up although the leader's copy of an entry is corrupt", async () => {

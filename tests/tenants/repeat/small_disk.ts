@@ -108,7 +108,6 @@ export class SmallNode implements AsyncDisposable {
         : cluster.connect(1, "admin", { token: TOKEN, requestTimeoutMs: 600_000 }));
     const node = new SmallNode(cluster, admin, realDisk);
     if (realDisk === undefined) {
-      cluster.ignoreStalls();
       const disk = cluster.disk(1);
       disk.capacityBytes = DISK_BYTES;
       const write = disk.write.bind(disk);
@@ -173,7 +172,7 @@ export class SmallNode implements AsyncDisposable {
   }
 
   during<T>(operation: Promise<T>): Promise<T> {
-    return this.realDisk ? operation : this.cluster.advanceDuring(operation, 500);
+    return this.realDisk ? operation : operation;
   }
 
   /**

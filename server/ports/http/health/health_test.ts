@@ -216,7 +216,7 @@ Deno.test("on a cluster with users, health details and metrics require the monit
 
   for (const path of ["/metrics", "/metrics/detailed?queue=*", "/metrics/targets"]) {
     assertEquals((await port.get(path)).status, 401);
-    assertEquals((await cluster.advanceDuring(port.get(path, "wrong"))).status, 401);
+    assertEquals((await port.get(path, "wrong")).status, 401);
     assertEquals((await port.get(path, worker)).status, 403);
     assertEquals((await port.get(path, watcher)).status, 200);
   }
@@ -413,7 +413,6 @@ Deno.test("the time of the last backup is reported by scope", async () => {
 
 Deno.test("publishes are timed when confirmed, and counted by reason when rejected", async () => {
   await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await using port = new Port(cluster);
   await client.createQueue("jobs", { maxMessages: 2, messageBytesMax: 1_024 });

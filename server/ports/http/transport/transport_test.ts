@@ -120,7 +120,6 @@ Deno.test("Expect: 100-continue is answered only if the body is wanted", async (
 
 Deno.test("silent connections, heads, bodies and lines time out, but not a pause between lines", async () => {
   await using node = await HttpNode.startOnSockets({}, QUICK);
-  node.cluster.ignoreStalls();
   const lines = `${PUBLISH}Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n`;
   using paused = await RawHttp.open(node.url);
   await paused.send(`${lines}d\r\n{"body":"a"}\n\r\n`);
@@ -179,7 +178,6 @@ Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", 
 
 Deno.test("unread lists count against the memory limit, and time out", async () => {
   await using node = await HttpNode.startOnSockets({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
-  node.cluster.ignoreStalls();
   for (let i = 0; i < 10; i++) {
     await node.json("POST /v1/queues/q/messages", { body: "x".repeat(1e6) });
   }
@@ -202,7 +200,6 @@ Deno.test("unread lists count against the memory limit, and time out", async () 
 
 Deno.test("one user's unfinished uploads and wrong tokens do not lock out another user", async () => {
   await using node = await HttpNode.startOnSockets({}, SMALL);
-  node.cluster.ignoreStalls();
   await using admin = await node.cluster.connect();
   const { token } = await admin.users.add("boss", ["admin"]);
   const greedy = await admin.users.add("greedy", ["publish=q"]);
@@ -224,7 +221,6 @@ Deno.test("one user's unfinished uploads and wrong tokens do not lock out anothe
 
 Deno.test("a burst of uploads beyond the memory limit is stored, and a refused receive uses up no attempt", async () => {
   await using node = await HttpNode.startOnSockets({}, SMALL);
-  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
   const body = "x".repeat(1e6);
   const receipts = await Promise.all(
@@ -255,7 +251,6 @@ Deno.test("a burst of uploads beyond the memory limit is stored, and a refused r
 
 Deno.test("SQS uploads leave memory for receives, and a refused response has the SQS error format", async () => {
   await using node = await HttpNode.startOnSockets({}, SMALL);
-  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q");
   const body = "x".repeat(1e6);
   for (let i = 0; i < 4; i++) await node.json("POST /v1/queues/q/messages", { body });
@@ -336,7 +331,6 @@ Deno.test("a WebSocket message without end, and unread pongs, close the connecti
 
 Deno.test("HTTP/2 has the same routes and limits", async () => {
   await using node = await HttpNode.startOnSockets({}, QUICK);
-  node.cluster.ignoreStalls();
   using client = Deno.createHttpClient({ http1: false, http2: true });
   const publish = (body: BodyInit) =>
     fetch(`${node.url}/v1/queues/q/messages`, { method: "POST", body, client });
