@@ -13,6 +13,7 @@ import { healthOf } from "../../lib/health/cluster_health.ts";
 import { writeAll } from "../../lib/runtime/file_system.ts";
 import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { inspectShard, ReadOnlyView, readShardRecords } from "../../storage/mod.ts";
+import { sampledTests } from "../search_size.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const SHARD = "/data/shard-0";
@@ -226,12 +227,15 @@ Deno.test("every kind of file in a data directory is damaged by these tests", as
  */
 const HAS_RECENT_ENTRIES: readonly Kind[] = ["recent segment", "active segment", "journal"];
 
+/** The stride is a prime, so that a sample has every scenario. */
+const sampledTest = sampledTests(11);
+
 for (const kind of Object.keys(FILES) as Kind[]) {
   for (const way of Object.keys(WAYS)) {
     for (const replaces of [false, true]) {
       const also = replaces ? ", and another disk is replaced" : "";
 
-      Deno.test(`a running leader keeps its replica: ${way} in the ${kind}${also}`, async () => {
+      sampledTest(`a running leader keeps its replica: ${way} in the ${kind}${also}`, async () => {
         await using rig = await Rig.start(3);
         const { cluster } = rig;
         const id = cluster.nodes.get(1)!.status().shards[0]!.leader;
@@ -250,7 +254,7 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       });
 
       if (replaces && HAS_RECENT_ENTRIES.includes(kind)) {
-        Deno.test(`the intact node recovers a cluster: ${way} in the ${kind}${also}`, async () => {
+        sampledTest(`the intact node recovers a cluster: ${way} in the ${kind}${also}`, async () => {
           await using rig = await Rig.start(3);
           await rig.stop(1, kind === "journal");
           rig.damage(1, kind, way);
@@ -262,7 +266,7 @@ for (const kind of Object.keys(FILES) as Kind[]) {
         });
         continue;
       }
-      Deno.test(`a stopped node heals at its start: ${way} in the ${kind}${also}`, async () => {
+      sampledTest(`a stopped node heals at its start: ${way} in the ${kind}${also}`, async () => {
         await using rig = await Rig.start(3);
         await rig.stop(1, kind === "journal");
         rig.damage(1, kind, way);
@@ -274,7 +278,7 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       });
     }
 
-    Deno.test(`a running single node can restart: ${way} in the ${kind}`, async () => {
+    sampledTest(`a running single node can restart: ${way} in the ${kind}`, async () => {
       await using rig = await Rig.start(1);
       rig.damage(1, kind, way);
       await rig.cluster.advance(3 * SCRUB_MS);
@@ -287,7 +291,7 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
     });
 
-    Deno.test(`a stopped single node starts after one command: ${way} in the ${kind}`, async () => {
+    sampledTest(`a stopped single node starts after one command: ${way} in the ${kind}`, async () => {
       await using rig = await Rig.start(1);
       const disk = rig.cluster.disk(1);
       await rig.stop(1, kind === "journal");

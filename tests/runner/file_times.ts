@@ -7,6 +7,7 @@
 import { formatTable, right } from "../../cli/terminal/format.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
+import type { RunSize } from "../search_size.ts";
 
 export interface FileTime {
   /** Includes the waits for timers, and for a core. */
@@ -18,9 +19,6 @@ export interface FileTime {
 /** By the path in the checkout. */
 export type FileTimes = Readonly<Record<string, FileTime>>;
 
-/** The quick run shortens random searches, so its times are kept apart. */
-export type RunSize = "quick" | "full";
-
 /** The seconds of the longer files, for a checkout that has not recorded any times yet. */
 const DEFAULTS_PATH = `${repositoryRoot}tests/runner/default_times.json`;
 
@@ -30,6 +28,7 @@ const TYPICAL_MS = 100;
 /** A file that takes this part of a process's time is too long to stay with its neighbors. */
 const LONG_FILE_SHARE = 0.1;
 
+/** The size of a run changes its searches, so the times of each are kept apart. */
 function recordPath(size: RunSize): string {
   return `${repositoryRoot}dist/test_times.${size}.json`;
 }

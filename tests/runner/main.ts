@@ -9,7 +9,7 @@ import { relative, resolve } from "node:path";
 import { formatMany } from "../../cli/terminal/format.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
-import { SAMPLE_VARIABLE } from "../search_size.ts";
+import { type RunSize, SIZE_VARIABLE } from "../search_size.ts";
 import { stopSignal } from "../stop_signal.ts";
 import { toolFlags } from "../tool_flags.ts";
 import {
@@ -39,6 +39,7 @@ deno task test --properties   the files with property tests, in full
 deno task test PATH...        everything in these folders and files
 
   --verbose       Print every test and its output, not only the progress and the failures
+  --sample        Run only the part of the three slowest files that FLOWMQ_TEST_SEED selects
   --slowest[=N]   List the N files that took the most CPU time (default: 20)
   --save-times    Update tests/runner/default_times.json, by which a new clone balances its processes
   --filter=TEXT   Only the tests whose "FILE:LINE: NAME" contains TEXT, or matches /REGEX/
@@ -49,7 +50,7 @@ For other flags, run: deno test -A PATH`;
 /** Other flags of `deno test` change its output, or do not work across several processes. */
 const PASSED_FLAG = /^--(filter=.+|fail-fast|repeats=\d+|shuffle(=\d+)?|trace-leaks)$/;
 
-const OWN_FLAG = /^--(verbose|slowest(=\d+)?|save-times)?$/;
+const OWN_FLAG = /^--(verbose|sample|slowest(=\d+)?|save-times)?$/;
 
 /** Many tests wait for timers, so more processes run at once than there are cores. */
 const JOBS = Number(Deno.env.get("DENO_JOBS")) || Math.min(3 * navigator.hardwareConcurrency, 12);
@@ -110,8 +111,8 @@ async function main(): Promise<number> {
     return 0;
   }
   const { files, flags, isQuickRun } = toolFlags(select);
-  Deno.env.set(SAMPLE_VARIABLE, isQuickRun ? "1" : "0");
-  const size = isQuickRun ? "quick" : "full";
+  const size: RunSize = isQuickRun ? "quick" : Deno.args.includes("--sample") ? "sample" : "full";
+  Deno.env.set(SIZE_VARIABLE, size);
   const signal = stopSignal();
   const tests = files.filter(isTestFile);
   const quiet = Deno.args.includes("--verbose") ? undefined : new QuietOutput(tests, console.log);

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { sampledTests } from "../search_size.ts";
 import { runSeeds } from "./seed_pool.ts";
 import { planOf, runSeed } from "./simulation.ts";
 import { Counters } from "./world/counters.ts";
@@ -35,7 +36,10 @@ Deno.test("tracing does not change a run", async () => {
   assert(lines.length > 100);
 });
 
-Deno.test("simulated clusters keep their invariants under random faults", async (t) => {
+/** CI also runs fresh seeds, so it needs only a sample of these fixed ones. */
+const sampledTest = sampledTests(6);
+
+sampledTest("simulated clusters keep their invariants under random faults", async (t) => {
   let [acks, pagedReads] = [0, 0];
   for (const seed of [11, 12, 13, 14, 15, 16, 17, 18]) {
     await t.step(`seed ${seed}`, async () => {
@@ -50,7 +54,7 @@ Deno.test("simulated clusters keep their invariants under random faults", async 
   assert(pagedReads > 0, "no message was read in pages");
 });
 
-Deno.test("simulated clusters keep their invariants during membership changes", async (t) => {
+sampledTest("simulated clusters keep their invariants during membership changes", async (t) => {
   let gone = 0;
   for (const seed of [1, 2, 3, 4]) {
     await t.step(`seed ${seed}`, async () => {
@@ -62,20 +66,20 @@ Deno.test("simulated clusters keep their invariants during membership changes", 
   assert(gone > 3, `${gone} nodes have gone`);
 });
 
-Deno.test("the original cluster loses nothing when nodes are recovered by mistake", async () => {
+sampledTest("the original cluster loses nothing when nodes are recovered by mistake", async () => {
   const { violation, counters } = await runSeed(12, { faultsMs, hasMistakenRecovery: true });
   assertEquals(violation, undefined);
   assert(counters.get("fault: mistaken recoveries") > 0);
   assert(counters.get("client: acks confirmed") > 0);
 });
 
-Deno.test("confirmed messages of a topic reach each subscriber once, in key order", async () => {
+sampledTest("confirmed messages of a topic reach each subscriber once, in key order", async () => {
   const { violation, counters } = await runSeed(3, { faultsMs: 4_000, usesTopics: true });
   assertEquals(violation, undefined);
   assert(counters.get("topics: copies checked") > 100);
 });
 
-Deno.test("frozen clients never act on leases that they have lost", async () => {
+sampledTest("frozen clients never act on leases that they have lost", async () => {
   const total = new Counters();
   for (const seed of [2, 3]) {
     const { violation, counters } = await runSeed(seed, { faultsMs, freezesClients: true });
@@ -87,7 +91,7 @@ Deno.test("frozen clients never act on leases that they have lost", async () => 
   }
 });
 
-Deno.test("worker threads produce the same runs, in seed order", async () => {
+sampledTest("worker threads produce the same runs, in seed order", async () => {
   const seeds = [21, 22, 23];
   const threaded: string[] = [];
   for await (const { seed, hash } of runSeeds(seeds, 2)) threaded.push(`${seed} ${hash}`);

@@ -9,7 +9,7 @@ import { withDirectory } from "../../cli/_testing.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import type { Client, ShardComparison } from "../../mod.ts";
 import "../load_libc.ts";
-import { SAMPLE_VARIABLE } from "../search_size.ts";
+import { runSize } from "../search_size.ts";
 import { SECRETS } from "./definitions.ts";
 import {
   assertRecorded,
@@ -34,7 +34,7 @@ const HOUR_MS = 3_600_000;
 
 /** The quick run opens only the directories of killed nodes, which have the most kinds of data. */
 function slowTest(name: string, test: () => Promise<void>): void {
-  if (Deno.env.get(SAMPLE_VARIABLE) !== "1") Deno.test(name, test);
+  if (runSize() !== "quick") Deno.test(name, test);
 }
 
 const archives = readArchives();

@@ -53,7 +53,7 @@ const anyStep = fc.oneof(
   { weight: 1, arbitrary: cooldownStep },
 );
 
-const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
+const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500, 125));
 /** The timeout only has to end a hang, so it grows with the search. */
 const TIMEOUT_MS = 20 * 60_000 + RUNS * 1_000;
 const SHRINK_MS = 120_000;
