@@ -14,8 +14,8 @@ export const waitSeconds = 45;
 const POLL_MS_MAX = 50;
 
 /**
- * Waits until a condition is true. Beside a `TestCluster`, the condition is checked when the cluster
- * has become idle, and the timeout is in virtual time.
+ * Waits until a condition is true. Beside a `TestCluster`, the condition is checked when the
+ * cluster has become idle, and the timeout is in virtual time.
  *
  * @param what For the failure: "Timed out after 45 s waiting until …".
  * @param condition Checked at growing intervals. It may throw to end the wait at once.

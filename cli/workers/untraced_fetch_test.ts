@@ -1,5 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { withNode } from "../_testing.ts";
+import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { selfCommand } from "../local_cluster/self_command.ts";
 
 const TRACEPARENT = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
@@ -34,4 +35,4 @@ Deno.test("with OTEL_DENO, sub --post sends the message's traceparent and export
     assertEquals(output.match(/.*(private|SPAN).*/g), null);
     // These variables do export the URL of an ordinary request.
     assertStringIncludes(await runTraced(["eval", `await fetch("${url}")`]), "private-value");
-  }));
+  }, {}, TestCluster.startOnSockets));

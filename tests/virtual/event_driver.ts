@@ -25,7 +25,7 @@ const TURN_MS_MAX = 10;
 /** The same during `hurry()`. It is well below the election timeout. */
 const HURRIED_TURN_MS = 50;
 
-/** Deno has no public API that reports pending operations. `virtual_world_test.ts` checks this one. */
+/** No public API of Deno reports pending operations. `virtual_world_test.ts` checks this one. */
 const { core } = Reflect.get(Deno, Reflect.get(Deno, "internal")) as {
   core: { eventLoopHasMoreWork(): boolean; getActiveImmediateCount(): number };
 };
@@ -72,7 +72,7 @@ export class EventDriver {
     });
   }
 
-  /** Until `operation` settles, the clock runs much faster than real time beside real operations. */
+  /** Until `operation` settles, the clock outruns real time even beside real operations. */
   async hurry<T>(operation: PromiseLike<T>): Promise<T> {
     this.#hurries++;
     try {

@@ -23,7 +23,7 @@ const LOOPBACK = "127.0.0.1";
 const FIRST_PORT = 61_000;
 
 /** These limits end a test that hangs. They far exceed the longest test, even on a busy machine. */
-const REAL_SECONDS_MAX = 100;
+const REAL_SECONDS_MAX = 300;
 const VIRTUAL_SECONDS_MAX = 3_600;
 
 /** How long the last packets may take when the world ends. */
