@@ -11,7 +11,6 @@
 
 import { brotliCompressSync, constants } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
-import { version } from "../format/release/version.ts";
 import { DENO_VERSION } from "../lib/runtime/platforms/deno_version.ts";
 import { v8Flags } from "../lib/runtime/platforms/v8_flags.ts";
 import { exists } from "../cli/terminal/paths.ts";
@@ -159,7 +158,7 @@ async function checkExecutable(command: CompileCommand, path: string): Promise<v
   const run = new Deno.Command(path, { args: ["version"], env: { NO_COLOR: "1" } });
   const { success, stdout, stderr } = await run.output();
   const output = new TextDecoder().decode(stdout) + new TextDecoder().decode(stderr);
-  if (success && output.startsWith(`flowmq ${version} `)) return;
+  if (success && /^flowmq \d/.test(output)) return;
   await Deno.remove(path);
   throw new CompileError(
     `The executable from ${command.description} does not run FlowMQ, and was deleted. ` +

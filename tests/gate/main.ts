@@ -10,6 +10,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { exists } from "../../cli/terminal/paths.ts";
 import { runProgram } from "../../packaging/run_program.ts";
 import { repositoryRoot } from "../paths.ts";
+import { removeUnpackedCopies } from "../process/unpacked_copies.ts";
 import { isTestFile } from "../runner/test_files.ts";
 import { stopSignal } from "../stop_signal.ts";
 import { positiveInteger, toolFlags } from "../tool_flags.ts";
@@ -42,7 +43,12 @@ resume: a suite that has passed is repeated only after one of its input files ha
 ${describeTools(PROGRAMS)}`;
 
 /** The variables that describe the machine. Any other could shorten a suite unnoticed. */
-const KEPT_VARIABLES = ["FLOWMQ_COMPILE_COMMAND", "FLOWMQ_FLOWER_SOURCE", "FLOWMQ_TEST_DATA"];
+const KEPT_VARIABLES = [
+  "FLOWMQ_COMPILE_COMMAND",
+  "FLOWMQ_FLOWER_SOURCE",
+  "FLOWMQ_STANDALONE_COMMAND",
+  "FLOWMQ_TEST_DATA",
+];
 
 const STORE = `${repositoryRoot}dist/gate`;
 
@@ -172,6 +178,7 @@ async function runRemaining(plan: Plan): Promise<boolean> {
     console.log(`${results.status(suite)} ${suite.name} (${result.seconds} s)`);
     if (result.failed > 0) console.log(`${excerpt(log)}\n  The whole log: ${log}`);
   });
+  removeUnpackedCopies(`${repositoryRoot}dist/flowmq`);
   const now = await Sources.read();
   const changed = suites.filter((suite) => hasChanged(suite, now)).map(({ name }) => name);
   if (changed.length > 0) {

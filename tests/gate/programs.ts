@@ -19,6 +19,7 @@ export const PROGRAMS = {
     ...["--parallel", "tests/process", "tests/released", "tests/faults"],
   ),
   "install": tests("Installing in an empty home directory", "--parallel", "tests/install"),
+  "standalone": tests("An executable from the real deno compile", "tests/packaging/standalone.ts"),
   "guide": tests("The examples of the manual, with real processes", "--parallel", "tests/guide"),
   "browser": tests("The dashboard in Chromium", "--parallel", "tests/browser"),
   "runtimes": tests("The client in Node.js, Bun and bundlers", "--parallel", "tests/runtimes"),

@@ -30,13 +30,17 @@ function packages(debian: string): Requirement {
   return { probe: debian.split(" ").map(isInstalled).join(" && "), debian };
 }
 
+/** Succeeds if the variable replaces `deno compile`, or if `deno compile` can find its runtime. */
+function canCompile(variable: string): string {
+  return `test -n "$${variable}$DENORT_BIN" || ` +
+    "curl --fail --max-time 20 https://dl.deno.land/release-latest.txt";
+}
+
 const REQUIREMENTS = {
   "root": { probe: 'test "$(id -u)" = 0' },
   "cgroup v1": { probe: "test -d /sys/fs/cgroup/memory" },
-  "a runtime for deno compile": {
-    probe: 'test -n "$FLOWMQ_COMPILE_COMMAND$DENORT_BIN" || ' +
-      "curl --fail --max-time 20 https://dl.deno.land/release-latest.txt",
-  },
+  "a compile command": { probe: canCompile("FLOWMQ_COMPILE_COMMAND") },
+  "a runtime for deno compile": { probe: canCompile("FLOWMQ_STANDALONE_COMMAND") },
   "micromamba": { probe: onPath("micromamba") },
   "FLOWMQ_TEST_DATA": { probe: 'test -n "$FLOWMQ_TEST_DATA"' },
   "FLOWMQ_FLOWER_SOURCE": { probe: 'test -n "$FLOWMQ_FLOWER_SOURCE"' },

@@ -74,50 +74,30 @@ function inParts(count: number, suite: Suite): Suite[] {
   }));
 }
 
-const BUILDS = ["executable", "bundle"] as const;
-type Build = typeof BUILDS[number];
-
-/** Selects the program that a suite's nodes and commands run: see `tests/process/program.ts`. */
-function on(build: Build, suite: Suite): Suite {
+/** Makes a suite's nodes and commands run `dist/flowmq`: see `tests/process/program.ts`. */
+function onExecutable(suite: Suite): Suite {
   const { command, needs = [] } = suite;
   return {
     ...suite,
-    command: `FLOWMQ_PROGRAM=${build} ${command}`,
-    needs: build === "executable" ? [...needs, "a runtime for deno compile"] : needs,
+    command: `FLOWMQ_PROGRAM=executable ${command}`,
+    needs: [...needs, "a compile command"],
   };
 }
 
-interface ProcessSuite extends Omit<Suite, "command"> {
-  readonly name: ProgramName;
-  /** The build that CI selects. */
-  readonly inCi?: Build;
+function processSuite(suite: Omit<Suite, "command"> & { readonly name: ProgramName }): Suite {
+  return onExecutable({ ...suite, command: `DENO_JOBS=3 ${commandOf(suite.name)}` });
 }
 
-/** The suites that run on both builds of the program. */
-const PROCESS_SUITES: readonly ProcessSuite[] = [
-  {
+const PROCESS_SUITES: readonly Suite[] = [
+  processSuite({
     name: "process",
-    inCi: "executable",
     mounts: "under a lock",
     uses: ["root", "gcc", "ip", "mkfs.ext4"],
-  },
-  { name: "browser", inCi: "bundle", needs: ["chromium"] },
-  { name: "sqs", inCi: "bundle", uses: ["micromamba", "Debian's SQS clients"] },
-  { name: "amqp", inCi: "bundle", uses: ["micromamba", "Debian's AMQP clients"] },
-  { name: "large" },
+  }),
+  processSuite({ name: "browser", needs: ["chromium"] }),
+  processSuite({ name: "sqs", uses: ["micromamba", "Debian's SQS clients"] }),
+  processSuite({ name: "amqp", uses: ["micromamba", "Debian's AMQP clients"] }),
 ];
-
-function processSuites(isInCi: boolean): Suite[] {
-  return PROCESS_SUITES.flatMap(({ inCi, ...suite }) =>
-    BUILDS.filter((build) => (build === inCi) === isInCi).map((build) =>
-      on(build, {
-        ...suite,
-        name: `${suite.name}:${build}`,
-        command: `DENO_JOBS=3 ${commandOf(suite.name)}`,
-      })
-    )
-  );
-}
 
 /** The suites that check every commit. The commit selects the seeds, so a failure is repeatable. */
 export function ciSuites(commit: string): Suite[] {
@@ -141,7 +121,7 @@ export function ciSuites(commit: string): Suite[] {
       runs: "background",
     },
     // The suites that run alone come first, while the background can still use their idle time.
-    on("bundle", {
+    onExecutable({
       name: "tenants:short",
       command: commandOf("tenants", "--seconds 5 --allow-failovers"),
       runs: "alone",
@@ -150,9 +130,10 @@ export function ciSuites(commit: string): Suite[] {
     { name: "previous", command: commandOf("previous"), runs: "alone" },
     // The two longest start next, so that the run does not end with one of them alone.
     seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
-    ...processSuites(true).map(seeded),
-    on("bundle", { name: "steady:short", command: commandOf("steady") }),
-    on("bundle", { name: "guide", command: `DENO_JOBS=3 ${commandOf("guide")}` }),
+    ...PROCESS_SUITES.map(seeded),
+    { name: "steady:short", command: commandOf("steady") },
+    onExecutable({ name: "guide", command: `DENO_JOBS=3 ${commandOf("guide")}` }),
+    { name: "standalone", command: commandOf("standalone"), needs: ["a runtime for deno compile"] },
     { name: "install", command: commandOf("install") },
     { name: "outbox", command: commandOf("outbox"), needs: ["postgresql"] },
   ];
@@ -184,7 +165,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       ...search("raft", 500, (n) => commandOf("raft", `--seed ${seed} --count ${n}`)),
       runs: "background",
     },
-    ...processSuites(false),
+    processSuite({ name: "large" }),
     {
       name: "properties",
       command: `${properties} DENO_JOBS=3 deno task test --properties`,
@@ -201,17 +182,17 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       command: commandOf("runtimes"),
       uses: ["micromamba", "chromium", "nginx", "haproxy"],
     },
-    on("bundle", {
+    onExecutable({
       name: "recipes",
       command: commandOf("recipes"),
       uses: ["micromamba", "prometheus", "FLOWMQ_FLOWER_SOURCE"],
     }),
-    on("bundle", {
+    onExecutable({
       name: "migration",
       command: commandOf("migration"),
       needs: ["micromamba", "rabbitmq-server"],
     }),
-    on("executable", {
+    onExecutable({
       name: "kubernetes",
       command: commandOf("kubernetes"),
       mounts: "namespaces",
@@ -220,7 +201,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
     ...inParts(4, { name: "mutants", command: commandOf("mutants") }),
     ...inParts(
       4,
-      on("executable", {
+      onExecutable({
         name: "faults",
         command: commandOf("faults", `--stride ${stride} --first ${firstCall}`),
         seeds: `calls ${firstCall}+${stride}n`,
@@ -228,7 +209,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
         needs: ["root", "gcc", "strace", "mkfs.ext4"],
       }),
     ),
-    on("executable", {
+    onExecutable({
       name: "tenants:full",
       command: commandOf("tenants"),
       runs: "alone",
@@ -238,21 +219,19 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
     ) =>
       inParts(
         3,
-        on("bundle", {
+        {
           name: `repeat:${kind}`,
           command: commandOf("repeat", flags),
           runs: "alone",
-        }),
+        },
       )
     ),
-    ...[1, 3].map((nodes) =>
-      on("bundle", {
-        name: `steady:nodes-${nodes}`,
-        command: commandOf("steady-long", `--nodes ${nodes}`),
-        runs: "alone",
-      })
-    ),
-    on("bundle", {
+    ...[1, 3].map((nodes) => ({
+      name: `steady:nodes-${nodes}`,
+      command: commandOf("steady-long", `--nodes ${nodes}`),
+      runs: "alone",
+    })),
+    onExecutable({
       name: "soak",
       command: commandOf("soak", `--minutes ${Math.min(12 * scale, 60)}`),
       runs: "alone",

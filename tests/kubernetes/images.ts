@@ -27,9 +27,14 @@ interface Image {
 function flowmqImage(tag: string, executable: string): Image {
   const dockerfile = Deno.readTextFileSync(`${repositoryRoot}packaging/Dockerfile`);
   const setting = (name: string): string => new RegExp(`^${name} (.*)`, "m").exec(dockerfile)![1]!;
+  const [user, group = user] = setting("USER").split(":");
   return {
     name: `${IMAGE_REPOSITORY}:${tag}`,
-    install: `install -D ${executable} usr/bin/flowmq; mkdir data; chown ${setting("USER")} data`,
+    // A pod's root is read-only, so a self-extracting build must unpack itself into the image.
+    install: `install -D ${executable} usr/bin/flowmq; mkdir data; chown ${setting("USER")} data
+      mkdir -p -m 1777 var/tmp
+      unshare --mount sh -c 'mount --bind var/tmp /var/tmp &&
+        setpriv --reuid=${user} --regid=${group} --clear-groups env -i usr/bin/flowmq version'`,
     config: {
       User: setting("USER"),
       Env: [PATH, ...setting("ENV").split(" ")],

@@ -5,7 +5,6 @@
  * `FLOWMQ_PROGRAM` overrides the search, and never falls back:
  *
  * - `executable`: `dist/flowmq`, rebuilt if necessary;
- * - `bundle`: the code that a release embeds, run by this Deno with the executable's flags;
  * - `main.ts`: the sources;
  * - the path of any executable.
  *
@@ -13,13 +12,12 @@
  */
 
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
-import { bundle, RUNTIME_FLAGS } from "../../packaging/compile.ts";
 import { COMPILE_COMMAND_VARIABLE, compileCommand } from "../../packaging/compile_command.ts";
-import { runProgram } from "../../packaging/run_program.ts";
 import { isUpToDate } from "../../packaging/up_to_date.ts";
 import { repositoryRoot } from "../paths.ts";
 import { versionOf } from "../program_version.ts";
 import { lock } from "./file_lock.ts";
+import { removeUnpackedCopies } from "./unpacked_copies.ts";
 
 /** Detects a hung build. */
 const buildSecondsMax = 600;
@@ -50,6 +48,7 @@ async function canBuild(): Promise<boolean> {
 
 /** Builds the executable. @returns The cause of a failure, or `undefined` on success. */
 async function build(): Promise<string | undefined> {
+  removeUnpackedCopies(executable);
   const child = new Deno.Command(Deno.execPath(), {
     args: ["task", "--quiet", "compile"],
     cwd: repositoryRoot,
@@ -69,19 +68,8 @@ async function build(): Promise<string | undefined> {
   return `the build failed: ${words.find((line) => /error/i.test(line)) ?? "without a word"}`;
 }
 
-async function bundledProgram(): Promise<SelfCommand> {
-  const folder = `${repositoryRoot}dist/bundle`;
-  if (!isUpToDate(`${folder}/main.js`)) {
-    // The rename is atomic, so an interrupted build never looks current.
-    const replace = 'rm -rf "$1" "$1.new" && mv "$0" "$1.new" && mv "$1.new" "$1"';
-    await runProgram("sh", ["-c", replace, await bundle(), folder]);
-  }
-  return { path: Deno.execPath(), args: ["run", ...RUNTIME_FLAGS, `${folder}/main.js`] };
-}
-
 async function programNamed(name: string): Promise<SelfCommand> {
   if (name === "main.ts") return selfCommand(false);
-  if (name === "bundle") return await bundledProgram();
   if (name !== "executable") return { path: name, args: [] };
   const failure = isUpToDate(executable) ? undefined : await build();
   if (failure === undefined) return { path: executable, args: [] };

@@ -26,8 +26,7 @@ const size = toolFlags((args) => {
   };
 });
 
-// The executable cannot preload the probe.
-if (!Deno.env.has("FLOWMQ_PROGRAM")) Deno.env.set("FLOWMQ_PROGRAM", "bundle");
+// The import builds the program, so it follows the validation of the flags.
 const { checkSteadyState } = await import("./steady_state.ts");
 
 const problems = await checkSteadyState(size);

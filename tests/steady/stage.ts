@@ -7,7 +7,7 @@
 import { exists } from "../../cli/terminal/paths.ts";
 import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
 import { clientLimits } from "../../client/common/options.ts";
-import { program } from "../process/program.ts";
+import { programWithProbe } from "../process/current_bundle.ts";
 import { SharedCluster, type Tenant } from "../tenants/shared_cluster.ts";
 import { until, within } from "../waiting.ts";
 import { Remote, SOCKET_VARIABLE } from "./control.ts";
@@ -24,7 +24,7 @@ export const SHARDS: readonly number[] = [0, 1];
 export const SEGMENT_BYTES: number = 1 << 20;
 const SNAPSHOT_BYTES = 8 << 20;
 
-const PRELOAD = `--preload=${import.meta.resolve("./probe.ts")}`;
+const PROBE = import.meta.resolve("./probe.ts");
 
 export class Stage {
   readonly cluster: SharedCluster;
@@ -45,15 +45,13 @@ export class Stage {
   }
 
   static async start(stack: AsyncDisposableStack, nodes: number): Promise<Stage> {
-    const [run, ...args] = program.args;
-    if (run !== "run") throw new Error(`Cannot measure ${program.path}. Set FLOWMQ_PROGRAM=bundle`);
     const folder = await Deno.makeTempDir({ prefix: "flowmq-steady-" });
     stack.defer(() => Deno.remove(folder, { recursive: true }));
     const cluster = stack.use(
       await SharedCluster.start(`${LIMIT_MIB}MiB`, {
         nodes,
         shards: SHARDS.length,
-        program: { path: program.path, args: [run, PRELOAD, ...args] },
+        program: await programWithProbe(PROBE),
         serveArguments: [`--segment-bytes=${SEGMENT_BYTES}`, `--snapshot-bytes=${SNAPSHOT_BYTES}`],
         environmentOf: (id) => ({ [SOCKET_VARIABLE]: `${folder}/node-${id}` }),
       }),
@@ -95,7 +93,14 @@ export class Stage {
     const settings: ClientArguments = { socket, servers, httpUrl: httpUrls.at(-1)!, token };
     const script = import.meta.resolve("./long_lived_client.ts");
     const child = new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "--v8-flags=--expose-gc", PRELOAD, script, JSON.stringify(settings)],
+      args: [
+        "run",
+        "-A",
+        "--v8-flags=--expose-gc",
+        `--preload=${PROBE}`,
+        script,
+        JSON.stringify(settings),
+      ],
       env: { [SOCKET_VARIABLE]: this.clientProbe.path },
       stdin: "piped",
     }).spawn();

@@ -1,10 +1,7 @@
 /** The short form of the steady-state test. `main.ts` is the long one. */
 
 import { assert } from "@std/assert";
-
-// The executable cannot preload the probe.
-if (!Deno.env.has("FLOWMQ_PROGRAM")) Deno.env.set("FLOWMQ_PROGRAM", "bundle");
-const { checkSteadyState } = await import("./steady_state.ts");
+import { checkSteadyState } from "./steady_state.ts";
 
 Deno.test("a drained node and its client cost the same after 10 N operations as after N", {
   timeout: 15 * 60_000,

@@ -55,9 +55,7 @@ const options = toolFlags((args) => {
   };
 });
 
-// The executable cannot preload the heap probe.
-if (!Deno.env.has("FLOWMQ_PROGRAM")) Deno.env.set("FLOWMQ_PROGRAM", "bundle");
-const { program } = await import("../../process/program.ts");
+// The import builds the program, so it follows the validation of the flags.
 const { SharedCluster } = await import("../shared_cluster.ts");
 
 /** The first few hundred queues add some MiB once, which later ones do not. */
@@ -79,7 +77,7 @@ async function startStage(stack: AsyncDisposableStack): Promise<Stage> {
   const cluster = stack.use(
     await SharedCluster.start(`${LIMIT_MIB}MiB`, {
       ...options,
-      program: meter.instrument(program),
+      program: await meter.program(),
     }),
   );
   for (const name of ["noisy", "calm"]) {

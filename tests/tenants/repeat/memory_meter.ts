@@ -5,6 +5,7 @@
  */
 
 import type { SelfCommand } from "../../../cli/local_cluster/self_command.ts";
+import { programWithProbe } from "../../process/current_bundle.ts";
 import type { SharedCluster } from "../shared_cluster.ts";
 
 export const MIB: number = 1 << 20;
@@ -42,11 +43,10 @@ export function isChargeAccurate({ live, charged }: Memory, reserved: number): b
 export class MemoryMeter implements Disposable {
   readonly #folder = Deno.makeTempDirSync({ prefix: "flowmq-heap-" });
 
-  /** Adds `heap_probe.ts` to a node's command. */
-  instrument({ path, args: [run, ...args] }: SelfCommand): SelfCommand {
-    if (run !== "run") throw new Error(`Cannot measure ${path}. Set FLOWMQ_PROGRAM=bundle`);
+  /** Returns the command of a node that loads `heap_probe.ts`. */
+  program(): Promise<SelfCommand> {
     Deno.env.set("HEAP_PROBE_FOLDER", this.#folder);
-    return { path, args: [run, `--preload=${import.meta.resolve("./heap_probe.ts")}`, ...args] };
+    return programWithProbe(import.meta.resolve("./heap_probe.ts"));
   }
 
   /** @param recent Supplies the live memory, which saves a garbage collection. */
