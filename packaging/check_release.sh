@@ -4,8 +4,7 @@
 #
 #   packaging/check_release.sh [TAG]
 #
-# A development version, such as 0.8.0-dev, accepts no tag. It needs neither a finished changelog
-# nor a kept client.
+# A development version, such as 1.2.0-dev, accepts no tag, and needs no finished changelog.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tag=${1:-}
@@ -28,14 +27,6 @@ expect_line deploy/helm/flowmq/Chart.yaml "appVersion: $version"
 grep -q "image: .*:$version\$" deploy/kubernetes/flowmq.yaml ||
   problem "deploy/kubernetes/flowmq.yaml does not use the image of $version. Run: deno task manifest"
 
-# Users' lock files contain the checksums of the clients that were kept at a tag.
-for released in $(git tag --list 'v[0-9]*'); do
-  for file in $(git ls-tree --name-only "$released" "packaging/released/${released#v}".{js,d.ts}); do
-    git diff --quiet "$released" -- "$file" ||
-      problem "$file has changed since its release. Run: git checkout $released -- packaging/released"
-  done
-done
-
 if [[ $version == *-* ]]; then
   [ -z "$tag" ] || problem "$version is a development version. See \"Releasing\" in CONTRIBUTING.md."
   exit $status
@@ -48,11 +39,8 @@ if [ -z "$heading" ] || grep -qi unreleased <<<"$heading"; then
   problem "CHANGELOG.md has no finished section for $version. Use the heading: ## $version"
 fi
 
-# Other pages name earlier clients on purpose.
 while read -r mention; do
-  [[ $mention == *[-/]"$version".* ]] || problem "$mention names another version than $version."
-done < <(grep -EHno '(flowmq-flowmq-|/client/)[0-9.]+(tgz|js)' \
-  README.md docs/guide/install.md docs/operations/security.md)
+  [[ $mention == *-"$version".tgz ]] || problem "$mention names another version than $version."
+done < <(grep -EHno 'flowmq-flowmq-[0-9.]+tgz' README.md docs/guide/install.md)
 
-deno run --quiet --allow-all --no-lock packaging/client_module.ts --keep --check || status=1
 exit $status

@@ -1,6 +1,5 @@
 /**
- * Builds the client module that nodes serve (`server/ports/http/module/mod.ts`). Prints it as JSON,
- * or saves it as released with `--keep`. `--keep --check` only compares it with the saved module.
+ * Builds the client module that nodes serve (`server/ports/http/module/mod.ts`). Prints it as JSON.
  *
  * Run it without a lock file. Its tools are imported through variables, so that users who only run
  * the program do not download them.
@@ -9,8 +8,7 @@
  */
 
 import { version } from "../format/release/version.ts";
-import { exists } from "../cli/terminal/paths.ts";
-import type { ClientModule, ClientModules } from "../format/release/embedded_files.ts";
+import type { ServedModule } from "../format/release/embedded_files.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";
@@ -22,36 +20,12 @@ const tools = {
   dts: "npm:rollup-plugin-dts@6.5.1",
 };
 
-/** The immutable modules of released versions, with their checksums in `SHA256SUMS`. */
-export const releasedFolder: string = `${repositoryRoot}packaging/released`;
-
-/**
- * Collects the modules of all released versions, and builds the current one if it is unreleased.
- */
-export async function clientModules(): Promise<ClientModules> {
-  const versions: Record<string, ClientModule> = {};
-  for (const { name } of exists(releasedFolder) ? Deno.readDirSync(releasedFolder) : []) {
-    const released = /^(.*)\.js$/.exec(name)?.[1];
-    if (released === undefined) continue;
-    const [code, types] = await Promise.all(
-      ["js", "d.ts"].map((kind) => Deno.readTextFile(`${releasedFolder}/${released}.${kind}`)),
-    ) as [string, string];
-    versions[released] = { code, types, isReleased: true };
-  }
-  versions[version] ??= await makeClientModule();
-  return { newest: version, versions };
-}
-
-/**
- * Builds the current version's module. The output is reproducible.
- *
- * @param name The name of the module's files, without their extensions.
- */
-export async function makeClientModule(name: string = version): Promise<ClientModule> {
+/** Builds the module, whose types are expected beside it as `client.d.ts`. */
+export async function makeClientModule(): Promise<ServedModule> {
   const entry = "server/ports/http/module/client.ts";
   const [bundle, types] = await Promise.all([bundleModule(entry), bundleTypes()]);
-  const head = `// @ts-self-types="./${name}.d.ts"\n// The client of FlowMQ ${version}\n`;
-  return { code: head + bundle, types, isReleased: false };
+  const head = `// @ts-self-types="./client.d.ts"\n// The client of FlowMQ ${version}\n`;
+  return { code: head + bundle, types };
 }
 
 /** Bundles a module that nodes serve. Minifying also removes package names and local paths. */
@@ -90,41 +64,4 @@ function moduleComment(entry: string): string {
   return /^\/\*\*.*?\*\/\n/s.exec(Deno.readTextFileSync(repositoryRoot + entry))![0];
 }
 
-/**
- * Saves the current version's module as released, and replaces an earlier copy. Users' lock files
- * contain the checksum of a tagged version's module, so that module is never replaced.
- *
- * @param isCheck Fails instead of changing a file.
- */
-async function saveReleased(isCheck: boolean): Promise<void> {
-  if (version.includes("-")) fail(`${version} is a development version, whose client is not kept.`);
-  const { code, types } = await makeClientModule();
-  const files = Object.entries({ [`${version}.js`]: code, [`${version}.d.ts`]: types });
-  const isKept = files.every(([name, text]) =>
-    exists(`${releasedFolder}/${name}`) &&
-    Deno.readTextFileSync(`${releasedFolder}/${name}`) === text
-  );
-  if (isKept) return;
-  if (await runProgram("git", ["tag", "--list", `v${version}`]) !== "") {
-    fail(
-      `The client differs from the one kept for the tag v${version}. Start the next version: ` +
-        'see "Releasing" in CONTRIBUTING.md.',
-    );
-  }
-  if (isCheck) {
-    fail(`The kept client of ${version} is missing or stale. Run: deno task release --keep-client`);
-  }
-  for (const [name, text] of files) await Deno.writeTextFile(`${releasedFolder}/${name}`, text);
-  const others = (await Deno.readTextFile(`${releasedFolder}/SHA256SUMS`)).split(/^/m)
-    .filter((line) => !files.some(([name]) => line.endsWith(` ${name}\n`)));
-  const sums = await runProgram("sha256sum", files.map(([name]) => name), releasedFolder);
-  await Deno.writeTextFile(`${releasedFolder}/SHA256SUMS`, others.join("") + sums);
-}
-
-function fail(message: string): never {
-  console.error(message);
-  Deno.exit(1);
-}
-
-if (import.meta.main && Deno.args[0] === "--keep") await saveReleased(Deno.args[1] === "--check");
-else if (import.meta.main) console.log(JSON.stringify(await clientModules()));
+if (import.meta.main) console.log(JSON.stringify(await makeClientModule()));

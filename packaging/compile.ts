@@ -9,7 +9,7 @@
  * @module
  */
 
-import { brotliCompressSync, constants } from "node:zlib";
+import { brotliCompressSync } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
 import { DENO_VERSION } from "../lib/runtime/platforms/deno_version.ts";
 import { v8Flags } from "../lib/runtime/platforms/v8_flags.ts";
@@ -65,7 +65,7 @@ export function runScript(path: string, ...args: string[]): Promise<string> {
  * replaces. See `server/ports/http/common/embedded_artifact.ts`.
  */
 const PARTS: Readonly<Record<string, string>> = {
-  $ClientModules$: "packaging/client_module.ts",
+  $Client$: "packaging/client_module.ts",
   $Dashboard$: "packaging/dashboard.ts",
   $TestBroker$: "packaging/testing_module.ts",
 };
@@ -74,11 +74,7 @@ const PARTS: Readonly<Record<string, string>> = {
 export async function packParts(): Promise<Readonly<Record<string, string>>> {
   const parts: Record<string, string> = {};
   for (const [name, script] of Object.entries(PARTS)) {
-    const part = await runScript(script);
-    // The client versions are mostly identical, so use the largest compression window, which spans
-    // them all.
-    const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
-    parts[name] = brotliCompressSync(part, { params }).toString("base64");
+    parts[name] = brotliCompressSync(await runScript(script)).toString("base64");
   }
   return parts;
 }
@@ -99,7 +95,7 @@ export async function finish(
     if (!isFile) continue;
     const text = await Deno.readTextFile(`${folder}/${name}`);
     const named = (commit === undefined ? text : text.replace("$Format:%h$", commit))
-      .replaceAll(/\$(?:ClientModules|Dashboard|TestBroker)\$/g, (name) => parts[name]!)
+      .replaceAll(/\$(?:Client|Dashboard|TestBroker)\$/g, (name) => parts[name]!)
       .replaceAll(/(?:\.\.\/)+[^\s"]*\/npm\/[^\/\s"]+\//g, "npm:");
     await Deno.writeTextFile(`${folder}/${name}`, named.replaceAll(/[^\0-\x7f]/g, escapeOf));
   }

@@ -37,9 +37,6 @@ deno task release [flags]
   --platforms NAME,…    executables to build: ${Object.keys(platforms).join(", ")} (default: all)
   --repository URL      the project's repository; install.sh downloads from its releases
   --maintainer TEXT     name and email address of the Debian package maintainer
-  --keep-client         only save this version's client module to packaging/released,
-                        which all later versions keep serving. Until the version is tagged,
-                        this replaces an earlier copy
 
 FLOWMQ_COMPILE_COMMAND names a program to run instead of deno compile, with the same arguments.`;
 
@@ -47,13 +44,12 @@ interface Settings {
   readonly names: readonly string[];
   readonly repository: string | undefined;
   readonly maintainer: string;
-  readonly keepClient: boolean;
 }
 
 function readSettings(args: readonly string[]): Settings {
   const flags = parseArgs([...args], {
     string: ["platforms", "repository", "maintainer"],
-    boolean: ["help", "keep-client"],
+    boolean: ["help"],
     unknown(word: string): never {
       throw new TypeError(`unknown argument: ${word}\n\n${usage}`);
     },
@@ -62,7 +58,6 @@ function readSettings(args: readonly string[]): Settings {
     repository?: string;
     maintainer?: string;
     help: boolean;
-    "keep-client": boolean;
   };
   if (flags.help) {
     console.log(usage);
@@ -75,7 +70,6 @@ function readSettings(args: readonly string[]): Settings {
     names,
     repository: flags.repository,
     maintainer: flags.maintainer ?? "the FlowMQ authors <flowmq@localhost>",
-    keepClient: flags["keep-client"],
   };
 }
 
@@ -161,11 +155,6 @@ async function writeSums(): Promise<void> {
 
 if (import.meta.main) {
   const settings = toolFlags(readSettings);
-  if (settings.keepClient) {
-    // The script prints its own error.
-    await runScript("packaging/client_module.ts", "--keep").catch(() => Deno.exit(1));
-    Deno.exit();
-  }
   await Deno.remove(release, { recursive: true }).catch(() => {});
   await Deno.mkdir(release, { recursive: true });
   await packPlatforms(settings).catch(exitOnCompileError);

@@ -42,7 +42,7 @@ async function makeTestingModule(): Promise<ServedModule> {
 }
 
 async function writeModules(folder: string): Promise<void> {
-  const modules = { client: await makeClientModule("client"), testing: await makeTestingModule() };
+  const modules = { client: await makeClientModule(), testing: await makeTestingModule() };
   for (const [name, { code, types }] of Object.entries(modules)) {
     await Deno.writeTextFile(`${folder}/${name}.js`, code);
     await Deno.writeTextFile(`${folder}/${name}.d.ts`, types);

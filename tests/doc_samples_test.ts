@@ -40,7 +40,7 @@ Deno.test("the samples outside the guide type-check", async () => {
       await Deno.writeTextFile(
         `${folder}/${name}`,
         code.replace(
-          /"(@flowmq\/flowmq|https?:\S+\/client[./]\S+)"/,
+          /"(@flowmq\/flowmq|\S+\/client\.js)"/,
           `"file://${repositoryRoot}mod.ts"`,
         )
           .replace('"zod"', '"npm:zod@4"'),

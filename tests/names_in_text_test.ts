@@ -27,11 +27,12 @@ function proseOf(path: string): string {
 Deno.test("documents and comments name only files that exist", () => {
   const paths = [...filesIn("")].filter((path) => /\.(md|ts)$/.test(path));
   const names = new Set(paths.map((path) => path.split("/").at(-1)));
-  // The changelog and released clients also name files that no longer exist.
-  const isHistoric = (path: string) => /^(CHANGELOG|packaging\/released\/)/.test(path);
-  const missing = paths.filter((path) => !isHistoric(path)).flatMap((path) => {
+  // The changelog also names files that no longer exist.
+  const missing = paths.filter((path) => path !== "CHANGELOG.md").flatMap((path) => {
     const folder = path.slice(0, path.lastIndexOf("/") + 1);
     return [...proseOf(path).matchAll(/`([\w./-]+\.(?:ts|md))`/g)].map(([, name]) => name!)
+      // The build generates the type declarations.
+      .filter((name) => !name.endsWith(".d.ts"))
       .filter((name) =>
         name.includes("/")
           ? !exists(repositoryRoot + name) && !exists(repositoryRoot + folder + name)

@@ -7,7 +7,7 @@
 import type { SelfCommand } from "../cli/local_cluster/self_command.ts";
 import { runProgram } from "../packaging/run_program.ts";
 
-/** Returns a line such as `flowmq 0.5.0 (deno 2.9.6, …)`. */
+/** Returns a line such as `flowmq VERSION (deno VERSION, …)`. */
 export async function versionOf({ path, args }: SelfCommand): Promise<string> {
   return (await runProgram(path, [...args, "version"], Deno.cwd())).trim();
 }

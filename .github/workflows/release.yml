@@ -37,9 +37,6 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v7
-        with:
-          # The check compares the kept clients with their tags.
-          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version-file: .dvmrc

@@ -14,7 +14,7 @@ export interface ClientCopy {
 }
 
 interface ClientCopies {
-  /** Keyed by each copy's `connect()`. Clients before 0.7.0 do not add themselves. */
+  /** Keyed by each copy's `connect()`. */
   readonly loaded: Map<unknown, ClientCopy>;
   /** Called after a copy has added itself. If it throws, the import of that copy fails. */
   onLoad?: () => void;

@@ -226,7 +226,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
         },
       )
     ),
-    ...[1, 3].map((nodes) => ({
+    ...[1, 3].map((nodes): Suite => ({
       name: `steady:nodes-${nodes}`,
       command: commandOf("steady-long", `--nodes ${nodes}`),
       runs: "alone",

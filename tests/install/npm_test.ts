@@ -34,7 +34,7 @@ async function useClient(shell: Shell, home: string): Promise<void> {
 
 /** Runs a Deno test with the import map that docs/reference/test-broker.md describes. */
 async function useTestBroker(shell: Shell, home: string): Promise<void> {
-  const url = "http://127.0.0.1:7401/client/0.6.0.js";
+  const url = "http://127.0.0.1:7401/client.js";
   const test = `
 import { Client } from "${url}";
 import { startTestBroker } from "@flowmq/flowmq/testing";

@@ -34,7 +34,7 @@ function flowmqImage(tag: string, executable: string): Image {
     install: `install -D ${executable} usr/bin/flowmq; mkdir data; chown ${setting("USER")} data
       mkdir -p -m 1777 var/tmp
       unshare --mount sh -c 'mount --bind var/tmp /var/tmp &&
-        setpriv --reuid=${user} --regid=${group} --clear-groups env -i usr/bin/flowmq version'`,
+        setpriv --reuid=${user} --regid=${group} --clear-groups env -i HOME=/ usr/bin/flowmq version'`,
     config: {
       User: setting("USER"),
       Env: [PATH, ...setting("ENV").split(" ")],

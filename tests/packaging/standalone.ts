@@ -28,11 +28,12 @@ Deno.FsFile.prototype.tryLockSync ??= () => true;
 const WORKER = `
 import { type Client, connect } from "./client.js";
 await using client: Client = await connect(Deno.args[0]);
-// The queue has a partition in each thread.
 await client.ensureQueue("jobs", { partitions: 2 });
 const queue = client.queue<string>("jobs");
-for (const partition of [0, 1]) await queue.publish("job " + partition, { partition });
-await queue.work((job) => console.log(job.value), { maxJobs: 2 });
+for (const key of "abcdefgh") await queue.publish(key, { key });
+const partitions = new Set<string>();
+await queue.work((job) => void partitions.add(job.id.split("/")[1]), { maxJobs: 8 });
+console.log([...partitions].sort().join());
 `;
 
 async function build(directory: string): Promise<string> {
@@ -61,7 +62,10 @@ async function download(url: string): Promise<string> {
 Deno.test("a standalone executable serves with threads, and has its client and dashboard", () =>
   withDirectory(async (directory) => {
     const executable = await build(directory);
-    const shell = Shell.withoutProgram(directory, { DENO_DIR: `${directory}/cache` });
+    const shell = Shell.withoutProgram(directory, {
+      NO_COLOR: "1",
+      DENO_DIR: `${directory}/cache`,
+    });
     await using node = shell.start(
       `exec ${executable} serve --data=data --shards=2 --threads=2 --listen=127.0.0.1:0 ` +
         "--peer=127.0.0.1:0 --http=127.0.0.1:0 2>&1",
@@ -73,8 +77,9 @@ Deno.test("a standalone executable serves with threads, and has its client and d
     }
     await Deno.writeTextFile(`${directory}/worker.ts`, WORKER);
     const run = `${Deno.execPath()} run --check --allow-net worker.ts ${server}`;
-    const jobs = (await shell.output(run, longSeconds)).trim().split("\n");
-    assertEquals(jobs.toSorted(), ["job 0", "job 1"]);
+    assertEquals(await shell.output(run, longSeconds), "0,1\n", "Both partitions deliver jobs");
+    const threads = await shell.output(`cat /proc/${node.pid}/task/*/comm`);
+    assertMatch(threads, /^worker-\d/m);
     assertStringIncludes(await download(`${url}/testing.js`), `test broker of FlowMQ ${version}`);
 
     const page = await fetch(`${url}/`, { headers: { accept: "text/html" } });
@@ -85,5 +90,4 @@ Deno.test("a standalone executable serves with threads, and has its client and d
     node.signal("SIGTERM");
     const { code, stdout } = await node.result();
     assertEquals(code, 0, stdout);
-    assertMatch(stdout, /threads=2/);
   }));

@@ -6,8 +6,8 @@ import { runProgram } from "../../packaging/run_program.ts";
 
 /**
  * The release of the time zone database in this Deno, such as `2026e`. Deno's
- * `process.versions.tz` is a constant that does not follow its data. ICU's data contains the release
- * as a UTF-16 string.
+ * `process.versions.tz` is a constant that does not follow its data. ICU's data contains the
+ * release as a UTF-16 string.
  */
 async function timeZoneReleaseOfDeno(): Promise<string> {
   const { buffer, byteOffset, length } = await Deno.readFile(Deno.execPath());

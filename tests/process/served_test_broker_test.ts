@@ -84,8 +84,6 @@ processTest(
     project.write("reminders.ts", sample(guide, /^(\/\/ reminders\.ts\n.*?)^```/ms));
     project.write("reminders_test.ts", sample(guide, /^(\/\/ reminders_test\.ts\n.*?)^```/ms));
     await project.passes(command);
-    project.write("worker.ts", `import "${client}";`);
-    await project.shell.output(sample(install, /`(deno cache .*?)`/));
 
     node.signal("SIGTERM");
     await node.result();
@@ -95,6 +93,22 @@ processTest(
     assertEquals([...Deno.readDirSync(`${project.folder}.cache/npm`)], []);
     const hosts = [...Deno.readDirSync(`${project.folder}.cache/remote`)].map(({ name }) => name);
     assertEquals(hosts, ["http"]);
+  },
+);
+
+processTest(
+  "the install page's vendored client and test broker need no node and no cache",
+  { nodes: 0 },
+  async ({ shell, directory }) => {
+    await using node = startNode(shell);
+    const address = await httpAddressOf(node);
+    const project = new Project(`${directory}/project`);
+    const downloads = (install + reference).match(/curl .* flowmq\/.*/g)!;
+    await project.shell.output(downloads.join(" && ").replaceAll("127.0.0.1:7401", address));
+    node.signal("SIGTERM");
+    await node.result();
+    project.write("sharing_test.ts", sharingTest("./flowmq/client.js", "./flowmq/testing.js"));
+    await project.passes("deno test --no-remote --no-npm");
   },
 );
 
@@ -116,9 +130,11 @@ processTest(
             `${url}/client/${clientVersion}.js`,
           );
         }
-        const response = await fetch(nodeUrl + pathname);
-        if (pathname !== "/testing.js") return response;
-        const code = (await response.text()).replaceAll(`"${version}"`, `"${brokerVersion}"`);
+        const ofClient = /^\/client\/(.*)\.js$/.exec(pathname)?.[1];
+        const response = await fetch(nodeUrl + (ofClient ? "/client.js" : pathname));
+        if (!pathname.endsWith(".js")) return response;
+        const imitated = ofClient ?? brokerVersion;
+        const code = (await response.text()).replaceAll(`"${version}"`, `"${imitated}"`);
         return new Response(code, { headers: { "content-type": "text/javascript" } });
       },
     );
@@ -129,13 +145,13 @@ processTest(
     await context.step("the client was cached and locked before an upgrade", async () => {
       const project = new Project(`${directory}/stale-client`);
       project.write("deno.json", "{}");
-      clientVersion = "0.6.0";
+      clientVersion = "0.0.1";
       await project.shell.output(`deno cache --allow-import ${url}/client.js`);
       clientVersion = version;
       project.write("sharing_test.ts", test);
       assertStringIncludes(
         await project.fails(command),
-        `The test broker has version ${version}, but ${url}/client.js has an earlier version. ` +
+        `The test broker has version ${version}, but ${url}/client.js has version 0.0.1. ` +
           `Remove the entries for ${url} from deno.lock`,
       );
       await project.passes(`rm deno.lock && ${command} --reload`);
@@ -143,13 +159,13 @@ processTest(
 
     await context.step("the test broker was cached before an upgrade", async () => {
       const project = new Project(`${directory}/stale-broker`);
-      brokerVersion = "0.6.9";
+      brokerVersion = "0.0.9";
       await project.shell.output(`deno cache --allow-import ${url}/testing.js`);
       brokerVersion = version;
       project.write("sharing_test.ts", test);
       assertStringIncludes(
         await project.fails(command),
-        `The test broker has version 0.6.9, but ${url}/client.js has version ${version}.`,
+        `The test broker has version 0.0.9, but ${url}/client.js has version ${version}.`,
       );
       await project.passes(`${command} --reload`);
     });
@@ -167,11 +183,10 @@ processTest(
       await project.passes(`${command} --import-map=test_imports.json`);
     });
 
-    await context.step("the reference's import map replaces a released client", async () => {
-      const project = new Project(`${directory}/released`);
-      const pinned = `${nodeUrl}/client/0.6.0.js`;
-      project.write("sharing_test.ts", sharingTest(pinned, `${url}/testing.js`));
-      assertStringIncludes(await project.fails(command), "Type checking failed");
+    await context.step("the reference's import map replaces another node's client", async () => {
+      const project = new Project(`${directory}/mapped`);
+      project.write("sharing_test.ts", sharingTest(`${nodeUrl}/client.js`, `${url}/testing.js`));
+      await project.fails(command);
       const map = /^```json\n(.*?)^```/ms.exec(reference)![1]!
         .replace("http://10.0.0.1:7401", nodeUrl).replace("http://127.0.0.1:7401", url);
       project.write("test_imports.json", map);
@@ -188,9 +203,9 @@ processTest(
     await runScript("packaging/testing_module.ts", project.folder);
     const files = [...Deno.readDirSync(project.folder)].map(({ name }) => name);
     assertEquals(files.toSorted(), ["client.d.ts", "client.js", "testing.d.ts", "testing.js"]);
-    const pinned = "http://127.0.0.1:1/client/0.6.0.js";
-    project.write("test_imports.json", JSON.stringify({ imports: { [pinned]: "./client.js" } }));
-    project.write("sharing_test.ts", sharingTest(pinned, "./testing.js"));
+    const imported = "http://127.0.0.1:1/client.js";
+    project.write("test_imports.json", JSON.stringify({ imports: { [imported]: "./client.js" } }));
+    project.write("sharing_test.ts", sharingTest(imported, "./testing.js"));
     await project.passes("deno test --import-map=test_imports.json");
   },
 );

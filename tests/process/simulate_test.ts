@@ -10,7 +10,7 @@ import { processTest } from "./process_test_case.ts";
 import { longSeconds } from "./shell.ts";
 
 processTest(
-  "flowmq simulate produces the same run for a seed as the sources, on any Deno version",
+  "flowmq simulate produces the same run for a seed as the sources",
   { nodes: 0 },
   async ({ shell }) => {
     const { hash } = await reportSeed(7);

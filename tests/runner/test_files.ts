@@ -128,8 +128,8 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/simulation/simulation_test.ts",
 ];
 
-/** Build output, frozen clients, and the data of `deno task start`. */
-const NOT_SOURCES = ["dist", "flowmq-data", "packaging/released", "node_modules"];
+/** Build output, packages, and the data of `deno task start`. */
+const NOT_SOURCES = ["dist", "flowmq-data", "node_modules"];
 
 /** Whether `path` is one of `parents`, or inside one of them. */
 export function isWithin(path: string, parents: readonly string[]): boolean {

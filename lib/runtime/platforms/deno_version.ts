@@ -5,8 +5,8 @@
  */
 
 /**
- * The Deno that is tested and shipped, and the oldest that runs the program. Schedules depend on its
- * time zone rules. A test keeps it equal to `.dvmrc`.
+ * The Deno that is tested and shipped, and the oldest that runs the program. Schedules depend on
+ * its time zone rules. A test keeps it equal to `.dvmrc`.
  */
 export const DENO_VERSION = "2.9.11";
 

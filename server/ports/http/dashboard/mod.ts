@@ -30,7 +30,7 @@ const HINT = `This is a FlowMQ node. Open this URL in a browser to see the dashb
 
 /openapi.json     API reference (OpenAPI)
 /v1/queues        queues and their message counts
-/client.js        client library for Deno
+/client.js        client library for Deno, with its types in /client.d.ts
 /testing.js       in-process broker for Deno tests
 /livez /readyz    health checks
 /metrics          Prometheus metrics

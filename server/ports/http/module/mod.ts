@@ -8,13 +8,16 @@
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { onlyGetAllowed, rejectionResponse } from "../common/problem.ts";
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
-import type { ClientModules, ServedModule } from "../../../../format/release/embedded_files.ts";
+import type { ServedModule } from "../../../../format/release/embedded_files.ts";
+import { version } from "../../../../format/release/version.ts";
 
-/**
- * This node's version and all earlier releases, so that a cluster upgrade does not affect programs
- * that import one of them.
- */
-const clientModules = new EmbeddedArtifact<ClientModules>("$ClientModules$", "client_module.ts");
+const client = new EmbeddedArtifact<ServedModule>("$Client$", "client_module.ts");
+
+/** The client finds the node that served it by this form of URL: see `client.ts`. */
+const CLIENT_PATH = `client/${version}.js`;
+
+/** The client names its types as `./client.d.ts`, which also holds for a downloaded copy. */
+const CLIENT_FILES: readonly string[] = [`/${CLIENT_PATH}`, "/client/client.d.ts", "/client.d.ts"];
 
 /** Creates the request handler. */
 export function moduleHandler({ log }: HttpHost): Handler {
@@ -22,11 +25,16 @@ export function moduleHandler({ log }: HttpHost): Handler {
     const { method } = request;
     if (method !== "GET" && method !== "HEAD") return onlyGetAllowed();
     const path = pathOf(request);
+    if (path === "/client.js") {
+      // Relative, because a proxy may mount the port under another path.
+      const headers = { location: CLIENT_PATH, "cache-control": "no-store" };
+      return new Response(null, { status: 302, headers });
+    }
     const isTestBroker = path.startsWith("/testing.");
+    if (!isTestBroker && !CLIENT_FILES.includes(path)) return clientNotFound();
     try {
-      if (!isTestBroker) return clientResponse(path, await clientModules.get(log));
-      const { testBroker } = await import("./test_broker.ts");
-      return fileResponse(path, await testBroker.get(log), "no-cache");
+      const artifact = isTestBroker ? (await import("./test_broker.ts")).testBroker : client;
+      return fileResponse(path, await artifact.get(log));
     } catch (error) {
       const { message: reason } = error as Error;
       const name = isTestBroker ? "test broker" : "client module";
@@ -41,26 +49,19 @@ export function moduleHandler({ log }: HttpHost): Handler {
   };
 }
 
-function clientResponse(path: string, { newest, versions }: ClientModules): Response {
-  if (path === "/client.js") {
-    // Relative, because a proxy may mount the port under another path.
-    const headers = { location: `client/${newest}.js`, "cache-control": "no-store" };
-    return new Response(null, { status: 302, headers });
-  }
-  const [, version = ""] = /^\/client\/(\d.*?)\.(?:js|d\.ts)$/.exec(path) ?? [];
-  const found = Object.hasOwn(versions, version) ? versions[version] : undefined;
-  if (found === undefined) {
-    const known = Object.keys(versions).map((version) => `/client/${version}.js`).join(", ");
-    const detail = `Client module not found. This node serves ${known}; /client.js is the latest`;
-    return rejectionResponse(404, "unknownRequest", detail);
-  }
-  const caching = found.isReleased ? "public, max-age=31536000, immutable" : "no-cache";
-  return fileResponse(path, found, caching);
+function clientNotFound(): Response {
+  return rejectionResponse(
+    404,
+    "unknownRequest",
+    `Client module not found. This node serves only its own version, ${version}. Download ` +
+      "/client.js and /client.d.ts into your project, and import that copy, or import /client.js. " +
+      "Then remove the entries of the old URL from deno.lock",
+  );
 }
 
-function fileResponse(path: string, { code, types }: ServedModule, caching: string): Response {
+function fileResponse(path: string, { code, types }: ServedModule): Response {
   const isCode = path.endsWith(".js");
   const type = isCode ? "text/javascript" : "application/typescript";
-  const headers = { "content-type": `${type}; charset=utf-8`, "cache-control": caching };
+  const headers = { "content-type": `${type}; charset=utf-8`, "cache-control": "no-cache" };
   return new Response(isCode ? code : types, { headers });
 }

@@ -8,7 +8,6 @@
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
 import type { ServedModule } from "../../../../format/release/embedded_files.ts";
 
-/** Only this node's version is embedded. */
 export const testBroker: EmbeddedArtifact<ServedModule> = new EmbeddedArtifact(
   "$TestBroker$",
   "testing_module.ts",
