@@ -2,8 +2,6 @@
  * Abort callbacks that share one event listener per signal.
  *
  * A program may use one signal for everything, and adding or removing a listener scans all others.
- * `AbortSignal.any()` is no alternative: in Deno 2.6, each call leaks memory in a long-lived
- * signal.
  *
  * @module
  */
@@ -56,12 +54,4 @@ export function forwardAborts(
     return () => removeAbortCallback(signal, abort);
   });
   return () => unsubscribers.forEach((end) => end());
-}
-
-/** The replacement for `AbortSignal.any()`. The signal follows the others until it is disposed. */
-export function anySignal(
-  ...signals: readonly (AbortSignal | undefined)[]
-): Disposable & { readonly signal: AbortSignal } {
-  const controller = new AbortController();
-  return { signal: controller.signal, [Symbol.dispose]: forwardAborts(controller, ...signals) };
 }

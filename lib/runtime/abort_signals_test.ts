@@ -1,11 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { getEventListeners } from "node:events";
-import {
-  addAbortCallback,
-  anySignal,
-  forwardAborts,
-  removeAbortCallback,
-} from "./abort_signals.ts";
+import { addAbortCallback, forwardAborts, removeAbortCallback } from "./abort_signals.ts";
 
 Deno.test("many callbacks on one signal share one listener, which is removed afterward", () => {
   const source = new AbortController();
@@ -46,14 +41,4 @@ Deno.test("forwardAborts() propagates abort reasons until it is stopped", () => 
   const behind = new AbortController();
   forwardAborts(behind, late.signal, other.signal);
   assertEquals(behind.signal.reason, late.signal.reason, "it was aborted before");
-});
-
-Deno.test("anySignal() leaves nothing in a long-lived signal once it is disposed", () => {
-  const [longLived, timeout] = [new AbortController(), new AbortController()];
-  {
-    using either = anySignal(longLived.signal, timeout.signal);
-    timeout.abort("late");
-    assertEquals(either.signal.reason, "late");
-  }
-  assertEquals(getEventListeners(longLived.signal, "abort"), []);
 });

@@ -18,7 +18,6 @@ import type {
   Listener,
   NodeRuntime,
 } from "../../../lib/runtime/runtime.ts";
-import { anySignal } from "../../../lib/runtime/abort_signals.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
 import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
@@ -397,7 +396,7 @@ class Node implements RunningNode {
     // aborted.
     const onFailure = new AbortController();
     void this.failed.then((error) => onFailure.abort(error));
-    using ended = anySignal(signal, onFailure.signal);
+    const ended = AbortSignal.any([signal, onFailure.signal].filter((one) => one !== undefined));
     const isInitialMember = await waitForBootstrap(this.#bootstrap, clock, (missing) => {
       if (missing.length === 0) return;
       const reasons = new Set(
@@ -408,7 +407,7 @@ class Node implements RunningNode {
         ...(reasons.size > 0 && { reason: [...reasons].join("; ") }),
       });
       this.#config.waitsFor?.(missing);
-    }, ended.signal);
+    }, ended);
     const { listen, peerListen, lookAt } = this.#config;
     await this.#directory.setOrigin({
       isPeerOnListenHost: listen.hostname === peerListen.hostname,

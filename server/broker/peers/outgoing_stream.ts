@@ -23,7 +23,6 @@ import {
   readFrames,
 } from "../../../lib/wire/mod.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
-import { anySignal } from "../../../lib/runtime/abort_signals.ts";
 import type { Address, ByteStream, ClientRuntime } from "../../../lib/runtime/runtime.ts";
 import { Backoff } from "../../../lib/runtime/waiting.ts";
 
@@ -273,10 +272,10 @@ export class OutgoingStream {
     this.#address = address;
     const timeout = new AbortController();
     const timer = clock.setTimeout(() => timeout.abort(), DIAL_MS_MAX);
-    using ended = anySignal(timeout.signal, this.#closing.signal);
+    const ended = AbortSignal.any([timeout.signal, this.#closing.signal]);
     try {
-      const stream = await dialer.connect(address, ended.signal);
-      if (!ended.signal.aborted) return stream;
+      const stream = await dialer.connect(address, ended);
+      if (!ended.aborted) return stream;
       stream.close();
     } catch (error) {
       if (this.#closing.signal.aborted) return undefined;
