@@ -74,7 +74,7 @@ function levelOf(statuses: readonly NodeStatus[]): number | undefined {
   return levels.size === 0 ? undefined : Math.min(...levels.values());
 }
 
-/** Returns a summary such as `version 0.3.0, feature level 2`. */
+/** Returns a summary such as `version VERSION, feature level 6`. */
 export function describeVersions({ nodesOf, level }: ClusterVersions): string {
   if (nodesOf.size === 0) return "no node reports its version";
   const versions = nodesOf.size === 1

@@ -32,7 +32,7 @@ export function checkRequest(what: string, request: ClientRequest): void {
   }
 }
 
-/** Released clients accept longer text, and send its lone surrogates as U+FFFD. */
+/** Longer text is not checked, and its lone surrogates are sent as U+FFFD. */
 const CHECKED_LENGTH_MAX = 63;
 
 /** The encoder would replace it with U+FFFD, so that different names would become the same. */

@@ -96,7 +96,7 @@ export interface DataDirectoryMeta {
   /** `null` until the node has bootstrapped or joined a cluster. */
   readonly clusterId: string | null;
   /**
-   * The cluster's initial shard count. Versions before 0.3.0 omit it, and it is then derived from
+   * The cluster's initial shard count. Data below level 2 may lack it, and it is then derived from
    * the cluster id and the members.
    */
   readonly firstShards?: number;
@@ -115,8 +115,8 @@ export interface DataDirectoryMeta {
   /** The highest replica id of this node that peers know. A new replica must get a higher one. */
   readonly newestReplica?: number;
   /**
-   * The number of shards that a member has or had replicas of. Version 0.1.0 omits it, which means
-   * the initial shard count.
+   * The number of shards that a member has or had replicas of. Level 0 data may lack it, which
+   * means the initial shard count.
    */
   readonly shards?: number;
   /** The newest member list that this node knows, if any. */
@@ -405,7 +405,7 @@ export class DataDirectory {
    */
   async reinstate(): Promise<void> {
     const { standing, split } = this.#meta;
-    // Version 0.3.0 marked such nodes as removed, which no other write reverts.
+    // Data of level 2 can mark such a node as removed, which no other write reverts.
     if (standing === "removed") this.#meta = { ...this.#meta, standing: "member" };
     await this.setSplit({ ...split, isStopped: false });
   }

@@ -105,7 +105,7 @@ Deno.test("jobs are filtered, paged and changed, on a phone", async (t) => {
     return await page.locator(".outcomes li").allInnerTexts();
   };
 
-  await t.step("the URL of an earlier release opens the first page of waiting jobs", async () => {
+  await t.step("the waiting jobs are listed in pages, newest first", async () => {
     await page.locator("[aria-current]", { hasText: "Waiting 130" }).waitFor();
     assertEquals(await listed(100).getByRole("link").first().innerText(), "0/129");
     await link("Next page").press("Enter");

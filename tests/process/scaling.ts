@@ -121,8 +121,6 @@ const CASES: Record<string, Case> = {
       await client.createQueue(deadLetterQueue, { forDeadLetters: true });
       await client.createQueue(QUEUE, { deadLetterQueue });
       await publish(client, size, () => ({}));
-      // Deliveries cannot be counted: older versions redeliver a message that is rejected while
-      // the outbox is full.
       const consumer = client.queue(QUEUE).consume({ prefetch: PREFETCH });
       const rejecting = (async () => {
         for await (const delivery of consumer) void delivery.reject("failed");

@@ -283,9 +283,6 @@ function limitsPage(): string {
       "Bytes in transit to one queue, except fan-out copies; beyond half, only acks add more": size(
         machine.outboxQueueBytes,
       ),
-      "Memory for deduplication windows below feature level 4, approximately": size(
-        machine.rememberedBytes,
-      ),
     },
     "Cluster": {
       "Nodes": formatCount(bounds.nodesMax),

@@ -17,8 +17,3 @@ export async function bench(
   const output = await runProgram(program, ["bench", "--json", ...target, ...flags.split(" ")]);
   return JSON.parse(output.trim().split("\n").at(-1)!);
 }
-
-/** Whether an executable is of a release before 0.`minor`. */
-export async function isBefore(minor: number, program: string): Promise<boolean> {
-  return Number(/\b0\.(\d+)\./.exec(await runProgram(program, ["version"]))?.[1]) < minor;
-}

@@ -74,7 +74,7 @@ type CellsOf<Columns> = {
 
 /**
  * A source's error code, unless the resource has its own. Publishes get `diskFull` for memory too,
- * because released clients wait and retry after it.
+ * because deployed clients wait and retry after it.
  */
 type Rule = readonly [code: ErrorName, cells: CellsOf<typeof CHECKS>];
 
@@ -90,7 +90,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   redrive:      ["diskFull",       [DRAINS, LATER,   LATER, LATER,  LATER,     IN_TRANSIT,   LATER,    LATER, NONE]],
   // An ack whose results are larger than the messages and checkpoints that it frees.
   result:       ["jobRecordsFull", [DRAINS, RESERVE, NONE,  DRAINS, DRAINS,    RESULTS,      NONE,     NONE,  NONE]],
-  // A job's first checkpoint. Released clients retry only this code and `overloaded`.
+  // A job's first checkpoint. Deployed clients retry only this code and `overloaded`.
   checkpoint:   ["diskFull",       [DRAINS, FLOOR,   NONE,  PACED,  PACED,     ALLOWANCE,    NONE,     NONE,  NONE]],
   // A checkpoint that replaces a smaller one. It gets twice the allowance, because jobs that have
   // used up the first could otherwise not finish.

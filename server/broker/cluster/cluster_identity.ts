@@ -2,7 +2,7 @@
  * Identifies the cluster that a node belongs to.
  *
  * The cluster ID is a digest of the initial members and the initial shard count. It never changes,
- * because clients and released versions identify the cluster by it. Clusters bootstrapped with the
+ * because clients and stored data identify the cluster by it. Clusters bootstrapped with the
  * same flags have the same ID, so a cluster with a member list (`members.ts`) is also identified by
  * that list's random `uid`. The peer hello carries both.
  *

@@ -162,7 +162,7 @@ function listMemberPlaces(call: ShardCall, request: RequestOf<"listMemberPlaces"
     call.reject(
       "jobRecordExpired",
       `The members of batch ${queueName}/${number}/${offset} are not recorded: it was created ` +
-        "below feature level 4, or its shard evicted the list to free memory",
+        "before the cluster kept member lists, or its shard evicted the list to free memory",
     );
   });
 }

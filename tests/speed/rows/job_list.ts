@@ -8,7 +8,6 @@ import { assertEquals } from "@std/assert";
 import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
 import { connect, type ListJobsOptions, type Queue } from "../../../mod.ts";
 import { longestBlockMs } from "../longest_block.ts";
-import { isBefore } from "../own_bench.ts";
 import type { Figures, Row } from "../row.ts";
 
 const JOBS = 1_000_000;
@@ -39,7 +38,6 @@ async function lastCursor(queue: Queue, options: ListJobsOptions): Promise<strin
 export const rows: readonly Row[] = [{
   name: "job-list",
   async measure(path) {
-    if (await isBefore(7, path)) return {};
     await using cluster = await LocalCluster.start({ nodes: 1, program: { path, args: [] } });
     await using client = await connect(cluster.servers);
     await client.createQueue("jobs", { resultTtlMs: 3_600_000, fairKeys: true });

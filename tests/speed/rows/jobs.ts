@@ -55,17 +55,11 @@ export const rows: readonly Row[] = [
     name: "cancel",
     async measure(path): Promise<Figures> {
       const { measureCase } = await import("../../process/scaling.ts");
-      try {
-        const figures = await measureCase("cancel", CANCELLATIONS, { path, args: [] });
-        return {
-          "cancellations per second": figures["items/s"],
-          "node CPU per cancellation, µs": figures["CPU µs/item"],
-        };
-      } catch (error) {
-        // Version 0.3.0 cannot cancel jobs.
-        if (error instanceof TypeError && /cancelJob/.test(error.message)) return {};
-        throw error;
-      }
+      const figures = await measureCase("cancel", CANCELLATIONS, { path, args: [] });
+      return {
+        "cancellations per second": figures["items/s"],
+        "node CPU per cancellation, µs": figures["CPU µs/item"],
+      };
     },
   },
 ];

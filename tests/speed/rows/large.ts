@@ -12,7 +12,6 @@ import { QUEUE, runLoad } from "../../amqp/load.ts";
 import { sharedAmqplib } from "../amqplib.ts";
 import { longestBlockMs } from "../longest_block.ts";
 import type { Stream, StreamFigures } from "../message_stream.ts";
-import { isBefore } from "../own_bench.ts";
 import type { Figures, Row } from "../row.ts";
 import { saveServedClient } from "../served_client.ts";
 
@@ -78,7 +77,6 @@ function row(name: string, open: (cluster: Cluster) => Promise<Port>): Row {
   return {
     name,
     async measure(path): Promise<Figures> {
-      if (await isBefore(5, path)) return {};
       const serveArguments = ["--message-bytes-max=17MiB", "--memory-limit=2GiB"];
       await using cluster = await startFlowMq({ path, args: [] }, serveArguments);
       const port = await open(cluster);

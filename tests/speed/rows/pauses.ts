@@ -9,7 +9,6 @@ import { sleep } from "../../../cli/terminal/waiting.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { type Client, connect, type CreateQueueOptions } from "../../../mod.ts";
 import { longestBlockMs } from "../longest_block.ts";
-import { isBefore } from "../own_bench.ts";
 import type { Row } from "../row.ts";
 
 const QUEUE = "backlog";
@@ -24,8 +23,6 @@ const POLL_MS = 20;
 interface Operation {
   readonly name: string;
   readonly settings: CreateQueueOptions;
-  /** Set if 0.3.0 lacks the operation. */
-  readonly since040?: true;
   /** @default {1} */
   readonly nodes?: number;
   /** The properties of the message with a number. */
@@ -62,24 +59,20 @@ async function leaseAll(client: Client): Promise<void> {
 const OPERATIONS: readonly Operation[] = [{
   name: "longer-delay",
   settings: { delayMs: HOUR_MS, retroactiveDelay: true },
-  since040: true,
   run: (client) => client.editQueue(QUEUE, { delayMs: 2 * HOUR_MS }),
 }, {
   name: "removed-delay",
   settings: { delayMs: HOUR_MS, retroactiveDelay: true, order: "key" },
-  since040: true,
   message: keyed,
   run: edit({ delayMs: 0 }, MESSAGES),
 }, {
   name: "expiry",
   settings: { ttlMs: HOUR_MS, retroactiveTtl: true, order: "key" },
-  since040: true,
   message: keyed,
   run: edit({ ttlMs: 1_000 }, 0),
 }, {
   name: "delayed-expiry",
   settings: { delayMs: HOUR_MS, ttlMs: 2 * HOUR_MS, retroactiveTtl: true },
-  since040: true,
   run: edit({ ttlMs: 1_000 }, 0),
 }, {
   name: "lower-limit",
@@ -94,7 +87,6 @@ const OPERATIONS: readonly Operation[] = [{
 }, {
   name: "purge-jobs",
   settings: { resultTtlMs: HOUR_MS },
-  since040: true,
   run: (client) => client.queue(QUEUE).purge(),
 }, {
   name: "delete",
@@ -153,7 +145,6 @@ async function fill(client: Client, { message }: Operation): Promise<void> {
 export const rows: readonly Row[] = OPERATIONS.map((operation) => ({
   name: `pause-${operation.name}`,
   async measure(path) {
-    if (operation.since040 && await isBefore(4, path)) return {};
     const { nodes = 1 } = operation;
     await using cluster = await LocalCluster.start({ nodes, program: { path, args: [] } });
     await using client = await connect(cluster.servers);

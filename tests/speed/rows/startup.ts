@@ -14,7 +14,6 @@ import { sleep } from "../../../cli/terminal/waiting.ts";
 import { connect } from "../../../mod.ts";
 import { runProgram } from "../../../packaging/run_program.ts";
 import { allocateAddresses } from "../../loopback.ts";
-import { isBefore } from "../own_bench.ts";
 import type { Figures, Row } from "../row.ts";
 
 const NODES = 3;
@@ -46,7 +45,6 @@ async function restartWithKeys(
   batches: number,
   end: "kill" | "stop",
 ): Promise<Figures> {
-  if (await isBefore(5, path)) return {};
   const options = { program: { path, args: [] }, serveArguments: ["--memory-limit=1GiB"] };
   await using cluster = await LocalCluster.start({ nodes: 1, ...allocateAddresses(1), ...options });
   const node = cluster.node(1);

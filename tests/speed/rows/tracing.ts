@@ -24,8 +24,6 @@ export const rows: readonly Row[] = [{
     const program = { path, args: [] };
     await using cluster = await LocalCluster.start({ nodes: 1, program, ...allocateAddresses(1) });
     const module = await saveServedClient(cluster);
-    // Version 0.3.0 has no tracing.
-    if (!(await Deno.readTextFile(new URL(module))).includes("messaging.system")) return {};
     const off = await cost("off", cluster.servers[0]!, module);
     const unsampled = await cost("unsampled", cluster.servers[0]!, module);
     const sampled = await cost("sampled", cluster.servers[0]!, module);

@@ -107,7 +107,8 @@ function deathOf(headers: MessageHeaders): DeathNote | undefined {
 
 /**
  * The location of a message, or the original location of a dead letter, so that it keeps its SQS
- * message id. Dead letters that were stored below feature level 2 lack it, and use their current location.
+ * message id. Dead letters that were stored below feature level 2 lack it, and use their
+ * current location.
  */
 function originalLocationOf(
   { leaseId }: LeasedMessage,
