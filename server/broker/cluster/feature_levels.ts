@@ -6,8 +6,8 @@
  * A disconnected node that is joining or leaving is not waited for, nor is any for a level that a
  * shard has already reached: if it returns too old, its peers reject it.
  *
- * A node with `--hold-upgrade` supports the newest level but announces the previous one, which holds
- * back all peers. Once any log has the newest level, a rollback is impossible, and the node
+ * A node with `--hold-upgrade` supports the newest level but announces the previous one, which
+ * holds back all peers. Once any log has the newest level, a rollback is impossible, and the node
  * announces that level.
  *
  * @module

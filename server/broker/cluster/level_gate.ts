@@ -37,7 +37,7 @@ export class LevelGate {
   readonly #host: GateHost;
   readonly #snapshots: GateSnapshots;
   #isOpen = false;
-  /** Whether the state had data below the base level. A new shard has none, and needs no snapshot. */
+  /** Whether the state had data below the base level. A new shard has none to snapshot. */
   #hasOldData = false;
   /** The index of the last raise from below the base level. */
   #raisedIndex = 0;

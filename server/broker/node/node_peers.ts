@@ -139,7 +139,8 @@ export class NodePeers {
     const { split, thread, threads } = this.#receivers;
     const nodeState = decodePeerState(payload);
     const tooOld = thread.whyTooOld(from, nodeState);
-    // The node state is the first frame of a connection, so none of a rejected peer reaches a shard.
+    // The node state is the first frame of a connection, so no frame of a rejected peer reaches a
+    // shard.
     if (tooOld !== undefined) return this.network.rejectPeer(from, tooOld);
     this.#host.bootstrap.onNodeState(from, nodeState);
     this.#host.members.adoptIfNewer(nodeState.members);

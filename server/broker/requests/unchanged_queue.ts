@@ -25,7 +25,7 @@ export type QueueRequest = RequestOf<"createQueue" | "editQueue">;
 /** A request that has queue settings. */
 export type SettingsRequest = QueueRequest | RequestOf<"createTemporaryQueue">;
 
-/** Validates the settings of a request. Returns an error message, or `undefined` if they are valid. */
+/** Returns the error message for the settings of a request, or `undefined` if they are valid. */
 export function settingsProblem(
   { shard }: ShardCall,
   { name, settings, portTags }: SettingsRequest,
