@@ -6,10 +6,11 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { withDirectory } from "../../cli/_testing.ts";
-import { FEATURE_LEVEL } from "../../format/feature_level.ts";
+import { BASE_LEVEL, FEATURE_LEVEL } from "../../format/feature_level.ts";
 import type { Client, ShardComparison } from "../../mod.ts";
 import "../load_libc.ts";
 import { runSize } from "../search_size.ts";
+import { until } from "../waiting.ts";
 import { SECRETS } from "./definitions.ts";
 import {
   assertRecorded,
@@ -66,21 +67,21 @@ for (const { version, level, fixture: fixtureOf } of archives) {
     const test = name === "killed" ? Deno.test : slowTest;
     test(`${version}: the directory of a ${name} node opens whole`, async () => {
       const fixture = fixtureOf(name);
-      await ReopenedCluster.run(fixture, async (cluster) => {
-        await cluster.start(1);
-        let client = await cluster.connect();
-        await assertState(client, fixture.state);
+      await using cluster = new ReopenedCluster(fixture);
+      await cluster.start(1);
+      let client = await cluster.connect();
+      assertConverted(cluster);
+      await assertState(client, fixture.state);
 
-        // The second start reads what the first has converted, beside new shards.
-        await client.cluster.edit({ shards: 3 });
-        await cluster.stop();
-        await cluster.start(1);
-        client = await cluster.connect();
-        await assertState(client, fixture.state);
-        await assertProbes(client, fixture);
-        await assertPorts(cluster, fixture.ports);
-        if (fixture.outbox !== undefined) await assertOutbox(client, fixture);
-      });
+      // The second start reads what the first has converted, beside new shards.
+      await client.cluster.edit({ shards: 3 });
+      await cluster.stop();
+      await cluster.start(1);
+      client = await cluster.connect();
+      await assertState(client, fixture.state);
+      await assertProbes(client, fixture);
+      await assertPorts(cluster, fixture.ports);
+      if (fixture.outbox !== undefined) await assertOutbox(client, fixture);
     });
   }
 
@@ -89,16 +90,16 @@ for (const { version, level, fixture: fixtureOf } of archives) {
     slowTest(`${version}: three nodes with unequal logs open whole, and ${outcome}`, async () => {
       const fixture = fixtureOf("cluster");
       const { leader, current, behind } = fixture.roles!;
-      await ReopenedCluster.run(fixture, async (cluster) => {
-        // The node that is behind cannot win the election.
-        await cluster.start(isTailKept ? leader : current, behind);
-        await cluster.start(isTailKept ? current : leader);
-        const client = await cluster.connect();
-        await assertState(client, isTailKept ? withTail(fixture.state) : fixture.state);
-        await assertProbes(client, fixture);
-        const [{ replicas }] = await client.cluster.compareReplicas() as [ShardComparison];
-        assertEquals(replicas.map(({ hash }) => hash), Array(3).fill(replicas[0]!.hash ?? ""));
-      });
+      await using cluster = new ReopenedCluster(fixture);
+      // The node that is behind cannot win the election.
+      await cluster.start(isTailKept ? leader : current, behind);
+      await cluster.start(isTailKept ? current : leader);
+      const client = await cluster.connect();
+      assertConverted(cluster);
+      await assertState(client, isTailKept ? withTail(fixture.state) : fixture.state);
+      await assertProbes(client, fixture);
+      const [{ replicas }] = await client.cluster.compareReplicas() as [ShardComparison];
+      assertEquals(replicas.map(({ hash }) => hash), Array(3).fill(replicas[0]!.hash ?? ""));
     });
   }
 
@@ -106,67 +107,63 @@ for (const { version, level, fixture: fixtureOf } of archives) {
     const fixture = fixtureOf("cluster");
     const { leader, current, behind } = fixture.roles!;
     const members = fixture.peers.map((peer, at) => `${at + 1}=${peer}`);
-    await ReopenedCluster.run(fixture, async (cluster) => {
-      await cluster.offline(leader, ["log", "verify"]);
-      const flags = [`--cluster=${members}`, `--lost=${current},${behind}`];
-      await cluster.offline(leader, ["cluster", "recover", ...flags]);
-      await cluster.start(leader);
-      await assertState(await cluster.connect(), withTail(fixture.state));
-    });
+    await using cluster = new ReopenedCluster(fixture);
+    await cluster.offline(leader, ["log", "verify"]);
+    const flags = [`--cluster=${members}`, `--lost=${current},${behind}`];
+    await cluster.offline(leader, ["cluster", "recover", ...flags]);
+    await cluster.start(leader);
+    await assertState(await cluster.connect(), withTail(fixture.state));
   });
 
   for (const name of level >= 2 ? ["killed", "stopped"] : []) {
     const users = name === "stopped" ? "with" : "without";
     slowTest(`${version}: a backup ${users} users is restored whole`, async () => {
       const fixture = fixtureOf(name);
-      await ReopenedCluster.run({ ...fixture, files: new Map() }, async (cluster) => {
-        await cluster.start(1);
-        await cluster.flowmq(["restore", "-"], fixture.files.get("cluster.backup"));
-        const client = await cluster.connect();
-        const expected = restoredState(expectedState(fixture.state, defaults), HOUR_MS);
-        assertRecorded(await readState(client, level), expected);
-        for (const [prefix, recorded] of Object.entries(fixture.probes)) {
-          // A restore ends all leases.
-          const results = await probe(
-            client,
-            level,
-            prefix,
-            without(fixture.ids[prefix], "leaseId"),
-          );
-          assertRecorded(results, withTimersMoved(without(recorded, "leaseAck"), HOUR_MS));
-        }
-        const ports = fixture.ports && mapValues(fixture.ports, restoredPorts);
-        await assertPorts(cluster, ports);
-      }, HOUR_MS);
+      await using cluster = new ReopenedCluster({ ...fixture, files: new Map() }, HOUR_MS);
+      await cluster.start(1);
+      await cluster.flowmq(["restore", "-"], fixture.files.get("cluster.backup"));
+      const client = await cluster.connect();
+      const expected = restoredState(expectedState(fixture.state, defaults), HOUR_MS);
+      assertRecorded(await readState(client, level), expected);
+      for (const [prefix, recorded] of Object.entries(fixture.probes)) {
+        // A restore ends all leases.
+        const results = await probe(
+          client,
+          level,
+          prefix,
+          without(fixture.ids[prefix], "leaseId"),
+        );
+        assertRecorded(results, withTimersMoved(without(recorded, "leaseAck"), HOUR_MS));
+      }
+      const ports = fixture.ports && mapValues(fixture.ports, restoredPorts);
+      await assertPorts(cluster, ports);
     });
   }
 
   if (level >= 4) {
     slowTest(`${version}: an exported definitions file matches the data directory`, async () => {
       const fixture = fixtureOf("killed");
-      await ReopenedCluster.run(fixture, async (cluster) => {
-        await cluster.start(1);
-        // A difference is a nonzero exit code.
-        await cluster.flowmq(["definitions", "diff", "-"], fixture.files.get("exported.yaml"));
-      });
+      await using cluster = new ReopenedCluster(fixture);
+      await cluster.start(1);
+      // A difference is a nonzero exit code.
+      await cluster.flowmq(["definitions", "diff", "-"], fixture.files.get("exported.yaml"));
     });
   }
 
   for (const file of level >= 4 ? ["written.yaml", "exported.yaml"] : []) {
     slowTest(`${version}: the definitions in ${file} create the same resources`, async () => {
       const fixture = fixtureOf("definitions");
-      await ReopenedCluster.run(fixture, async (cluster) => {
-        await cluster.start(1);
-        const variables = { ...SECRETS, FLOWMQ_TOKEN: SECRETS.ADMIN_TOKEN };
-        await cluster.flowmq(["definitions", "apply", "-"], fixture.files.get(file), variables);
-        const client = await cluster.connect();
-        // The command's lock is a temporary queue.
-        await cluster.until(async () => !(await client.queues()).some(isLock));
-        await assertState(client, reappliedState(fixture.state));
-        await cluster.withPorts(async (ports) => {
-          assert(await acceptsPassword(ports, "guest", SECRETS.GUEST_PASSWORD));
-          assert(!await acceptsPassword(ports, "guest", "another password"));
-        });
+      await using cluster = new ReopenedCluster(fixture);
+      await cluster.start(1);
+      const variables = { ...SECRETS, FLOWMQ_TOKEN: SECRETS.ADMIN_TOKEN };
+      await cluster.flowmq(["definitions", "apply", "-"], fixture.files.get(file), variables);
+      const client = await cluster.connect();
+      // The command's lock is a temporary queue.
+      await until("the lock is released", async () => !(await client.queues()).some(isLock));
+      await assertState(client, reappliedState(fixture.state));
+      await cluster.withPorts(async (ports) => {
+        assert(await acceptsPassword(ports, "guest", SECRETS.GUEST_PASSWORD));
+        assert(!await acceptsPassword(ports, "guest", "another password"));
       });
     });
   }
@@ -175,15 +172,14 @@ for (const { version, level, fixture: fixtureOf } of archives) {
     slowTest(
       `${version}: a quarantined queue stays frozen, and resumes with its data`,
       async () => {
-        await ReopenedCluster.run(fixtureOf("quarantine"), async (cluster) => {
-          await cluster.start(1);
-          const jobs = (await cluster.connect()).queue("jobs");
-          await assertRejects(() => jobs.purge(), Error, "quarantine");
-          await cluster.flowmq(["quarantine", "lift", "--shard=0"]);
-          // The skipped publish keeps its offset.
-          assertEquals((await jobs.publish("later")).offset, 2);
-          assertEquals(await Array.fromAsync(jobs.peek(), (one) => one.text()), ["kept", "later"]);
-        });
+        await using cluster = new ReopenedCluster(fixtureOf("quarantine"));
+        await cluster.start(1);
+        const jobs = (await cluster.connect()).queue("jobs");
+        await assertRejects(() => jobs.purge(), Error, "quarantine");
+        await cluster.flowmq(["quarantine", "lift", "--shard=0"]);
+        // The skipped publish keeps its offset.
+        assertEquals((await jobs.publish("later")).offset, 2);
+        assertEquals(await Array.fromAsync(jobs.peek(), (one) => one.text()), ["kept", "later"]);
       },
     );
   }
@@ -191,25 +187,30 @@ for (const { version, level, fixture: fixtureOf } of archives) {
   for (const place of level === 5 ? ["log", "snapshot"] : []) {
     slowTest(`${version}: a deleted topic in the quarantine of a ${place} is ignored`, async () => {
       const fixture = fixtureOf(`deleted-topic-in-${place}`);
-      await ReopenedCluster.run(fixture, async (cluster) => {
-        assertMatch(await cluster.offline(1, ["log", "dump", "--queue=mails"]), /kept/);
-        await cluster.offline(1, ["log", "verify"]);
-        await cluster.offline(1, ["cluster", "recover"]);
-        await cluster.start(1);
-        const client = await cluster.connect();
-        // This queue only made the release write its snapshot.
-        if (place === "snapshot") await client.deleteQueue("bulk");
-        await assertState(client, fixture.state);
-        assertNotMatch(await cluster.flowmq(["cluster", "status"]), /quarantine/);
-        await cluster.flowmq(["quarantine", "lift", "--shard=0"]);
-        await withDirectory(async (directory) => {
-          await cluster.flowmq(["backup", `${directory}/all.backup`]);
-          await cluster.flowmq(["restore", `${directory}/all.backup`, "--replace", "--dry-run"]);
-        });
-        await client.topics.create("events");
+      await using cluster = new ReopenedCluster(fixture);
+      assertMatch(await cluster.offline(1, ["log", "dump", "--queue=mails"]), /kept/);
+      await cluster.offline(1, ["log", "verify"]);
+      await cluster.offline(1, ["cluster", "recover"]);
+      await cluster.start(1);
+      const client = await cluster.connect();
+      // This queue only made the release write its snapshot.
+      if (place === "snapshot") await client.deleteQueue("bulk");
+      await assertState(client, fixture.state);
+      assertNotMatch(await cluster.flowmq(["cluster", "status"]), /quarantine/);
+      await cluster.flowmq(["quarantine", "lift", "--shard=0"]);
+      await withDirectory(async (directory) => {
+        await cluster.flowmq(["backup", `${directory}/all.backup`]);
+        await cluster.flowmq(["restore", `${directory}/all.backup`, "--replace", "--dry-run"]);
       });
+      await client.topics.create("events");
     });
   }
+}
+
+/** Checks that no later start has to replay entries from below the base level. */
+function assertConverted(cluster: ReopenedCluster): void {
+  const levels = cluster.snapshotLevels();
+  assert(levels.every((level = 0) => level >= BASE_LEVEL), `The snapshots have levels ${levels}`);
 }
 
 function isLock({ name }: { readonly name: string }): boolean {

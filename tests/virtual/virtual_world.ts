@@ -39,7 +39,7 @@ export class VirtualWorld {
   static current: VirtualWorld | undefined;
   readonly #world = new World(SEED);
   readonly #network = new Network(this.#world, this.#world.random.fork());
-  readonly #wallOffsetMs = Date.now() - EPOCH_MS;
+  readonly #wallOffsetMs: number;
   readonly #processes = new Map<string, Process>();
   /** Every address that has had a listener, so that a stopped node refuses connections. */
   readonly #addresses = new Set<string>();
@@ -51,15 +51,17 @@ export class VirtualWorld {
   #nextPort = FIRST_PORT;
   #visits = 0;
 
-  static enter(): Visit {
-    const world = VirtualWorld.current ??= new VirtualWorld();
+  /** @param wallMs The wall time at which a new world begins. */
+  static enter(wallMs: number = Date.now()): Visit {
+    const world = VirtualWorld.current ??= new VirtualWorld(wallMs);
     world.#visits++;
     const stack = new AsyncDisposableStack();
     stack.defer(() => world.#leave());
     return { world, [Symbol.asyncDispose]: () => stack.disposeAsync() };
   }
 
-  private constructor() {
+  private constructor(wallMs: number) {
+    this.#wallOffsetMs = wallMs - EPOCH_MS;
     const { timeline } = this.#world;
     const process = this.#processOn(LOOPBACK);
     const { clock } = process;
