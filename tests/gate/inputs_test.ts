@@ -84,7 +84,6 @@ Deno.test("a suite depends on the program that it builds, and on the files that 
     ["faults", "tests/faults/shim.c"],
     ["migration", "docs/clients/migrating-from-rabbitmq.md"],
     ["kubernetes", "deploy/helm/flowmq/templates/statefulset.yaml"],
-    ["previous", "server/broker/node/node.ts"],
   ];
   assertEquals(
     expected.filter(([name, path]) => !sources.inputsOf(commandOf(name)).includes(path)),

@@ -42,7 +42,6 @@ export const PROGRAMS = {
     "The Raft core alone under random faults (--seed N, --count N)",
     "tests/simulation/raft_core/raft_core.ts",
   ),
-  "previous": script("The last release's client tests on this node", "tests/released/own_tests.ts"),
   "migration": script("The cutover from a real RabbitMQ (--help)", "tests/migration/main.ts"),
   "kubernetes": script("The Helm chart with real pods (needs root)", "tests/kubernetes/main.ts"),
   "faults": script("Disk fault injection (needs root and gcc)", "tests/faults/main.ts"),

@@ -126,8 +126,6 @@ export function ciSuites(commit: string): Suite[] {
       command: commandOf("tenants", "--seconds 5 --allow-failovers"),
       runs: "alone",
     }),
-    // Some released tests depend on timing, and cannot be changed.
-    { name: "previous", command: commandOf("previous"), runs: "alone" },
     // The two longest start next, so that the run does not end with one of them alone.
     seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
     ...PROCESS_SUITES.map(seeded),

@@ -5,7 +5,6 @@
  */
 
 import type { CommandOutcome } from "../../cli/_testing.ts";
-import { importCli } from "./released_version.ts";
 
 /** A command's stdin and environment variables. */
 export interface CommandInput {
@@ -22,7 +21,7 @@ export type CommandLine = (
 /** The command line of the version whose source is at `root`, for a node at `server`. */
 export async function commandLineOf(root: string, server: string): Promise<CommandLine> {
   const { run } = await import(`file://${root}cli/run.ts`);
-  const { MemoryTerminal } = await importCli(root, "terminal", "_memory_terminal.ts");
+  const { MemoryTerminal } = await import(`file://${root}cli/terminal/_memory_terminal.ts`);
   return async (words, { stdin, variables } = {}) => {
     const terminal = new MemoryTerminal({
       ...(stdin === undefined ? {} : { stdin }),

@@ -1,5 +1,5 @@
 /**
- * The released clients respond to a liveness probe (`liveness_probes.ts`), and ignore the failure
+ * The released client responds to a liveness probe (`liveness_probes.ts`), and ignores the failure
  * of an extension that follows their own ack.
  *
  * @module
@@ -9,34 +9,29 @@ import { assertEquals } from "@std/assert";
 import type { Client, Consumer, Delivery } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { isAtLeast, releases } from "./released_version.ts";
+import { latestRelease } from "./released_version.ts";
 
 /** With one shard, all consumers of a client share the session that is probed. */
 const ONE_SHARD = { nodes: 1, serveArguments: ["--shards", "1"] };
 
-processTest("released clients and lost leases", ONE_SHARD, async (test, context) => {
-  for (const release of releases) {
-    const { version } = release;
-    const client = await test.connect(version, {}, (await release.client()).connect);
-    const name = version.replaceAll(".", "-");
-    await context.step(
-      `${version} reattaches after a probe, and keeps its other leases and its acks`,
-      () => respondToProbes(client, name),
-    );
-    if (!isAtLeast(release, "0.3.0")) continue;
-    await context.step(
-      `${version} counts a job as acked although its extension follows the ack`,
-      () => extendAfterAck(client, name),
-    );
-  }
+processTest("the released client and lost leases", ONE_SHARD, async (test, context) => {
+  const client = await test.connect("released", {}, (await latestRelease.client()).connect);
+  await context.step(
+    "it reattaches after a probe, and keeps its other leases and its acks",
+    () => respondToProbes(client),
+  );
+  await context.step(
+    "it counts a job as acked although its extension follows the ack",
+    () => extendAfterAck(client),
+  );
 });
 
 async function nextOf(consumer: Consumer): Promise<Delivery> {
   return (await consumer.next()).value!;
 }
 
-async function respondToProbes(client: Client, name: string): Promise<void> {
-  const [silent, busy] = [client.queue(`silent-${name}`), client.queue(`busy-${name}`)];
+async function respondToProbes(client: Client): Promise<void> {
+  const [silent, busy] = [client.queue("silent"), client.queue("busy")];
   await client.createQueue(silent.name, { partitions: 1, leaseMs: 200, backoffFirstMs: 0 });
   await client.createQueue(busy.name, { partitions: 1, leaseMs: 600_000 });
   await Promise.all([silent.publish("never settled"), busy.publish("held")]);
@@ -63,8 +58,8 @@ async function respondToProbes(client: Client, name: string): Promise<void> {
   assertEquals({ acked, redelivered }, { acked: count, redelivered: 0 });
 }
 
-async function extendAfterAck(client: Client, name: string): Promise<void> {
-  const queue = client.queue(`race-${name}`);
+async function extendAfterAck(client: Client): Promise<void> {
+  const queue = client.queue("race");
   await queue.publish("job");
   const seen: unknown[] = [];
   const report = await queue.work(async (job, signal) => {

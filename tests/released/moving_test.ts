@@ -1,10 +1,10 @@
 import type { Client } from "../../mod.ts";
 import { useMovingQueue } from "../cluster/moving_queue.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
-import { firstRelease } from "./released_version.ts";
+import { latestRelease } from "./released_version.ts";
 
 Deno.test("a program with the released client keeps working while its queue moves", async () => {
-  const released = await firstRelease.client();
+  const released = await latestRelease.client();
   await using cluster = await TestCluster.start(3, { shards: 3 });
   await using client = await released.connect(cluster.server(1)) as Client;
   await using mover = await cluster.connect(2);

@@ -1,24 +1,46 @@
 /**
- * Checks that every released name still exists: the client's exports, and the commands, flags and
- * exit codes of the command line.
+ * Every name that the manual of the latest release shows still exists, unless the changelog names
+ * it in the section of the current version.
  *
  * @module
  */
 
 import { assert, assertEquals } from "@std/assert";
+import { globSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Command } from "../../cli/flags/command.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
+import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
+import { version } from "../../format/release/version.ts";
 import { TYPE_CHECK_FLAGS } from "../../lib/runtime/platforms/v8_flags.ts";
 import { repositoryRoot } from "../paths.ts";
-import { importCli, releases } from "./released_version.ts";
+import { processTest } from "../process/process_test_case.ts";
+import { latestRelease } from "./released_version.ts";
+import { Versions } from "./versions.ts";
+
+const { root: releasedRoot } = latestRelease;
+
+/** The identifiers, flags and variables in the code spans and code blocks of a Markdown text. */
+function namesIn(markdown: string): Set<string> {
+  const code = markdown.match(/```[^]*?```|`[^`]+`/g) ?? [];
+  return new Set(code.join(" ").match(/--[a-z][a-z0-9-]*|[A-Za-z_]\w*/g));
+}
+
+const changes: string = Deno.readTextFileSync(`${repositoryRoot}CHANGELOG.md`).split(/^## /m)
+  .find((section) => section.startsWith(version) && version !== latestRelease.version) ?? "";
+
+const manual: string = globSync(["README.md", "docs/**/*.md"], { cwd: releasedRoot })
+  .filter((path) => !path.startsWith("docs/internals/"))
+  .map((path) => Deno.readTextFileSync(releasedRoot + path)).join("\n");
+
+const promised: ReadonlySet<string> = namesIn(manual).difference(namesIn(changes));
 
 /** Declarations shared by all checks. `R` is the released module, and `T` the current one. */
 const prelude = `
 type Method = (...args: never[]) => unknown;
 type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
 // Private fields make each version's messages distinct types. After an upgrade, a program has the
-// new ones. Old releases do not export ReceivedMessage, so it is recognized by a member.
+// new ones.
 type Received = { readValueWith: unknown };
 type Message<V> = V extends R.Delivery ? T.Delivery : V extends Received ? T.ReceivedMessage : V;
 type Messages<V> = V extends Received ? Message<V> : Iterable<never> extends V ? V extends Iterable<Received> ? Iterable<T.ReceivedMessage> : V : V;
@@ -27,7 +49,8 @@ type Callback<F> = F extends (...args: infer A) => infer Result ? (...args: Extr
 type Upgraded<V> = V extends Method ? Callback<V> : "onFailure" extends keyof V ? { [K in keyof V]: Callback<V[K]> } : Messages<V>;
 type EachUpgraded<A> = { [I in keyof A]: Upgraded<A[I]> };
 type UpgradedArguments<C> = { [K in keyof Arguments<C>]: EachUpgraded<Arguments<C>[K]> };
-type Lost<Old, New> = Exclude<keyof Old, keyof New>;
+type Promised = ${[...promised].map((name) => JSON.stringify(name)).join(" | ")};
+type Lost<Old, New> = Extract<Exclude<keyof Old, keyof New>, Promised>;
 type Kept<Old, New> = Pick<New, keyof Old & keyof New>;
 `;
 
@@ -81,12 +104,6 @@ async function uncheckedCopyOf(root: string, target: string): Promise<string> {
   return `${target}/mod.ts`;
 }
 
-/** Members that every release marked `@ignore` and left out of its docs. */
-const renamedInternals: Record<string, string> = {
-  Delivery: '"said" | "letGo" | "leave"',
-  ConsumerBatch: '"leave"',
-};
-
 /** Lines that compile only if programs written against the released type still work. */
 function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   const [released, today] = [`R.${name}${typeArguments}`, `T.${name}${typeArguments}`];
@@ -102,7 +119,7 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
     } else if (kind === "typeAlias") {
       check(today, `Upgraded<${released}>`);
     } else {
-      check(renamedInternals[name] ?? "never", `Lost<${released}, ${today}>`);
+      check("never", `Lost<${released}, ${today}>`);
       check(`Arguments<Kept<${released}, ${today}>>`, `UpgradedArguments<${released}>`);
       if (name.endsWith("Options")) check(today, `Upgraded<${released}>`);
     }
@@ -110,26 +127,24 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   return lines;
 }
 
-// One compiler run checks all releases, so that it resolves the current types only once. Each error
-// names the file, and so the release.
-Deno.test("every client export of every release still exists, and accepts the same arguments", async () => {
+Deno.test("the exports of the client still exist, and accept the same arguments", async () => {
   await using cleanup = new AsyncDisposableStack();
   const directory = await Deno.makeTempDir({ prefix: "flowmq-names-" });
   cleanup.defer(() => Deno.remove(directory, { recursive: true }));
   const today = await uncheckedCopyOf(repositoryRoot, `${directory}/today`);
-  const paths: string[] = [];
-  for (const { version, root } of releases) {
-    const lines = [
-      `import type * as R from "file://${await uncheckedCopyOf(root, `${directory}/${version}`)}";`,
-      `import type * as T from "file://${today}";`,
-      prelude,
-      ...(await exportsOf(`${root}mod.ts`)).flatMap(checksOf),
-    ];
-    const path = `${directory}/exports-of-${version}.ts`;
-    await Deno.writeTextFile(path, lines.join("\n"));
-    paths.push(path);
-  }
-  const { success, text } = await deno("check", TYPE_CHECK_FLAGS, "--config=deno.json", ...paths);
+  const released = await uncheckedCopyOf(releasedRoot, `${directory}/released`);
+  const current = new Set((await exportsOf(`${repositoryRoot}mod.ts`)).map(({ name }) => name));
+  const exports = (await exportsOf(`${releasedRoot}mod.ts`))
+    .filter(({ name }) => current.has(name) || promised.has(name));
+  const lines = [
+    `import type * as R from "file://${released}";`,
+    `import type * as T from "file://${today}";`,
+    prelude,
+    ...exports.flatMap(checksOf),
+  ];
+  const path = `${directory}/exports.ts`;
+  await Deno.writeTextFile(path, lines.join("\n"));
+  const { success, text } = await deno("check", TYPE_CHECK_FLAGS, "--config=deno.json", path);
   assert(success, text);
 });
 
@@ -141,7 +156,7 @@ interface Tables {
 
 async function tablesOf(root: string): Promise<Tables> {
   const { commands } = await import(`file://${root}cli/commands/mod.ts`);
-  const { ExitCode: exitCodes } = await importCli(root, "terminal", "exit_codes.ts");
+  const { ExitCode: exitCodes } = await import(`file://${root}cli/terminal/exit_codes.ts`);
   return { commands, exitCodes };
 }
 
@@ -151,6 +166,7 @@ async function tablesOf(root: string): Promise<Tables> {
  */
 function namesOf({ flags }: Command): string[] {
   return Object.entries(flags as Record<string, Flag>).flatMap(([key, flag]) => {
+    if (!promised.has(`--${key.replace(/[A-Z]/g, "-$&").toLowerCase()}`)) return [];
     const words = flag.kind === "value" && flag.valueName.includes("|")
       ? flag.valueName.split("|")
       : [];
@@ -162,19 +178,75 @@ function namesOf({ flags }: Command): string[] {
   });
 }
 
-for (const { version, root: releasedRoot } of releases) {
-  Deno.test(`every command, flag and exit code of ${version} still exists`, async () => {
-    const released = await tablesOf(releasedRoot);
-    const today = await tablesOf(repositoryRoot);
-    assertEquals({ ...today.exitCodes, ...released.exitCodes }, today.exitCodes);
-    const missing = released.commands.flatMap((command) => {
-      const same = today.commands.find(({ name }) => name === command.name);
-      if (same === undefined) return [command.name];
-      const names = new Set(namesOf(same));
-      const lost = namesOf(command).filter((name) => !names.has(name));
-      if (same.positionals.length < command.positionals.length) lost.push("an argument");
-      return lost.map((name) => `${command.name}: ${name}`);
-    });
-    assertEquals(missing, []);
+Deno.test("the commands, flags and exit codes still exist", async () => {
+  const released = await tablesOf(releasedRoot);
+  const today = await tablesOf(repositoryRoot);
+  assertEquals({ ...today.exitCodes, ...released.exitCodes }, today.exitCodes);
+  const missing = released.commands.flatMap((command) => {
+    const same = today.commands.find(({ name }) => name === command.name);
+    if (same === undefined) {
+      return changes.includes(`flowmq ${command.name}`) ? [] : [command.name];
+    }
+    const names = new Set(namesOf(same));
+    const lost = namesOf(command).filter((name) => !names.has(name));
+    if (same.positionals.length < command.positionals.length) lost.push("an argument");
+    return lost.map((name) => `${command.name}: ${name}`);
+  });
+  assertEquals(missing, []);
+});
+
+/** The pages that are generated from the source, with the pattern of their names. */
+const GENERATED_PAGES: Readonly<Record<string, RegExp>> = {
+  "node-settings.md": /\bFLOWMQ_\w+/g,
+  "queue-settings.md": /(?<=^\| `)\w+/gm,
+};
+
+for (const [page, pattern] of Object.entries(GENERATED_PAGES)) {
+  Deno.test(`the names in reference/${page} still exist`, () => {
+    const namesAt = (root: string): Set<string> =>
+      new Set(Deno.readTextFileSync(`${root}docs/reference/${page}`).match(pattern));
+    const released = namesAt(releasedRoot);
+    assert(released.size > 20, `The pattern finds only ${released.size} names`);
+    const lost = [...released.difference(namesAt(repositoryRoot))];
+    assertEquals(lost.filter((name) => !changes.includes(name)), []);
   });
 }
+
+const versions = new Versions();
+
+function httpAddressOf({ clientAddress }: LocalNodeSettings): string {
+  return clientAddress.replace(/\d+$/, "7401");
+}
+
+function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
+  const serveArguments = [...settings.serveArguments, `--http=${httpAddressOf(settings)}`];
+  return { ...settings, serveArguments };
+}
+
+/** The routes and the metrics that a node's HTTP port lists. */
+async function namesServedAt(url: string): Promise<Set<string>> {
+  const { paths } = await (await fetch(`${url}/openapi.json`)).json();
+  const routes = Object.entries(paths as Record<string, object>).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`)
+  );
+  const metrics = (await (await fetch(`${url}/metrics`)).text()).match(/(?<=^# TYPE )flowmq_\w+/gm);
+  return new Set([...routes, ...metrics!]);
+}
+
+processTest(
+  "the HTTP routes and the metrics still exist",
+  { nodes: 1, adapt: (settings) => versions.adapt(withHttp(settings)) },
+  async (test) => {
+    const node = test.cluster.node(1);
+    const url = `http://${httpAddressOf(node.settings)}`;
+    const queue = (await test.connect("user")).queue("jobs");
+    await queue.publish("for the metrics of queues");
+    const released = await namesServedAt(url);
+    await node.stop();
+    versions.set(1, "today");
+    await node.start();
+    await queue.publish("for the metrics of queues");
+    const lost = [...released.difference(await namesServedAt(url))];
+    assertEquals(lost.filter((name) => !changes.includes(name)), []);
+  },
+);

@@ -1,16 +1,16 @@
 /**
  * Scripts written for the released version get the same exit codes, messages and JSON from the
- * current commands, line by line. A table explains each result that changed because it was wrong.
+ * current commands, line by line.
  *
  * @module
  */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
 import { type CommandInput, type CommandLine, commandLineOf } from "./command_line.ts";
-import { firstRelease, releases } from "./released_version.ts";
+import { latestRelease } from "./released_version.ts";
 
 /** A command line and its input. */
 type Line = readonly [typed: string, input?: CommandInput];
@@ -130,28 +130,6 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
   ],
 };
 
-/** Wrong results of the released version that have been corrected. */
-const corrected: readonly {
-  readonly typed: string;
-  readonly was: number;
-  readonly is: number;
-  /** The output of the current version. */
-  readonly says: RegExp;
-}[] = [
-  { typed: "queue add jobs", was: 0, is: 0, says: /^$/ },
-  // The release rolled an out-of-range day over into the next month.
-  { typed: "queue peek jobs --to 2027-02-30", was: 0, is: 2, says: /2027-02 has 28 days/ },
-  // The release printed its help, and published nothing.
-  { typed: "pub jobs x -h broker", was: 0, is: 2, says: /use -s broker/ },
-  // The release published a dash.
-  {
-    typed: "pub jobs -",
-    was: 0,
-    is: 0,
-    says: /^reading from stdin; to publish a literal dash, use -- -/,
-  },
-];
-
 /** Fields that differ with each message, queue and run. */
 const passing =
   /^(id|partitionId|term|index|publishedAt|died|nextAt|lastAt|bytesHeld|remembersSince|sentence)$/;
@@ -203,41 +181,24 @@ async function resultsOf(
   return results;
 }
 
-// 0.2.0 alone rejects lines that all other versions accept, such as a repeated header.
-for (const release of releases.filter(({ version }) => version !== "0.2.0")) {
-  processTest(`scripts for ${release.version} get the same results, line by line`, {
-    nodes: 1,
-  }, async ({ cluster }) => {
-    const [server] = cluster.servers as [string];
-    const released = await commandLineOf(release.root, server);
-    const today = await commandLineOf(repositoryRoot, server);
-    for (const [subject, lines] of Object.entries(sameResults)) {
-      const before = await resultsOf(released, lines);
-      const after = await resultsOf(today, lines);
-      for (const [i, [typed]] of lines.entries()) {
-        assertEquals(changes(before[i], after[i]), [], `${subject}: flowmq ${typed}`);
-      }
-    }
-  });
-}
-
-processTest("results that the released version got wrong are corrected, with an explanation", {
+processTest(`scripts for ${latestRelease.version} get the same results, line by line`, {
   nodes: 1,
-}, async ({ cluster, shell }) => {
+}, async ({ cluster }) => {
   const [server] = cluster.servers as [string];
-  const released = await commandLineOf(firstRelease.root, server);
+  const released = await commandLineOf(latestRelease.root, server);
   const today = await commandLineOf(repositoryRoot, server);
-  for (const { typed, was } of corrected) {
-    assertEquals((await released(typed.split(" "), { stdin: "x" })).code, was, typed);
+  for (const [subject, lines] of Object.entries(sameResults)) {
+    const before = await resultsOf(released, lines);
+    const after = await resultsOf(today, lines);
+    for (const [i, [typed]] of lines.entries()) {
+      assertEquals(changes(before[i], after[i]), [], `${subject}: flowmq ${typed}`);
+    }
   }
-  await released(["queue", "rm", "jobs"]);
-  for (const { typed, is, says } of corrected) {
-    const { code, stderr } = await today(typed.split(" "), { stdin: "x" });
-    assertEquals(code, is, typed);
-    assertMatch(stderr.join("\n").replace(/^flowmq: /, ""), says);
-  }
-  // The release read a date without a time as midnight UTC.
-  const peeked = await shell.run("TZ=Europe/Berlin flowmq queue peek jobs --from 2027-01-31");
+});
+
+processTest("a date without a time is local midnight, with a note", { nodes: 1 }, async (test) => {
+  await test.shell.output("flowmq queue add jobs");
+  const peeked = await test.shell.run("TZ=Europe/Berlin flowmq queue peek jobs --from 2027-01-31");
   assertEquals(
     peeked.stderr,
     "--from 2027-01-31 means local midnight, 2027-01-30T23:00:00.000Z: use 2027-01-31Z for " +

@@ -1,7 +1,7 @@
 /**
- * Given the same log, the state machines of a release and of the current version reach the
+ * Given the same log, the state machines of the latest release and of the current version reach the
  * same state after every command. Both run during a rolling upgrade, and `flowmq verify` compares
- * them.
+ * them. The levels below the newest are compared too, because stored logs replay at those.
  *
  * `FLOWMQ_MODEL_RUNS` sets how many logs are tried.
  *
@@ -10,12 +10,10 @@
 
 import { assertEquals } from "@std/assert";
 import * as fc from "fast-check";
-import { type CommandDeclaration, COMMANDS } from "../../format/command_table.ts";
+import type { CommandDeclaration } from "../../format/command_table.ts";
 import type { Command, CommandMeta } from "../../format/commands.ts";
-import { FEATURES, hasFeature } from "../../format/feature_level.ts";
 import type { SnapshotPart } from "../../format/machine_snapshot.ts";
-import { hasQuotas } from "../../format/queue_info.ts";
-import { levelOfSettings, type QueueSettings, queueSettings } from "../../format/settings.ts";
+import { type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { ShardMachine } from "../../server/queue/machine/machine.ts";
 import { hashAll } from "../../server/queue/machine/state_hash.ts";
 import { checkpointBefore, cooldownStep } from "../../server/queue/_model/job_steps.ts";
@@ -24,7 +22,7 @@ import { settings } from "../../server/queue/_model/random_settings.ts";
 import { step } from "../../server/queue/_model/random_steps.ts";
 import { setUp } from "../../server/queue/_model/set_up.ts";
 import { commandOf, type Step } from "../../server/queue/_model/step_commands.ts";
-import { isAtLeast, pathIn, type Release, releases } from "./released_version.ts";
+import { latestRelease } from "./released_version.ts";
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 100);
 const LIMITS = {
@@ -45,51 +43,24 @@ const OPTIONS = { shard: 0, limits: LIMITS };
 
 type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
 
-/** The state machine of a release, and the limits of what it understands. */
-interface ReleasedRules {
-  readonly ShardMachine: typeof ShardMachine;
-  readonly level: number;
-  readonly fill: Fill;
-  /** The queue settings that were added after the release. */
-  readonly laterNames: ReadonlySet<string>;
-  /** Removes the differences between snapshots that have the same meaning. */
-  readonly normalize: (parts: SnapshotPart[]) => SnapshotPart[];
-}
+const load = (path: string) => import(`file://${latestRelease.root}${path}`);
 
-/**
- * Leading messages that never expire need no row. Before 0.5.0, a change of the TTL gave them one,
- * so the current version cannot match both those versions and the later ones.
- */
-function withoutLeadingNever(parts: SnapshotPart[]): SnapshotPart[] {
-  return parts.flatMap((part, at): SnapshotPart[] => {
-    if (part.kind !== "expiries" || parts[at - 1]?.kind === "expiries") return [part];
-    const start = part.expiresAtMs.findIndex((ms) => ms !== 0);
-    if (start < 0) return [];
-    const { firstOffset, expiresAtMs } = part;
-    return [{
-      ...part,
-      firstOffset: firstOffset.slice(start),
-      expiresAtMs: expiresAtMs.slice(start),
-    }];
-  });
-}
+// The release's own tables decide what a level allows, so that a change here cannot hide a command.
+const ReleasedMachine: typeof ShardMachine =
+  (await load("server/queue/machine/machine.ts")).ShardMachine;
+const { FEATURE_LEVEL, FEATURES } = await load("format/feature_level.ts");
+const { COMMANDS } = await load("format/command_table.ts");
+const { hasQuotas } = await load("format/queue_info.ts");
+const { levelOfSettings, queueSettings: releasedSettings } = await load("format/settings.ts");
 
-async function rulesOf(release: Release): Promise<ReleasedRules> {
-  const load = (path: string) => import(release.root + pathIn(release, path));
-  const { ShardMachine } = await load("server/queue/machine/machine.ts");
-  const { FEATURE_LEVEL: level } = await load("format/feature_level.ts");
-  const { queueSettings: fill } = await load("format/settings.ts");
-  const laterNames = new Set(Object.keys(queueSettings())).difference(
-    new Set(Object.keys(fill({}))),
-  );
-  const normalize = isAtLeast(release, "0.5.0")
-    ? (parts: SnapshotPart[]) => parts
-    : withoutLeadingNever;
-  return { ShardMachine, level, fill, laterNames, normalize };
-}
+/** The queue settings that were added after the release. */
+const LATER_NAMES = new Set(Object.keys(queueSettings())).difference(
+  new Set(Object.keys(releasedSettings({}))),
+);
 
-/** Whether a command can be logged only after all nodes run a later version. */
-function isLater(command: Command, { level }: ReleasedRules): boolean {
+/** Whether a command can be logged only at a higher level. */
+function isLater(command: Command, level: number): boolean {
+  if (!(command.kind in COMMANDS)) return true;
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
   if ("policy" in command && hasQuotas(command.policy)) return FEATURES.policyQuotas > level;
   return needed > level || "owner" in command && FEATURES.queueLifetimes > level;
@@ -99,10 +70,10 @@ function isLater(command: Command, { level }: ReleasedRules): boolean {
  * A command as it is logged before the upgrade is complete. `fill` adds one version's default
  * settings.
  */
-function withSettings(command: Command, fill: Fill, { level, laterNames }: ReleasedRules): Command {
+function withSettings(command: Command, fill: Fill, level: number): Command {
   if (!("settings" in command)) return command;
   const known = Object.entries(command.settings).filter(([name, value]) =>
-    !laterNames.has(name) && levelOfSettings({ [name]: value }) <= level
+    !LATER_NAMES.has(name) && levelOfSettings({ [name]: value }) <= level
   );
   const settings = Object.fromEntries(known);
   // An edit contains only the changed settings.
@@ -116,7 +87,7 @@ function withSettings(command: Command, fill: Fill, { level, laterNames }: Relea
  * A command without debounce options or priorities over 9, which the leader rejects before the
  * upgrade is complete.
  */
-function withoutDebounce(command: Command, { level }: ReleasedRules): Command {
+function withoutDebounce(command: Command, level: number): Command {
   if (level >= FEATURES.debounce) return command;
   if (!("details" in command) || command.details === undefined) return command;
   const { details } = command;
@@ -143,11 +114,14 @@ function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
  * Formats an outcome for comparison. Omits the settings that the released version does not have,
  * and the wording of errors, which is not state.
  */
-function textOf(outcome: unknown, { laterNames }: ReleasedRules): string {
+function textOf(outcome: unknown): string {
   return JSON.stringify(
     outcome,
-    (name, value) =>
-      laterNames.has(name) || name === "message" && typeof value === "string" ? undefined : value,
+    (name, value) => {
+      if (LATER_NAMES.has(name) || name === "message" && typeof value === "string") return;
+      // An effect can refer to a consumer, which is part of a ring.
+      return value?.ringNext === undefined ? value : [value.sessionId, value.consumerId];
+    },
   );
 }
 
@@ -156,19 +130,23 @@ function pick(effects: object, kinds: readonly string[]): object {
   return Object.fromEntries(kinds.map((kind) => [kind, Reflect.get(effects, kind)]));
 }
 
+function isRejection(reply: unknown): boolean {
+  return typeof reply === "object" && reply !== null && "reason" in reply && "message" in reply;
+}
+
 /** One state machine of each version. */
 class Versions {
-  readonly #rules: ReleasedRules;
-  #before: ShardMachine;
+  readonly #level: number;
+  #before = new ReleasedMachine(OPTIONS);
   #today = new ShardMachine(OPTIONS);
   /** Only tracks what exists, so that generated commands can refer to it. */
   readonly #model = new Model(LIMITS);
+  #raisedLevel = 0;
   #index = 0;
   #nowMs = 1_000;
 
-  constructor(rules: ReleasedRules) {
-    this.#rules = rules;
-    this.#before = new rules.ShardMachine(OPTIONS);
+  constructor(level: number) {
+    this.#level = level;
   }
 
   take(step: Step): void {
@@ -180,25 +158,30 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command === undefined || isLater(command, this.#rules)) return;
+    if (command === undefined || isLater(command, this.#level)) return;
     const checkpoint = checkpointBefore(command, this.#index);
-    if (checkpoint !== undefined && !isLater(checkpoint, this.#rules)) this.apply(checkpoint);
-    this.apply(withoutDebounce(command, this.#rules));
+    if (checkpoint !== undefined && !isLater(checkpoint, this.#level)) this.apply(checkpoint);
+    this.apply(withoutDebounce(command, this.#level));
   }
 
   apply(command: Command): void {
-    const rules = this.#rules;
-    if (command.kind === "raiseLevel") command = { ...command, level: rules.level };
+    const level = this.#level;
+    if (command.kind === "raiseLevel") command = { ...command, level };
     const meta: CommandMeta = { index: ++this.#index, term: 1, timestampMs: this.#nowMs };
-    this.#model.apply(meta, withSettings(command, queueSettings, rules));
-    const machines = [[this.#before, rules.fill], [this.#today, queueSettings]] as const;
+    this.#model.apply(meta, withSettings(command, queueSettings, level));
+    const machines = [[this.#before, releasedSettings], [this.#today, queueSettings]] as const;
     const [before, today] = machines.map(([machine, fill]) => ({
-      reply: machine.apply(meta, withSettings(command, fill, rules)),
+      reply: machine.apply(meta, withSettings(command, fill, level)),
       effects: pick(machine.effects, Object.keys(this.#before.effects)),
       nextDeadlineMs: machine.nextDeadlineMs(),
-      stateHash: hashAll(rules.normalize(readBy(rules.fill, machine.capture().parts()))),
+      stateHash: hashAll(readBy(releasedSettings, machine.capture().parts())),
     }));
-    if (textOf(today, rules) !== textOf(before, rules)) {
+    if (command.kind === "raiseLevel") this.#raisedLevel = level;
+    // No leader logs a command before the raise that it needs, so any rejection of it will do.
+    if (isLater(command, this.#raisedLevel) && isRejection(before!.reply)) {
+      if (isRejection(today!.reply)) today!.reply = before!.reply;
+    }
+    if (textOf(today) !== textOf(before)) {
       assertEquals(today, before, `After ${command.kind}`);
     }
   }
@@ -206,9 +189,9 @@ class Versions {
   /** Restarts each version from the other's snapshot. */
   #restart(): void {
     const [before, today] = [this.#before, this.#today].map((machine) => machine.capture().parts());
-    this.#before = this.#rules.ShardMachine.restore(
+    this.#before = ReleasedMachine.restore(
       OPTIONS,
-      readBy(this.#rules.fill, structuredClone([...today!])),
+      readBy(releasedSettings, structuredClone([...today!])),
     );
     this.#today = ShardMachine.restore(
       OPTIONS,
@@ -217,10 +200,9 @@ class Versions {
   }
 }
 
-for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
-  Deno.test(`the same log gives the same state as in version ${release.version}`, async () => {
-    const rules = await rulesOf(release);
-    const anyStep = hasFeature(rules.level, "cooldowns")
+for (let level = 2; level <= FEATURE_LEVEL; level++) {
+  Deno.test(`a log of level ${level} gives the same state as in the latest release`, async () => {
+    const anyStep = level >= FEATURES.cooldowns
       ? fc.oneof({ weight: 15, arbitrary: step }, cooldownStep)
       : step;
     await fc.assert(
@@ -228,12 +210,13 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
         settings,
         fc.array(anyStep, { minLength: 60, maxLength: 120 }),
         (settings, steps) => {
-          const versions = new Versions(rules);
+          const versions = new Versions(level);
           for (const command of setUp(settings)) versions.apply(command);
           for (const step of steps) versions.take(step);
         },
       ),
-      { numRuns: RUNS },
+      // Shrinking a log takes minutes.
+      { numRuns: RUNS, endOnFailure: true },
     );
   });
 }

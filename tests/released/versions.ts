@@ -7,21 +7,16 @@
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { program } from "../process/program.ts";
-import type { Release } from "./released_version.ts";
+import { latestRelease } from "./released_version.ts";
 
 /** The version of each node. The default is the released one. */
 export class Versions {
-  readonly #release: Release;
   readonly #today = new Set<number>();
-
-  constructor(release: Release) {
-    this.#release = release;
-  }
 
   /** For `LocalCluster`, which calls it at each start of a node. */
   readonly adapt = (settings: LocalNodeSettings): LocalNodeSettings => {
     const programOf = (): SelfCommand =>
-      this.#today.has(settings.id) ? program : this.#release.program;
+      this.#today.has(settings.id) ? program : latestRelease.program;
     return {
       ...settings,
       get program() {

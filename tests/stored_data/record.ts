@@ -27,7 +27,7 @@ import { type Facts, readState } from "./state.ts";
 const [version, commit, levelText] = Deno.args;
 if (levelText === undefined) throw new Error("Usage: record.ts VERSION COMMIT LEVEL");
 const level = Number(levelText);
-const release = await checkOutRelease(commit!);
+const release = await checkOutRelease(version!, commit!);
 const output = await Deno.makeTempDir();
 
 /** A cluster of the release, and the folder of the fixture that it writes. */

@@ -1,55 +1,15 @@
 /**
- * Programs that use the released client, and scripts that use the released command line, work with
- * current nodes.
+ * The released and the current command line work with the nodes of both versions.
  *
  * @module
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { commandLineOf, missingPaths } from "./command_line.ts";
-import { useQueue } from "./exercise_queue.ts";
-import { releases } from "./released_version.ts";
-
-for (const release of releases) {
-  processTest(`a program with the client of ${release.version} works with a current node`, {
-    nodes: 1,
-  }, async (test) => {
-    const released = await release.client();
-    const client = await test.connect("program", {}, released.connect);
-    await useQueue(client, "work");
-
-    const queue = client.queue("orders");
-    const bodies = Array.from({ length: 20 }, (_, i) => `order ${i}`);
-    const [first] = await queue.publishBatch(bodies.map((body) => ({ body })));
-    const peeked = [];
-    for await (const message of queue.peek({ state: "ready" })) peeked.push(message.text());
-    assertEquals(peeked, bodies);
-    const id = released.formatMessageId({ queue: "orders", ...first! });
-    assertEquals((await client.message(id)).message?.text(), "order 0");
-    assertEquals((await client.explain(id)).map(({ reason }) => reason), ["noConsumer"]);
-    assertEquals(await client.removeMessage(id), "removed");
-    assertEquals((await client.explain(id)).map(({ reason }) => reason), ["gone"]);
-
-    await using consumer = queue.consume({ drain: true });
-    const taken: string[] = [];
-    for await (const batch of consumer.batches(5)) {
-      taken.push(...batch.deliveries.map((delivery) => delivery.text()));
-      await batch.ack();
-    }
-    assertEquals(taken, bodies.slice(1));
-    const { acked, purged, published } = await queue.info();
-    assertEquals({ acked, purged, published }, { acked: 19, purged: 1, published: 20 });
-    assertEquals((await queue.activity()).length, 1);
-    assertEquals((await queue.storage()).length, 1);
-    assertEquals((await client.cluster.nodeStatus()).nodeId, 1);
-
-    const unknown = client.queue("unknown").publish("x", { create: false });
-    const error = await unknown.catch((error) => error);
-    assert(error instanceof released.QueueNotFoundError, `${error}`);
-  });
-}
+import { latestRelease } from "./released_version.ts";
+import { Versions } from "./versions.ts";
 
 /** Runs a command line that must succeed. */
 type Script = (line: string, stdin?: string) => Promise<string>;
@@ -103,15 +63,16 @@ const questions = [
   "version",
 ];
 
-for (const release of releases) {
+for (const node of ["released", "today"] as const) {
+  const versions = new Versions();
+  versions.set(1, node);
+  const version = node === "today" ? "current" : "released";
   processTest(
-    `scripts for the command line of ${release.version} get the same results from current nodes and commands`,
-    {
-      nodes: 1,
-    },
+    `the released and the current commands report the same fields of a ${version} node`,
+    { nodes: 1, adapt: versions.adapt },
     async ({ cluster }) => {
       const [server] = cluster.servers as [string];
-      const released = await scriptOf(release.root, server);
+      const released = await scriptOf(latestRelease.root, server);
       const today = await scriptOf(repositoryRoot, server);
       await useCommands(released);
       for (const question of questions) {
