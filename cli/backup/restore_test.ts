@@ -126,7 +126,11 @@ Deno.test("flowmq restore leaves existing queues alone unless --replace is given
 Deno.test("a restore cleans up the leftovers of an interrupted one", () =>
   withBackup(async (call, client, path) => {
     const queue = { name: "jobs", settings: queueSettings(), paused: false };
-    await new Restoration(coreOf(client)).restoreQueue({ ...queue, restoration: "r1" });
+    await new Restoration(coreOf(client)).stageQueue({
+      ...queue,
+      restoration: "r1",
+      replace: false,
+    });
     assertEquals((await call(["restore", path, "--queue", "jobs"])).code, ExitCode.ok);
     assertEquals(await textsIn(client, "jobs"), texts);
   }));

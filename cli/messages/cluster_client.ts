@@ -180,6 +180,9 @@ function unreachableError({ server, timeout }: ClientFlagValues, error: Error): 
     const line = `cannot use ${server.join(", ")}: ${cause.message.replace(/^C/, "c")}${fix}`;
     return new CommandError(line, ExitCode.unreachable, { cause: error });
   }
+  if (cause instanceof FlowMQError && cause.code === ErrorCode.unsupportedProtocol) {
+    return new CommandError(cause.message, ExitCode.unreachable, { cause: error });
+  }
   const tryOtherNodes = "try other nodes with -s HOST:PORT,HOST:PORT";
   if (cause instanceof FlowMQError && cause.code === ErrorCode.limitReached) {
     return new CommandError(

@@ -44,7 +44,7 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
     .sort((a, b) => compareVersions(a.version, b.version));
   const byVersion = Map.groupBy(statuses, ({ version }) => version);
   const level = levelOf(statuses);
-  const newest = Math.max(0, ...statuses.map(({ featureLevelMax = 0 }) => featureLevelMax));
+  const newest = Math.max(0, ...statuses.map(({ featureLevelMax }) => featureLevelMax));
   const next = level !== undefined && level < newest ? newest : undefined;
   return {
     nodesOf: new Map(Array.from(byVersion, ([version, nodes]) => [
@@ -55,7 +55,7 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
     next,
     delays: next === undefined ? [] : views.flatMap(({ id: node, status }): UpgradeBlocker[] => {
       if (status === undefined) return [{ node, why: "away" }];
-      if ((status.featureLevelMax ?? 0) < next) return [{ node, why: "too old" }];
+      if (status.featureLevelMax < next) return [{ node, why: "too old" }];
       if (status.holdsUpgrade) return [{ node, why: "holds it off" }];
       return isOverBudget(status) ? [{ node, why: "over budget" }] : [];
     }),

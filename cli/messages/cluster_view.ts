@@ -58,7 +58,7 @@ export async function viewNodes(
       statuses.set(status.nodeId, status);
       nodeAt.set(address, status.nodeId);
       addresses.set(status.nodeId, status.address);
-      const { peers = [] } = status;
+      const { peers } = status;
       for (const peer of peers) {
         addresses.set(peer.nodeId, addresses.get(peer.nodeId) ?? peer.address);
       }

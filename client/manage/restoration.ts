@@ -6,12 +6,7 @@
  */
 
 import type { Subscription } from "../../format/topic.ts";
-import {
-  argumentTypeError,
-  type QueueInfo,
-  type ReplyTo,
-  type RequestOf,
-} from "../../lib/wire/mod.ts";
+import type { QueueInfo, ReplyTo, RequestOf } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 
 /**
@@ -42,22 +37,9 @@ export class Restoration {
     return await this.#core.queues.list({}, { withTopics: true });
   }
 
-  /** For clusters without atomic restores, which have no topics to subscribe to. */
-  async restoreQueue(
-    { topic, subscriptions: _, ...queue }: Omit<StagedQueue, "replace">,
-  ): Promise<QueueInfo> {
-    const what = `restore queue ${JSON.stringify(queue.name)}`;
-    if (topic !== undefined) throw argumentTypeError(`Cannot ${what}: a topic must be staged`);
-    return (await this.#core.shards.request(what, { kind: "restoreQueue", ...queue })).queue;
-  }
-
   restorePartition(shard: number, arrival: Uint8Array): Promise<ReplyTo<"restorePartition">> {
     const request = { kind: "restorePartition", arrival } as const;
     return this.#core.shards.request("restore messages", request, {}, shard);
-  }
-
-  async endRestoration(restoration: string): Promise<void> {
-    await this.#core.shards.request("finish the restore", { kind: "endRestoration", restoration });
   }
 
   async stageQueue({ subscriptions: all = [], ...queue }: StagedQueue): Promise<QueueInfo> {

@@ -89,7 +89,7 @@ export function faultToleranceOf(quorums: readonly Quorum[]): number {
 
 /** The fault tolerance as one node sees it, for callers that must not wait for other nodes. */
 export function localFaultTolerance(
-  { nodeId, peers = [], shards }: Pick<NodeStatus, "nodeId" | "peers" | "shards">,
+  { nodeId, peers, shards }: Pick<NodeStatus, "nodeId" | "peers" | "shards">,
 ): number {
   if (shards.some(({ leader, voterSets = [] }) => leader === 0 || voterSets.length === 0)) return 0;
   return faultToleranceOf(shards.map(({ role, followers, voterSets }) => {

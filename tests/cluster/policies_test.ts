@@ -299,7 +299,6 @@ Deno.test("a tenant cannot use a restore to exceed its policy", async () => {
   await admin.policies.set("shop", { pattern: "shop.*", limits: { maxMessages: 9 } });
   const queue = { name: "shop.a", settings: queueSettings({}), paused: false, restoration: "r" };
   const restore = new Restoration(coreOf(shop));
-  await assertFails(ErrorCode.permissionDenied, () => restore.restoreQueue(queue));
   await assertFails(
     ErrorCode.permissionDenied,
     () => restore.stageQueue({ ...queue, replace: true }),

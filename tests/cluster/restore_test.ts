@@ -73,7 +73,18 @@ async function startNode(shards: number, memoryLimitBytes = Infinity) {
 
 async function restoreInto(client: Client, backup: SavedCluster, choice: RestoreChoice = {}) {
   const restorer = new Restorer(backup, choice);
-  await restorer.run(new Restoration(coreOf(client)), crypto.randomUUID());
+  const restoration = new Restoration(coreOf(client));
+  const stagedIds: number[] = [];
+  await restorer.run({
+    now: () => restoration.now(),
+    restoreQueue: async (queue) => {
+      const staged = await restoration.stageQueue({ ...queue, replace: false });
+      stagedIds.push(staged.id);
+      return staged;
+    },
+    restorePartition: (shard, arrival) => restoration.restorePartition(shard, arrival),
+    endRestoration: (id) => restoration.commit(id, stagedIds.length, Math.max(0, ...stagedIds)),
+  }, crypto.randomUUID());
   return restorer;
 }
 
@@ -432,9 +443,14 @@ Deno.test("a restore survives failovers, and its queue is unavailable until it c
     await other.startNode(id);
   };
   const stopping: Promise<void>[] = [];
+  const stagedIds: number[] = [];
   await restorer.run({
     now: () => restoration.now(),
-    restoreQueue: (queue) => restoration.restoreQueue(queue),
+    restoreQueue: async (queue) => {
+      const staged = await restoration.stageQueue({ ...queue, replace: false });
+      stagedIds.push(staged.id);
+      return staged;
+    },
     restorePartition: async (shard, arrival) => {
       if (++requests === 3) stopping.push(stopOne(2).then(() => stopOne(3)));
       const answer = await restoration.restorePartition(shard, arrival);
@@ -450,7 +466,7 @@ Deno.test("a restore survives failovers, and its queue is unavailable until it c
         return String(cause).includes('Queue "jobs" is being restored from a backup');
       });
       await Promise.all(stopping);
-      await restoration.endRestoration(id);
+      await restoration.commit(id, stagedIds.length, Math.max(...stagedIds));
     },
   }, "r1");
   assertEquals(await messagesOf(to, "jobs"), expected);

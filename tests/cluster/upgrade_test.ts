@@ -7,7 +7,13 @@ import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { BASE_LEVEL, FEATURE_LEVEL, FEATURES, LEVEL_VERSIONS } from "../../server/queue/mod.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
-import { encodePeerState } from "../../lib/wire/mod.ts";
+import {
+  clientProtocolVersion,
+  decodeFrame,
+  defaultLimits,
+  encodePeerState,
+  encodeReply,
+} from "../../lib/wire/mod.ts";
 import { coreOf } from "../../client/client.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -187,4 +193,29 @@ Deno.test("the raise to the base level does not wait for the memory budget", asy
   const { stateBytes, stateBytesMax, shards } = await client.cluster.nodeStatus();
   assert(stateBytes! > stateBytesMax!);
   assertEquals(shards[0]!.featureLevel, BASE_LEVEL);
+});
+
+Deno.test("the upgrade check prints the steps for a cluster that has no rolling upgrade", async () => {
+  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const served = (async () => {
+    using connection = await listener.accept();
+    const buffer = new Uint8Array(4_096);
+    const { correlationId } = decodeFrame(buffer.subarray(0, (await connection.read(buffer))!));
+    const welcome = {
+      kind: "welcome",
+      protocol: clientProtocolVersion,
+      version: LEVEL_VERSIONS[BASE_LEVEL - 1]!,
+      clusterId: "old",
+      nodeId: 1,
+      shardCount: 1,
+      limits: defaultLimits,
+    } as const;
+    await connection.write(encodeReply(welcome, 0, correlationId));
+    while (await connection.read(buffer) !== null);
+  })();
+  const server = `127.0.0.1:${listener.addr.port}`;
+  const { code, stdout } = await flowmq(["cluster", "upgrade", "check", "-s", server]);
+  await served;
+  assertEquals(code, ExitCode.failed);
+  assertMatch(stdout, /no rolling upgrade.*Stop every node.*Start all nodes/s);
 });

@@ -4,7 +4,6 @@
  */
 
 import {
-  assert,
   assertEquals,
   assertMatch,
   assertNotMatch,
@@ -13,13 +12,11 @@ import {
   assertStringIncludes,
 } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
-import { coreOf } from "../../client/internal.ts";
 import { Overviews } from "../../server/ports/http/common/overview.ts";
 import { ErrorCode, FlowMQError } from "../../mod.ts";
 import { fillMemory } from "../fill_memory.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
-import { TestCluster } from "./test_cluster.ts";
 
 const memoryLimitBytes = 8 * 2 ** 30;
 const SHOP = { pattern: "shop.*", memoryQuotaBytes: 100 << 10, maxMemoryBytes: 200 << 10 };
@@ -119,17 +116,4 @@ Deno.test("the status warns of quotas that are scaled down", async () => {
     const { stdout } = await flowmq(["cluster", "status", "--server", node.cluster.server()]);
     return /scaled down: policy "shop" gets .* instead of 8.00 GiB/.test(stdout);
   });
-});
-
-Deno.test("quotas are rejected, not dropped, until the upgrade is finalized", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 4 });
-  await using client = await cluster.connect();
-  await assertRejects(() => client.policies.set("shop", SHOP), FlowMQError, "0.6.0");
-  const policy = { name: "shop", defaults: {}, limits: {}, maxQueues: 0, ...SHOP };
-  await assertRejects(
-    () => coreOf(client).shards.request("set", { kind: "setPolicy", policy }),
-    FlowMQError,
-    "setPolicyWithQuotas",
-  );
-  assert((await client.policies.set("shop", { pattern: "shop.*" })).changed);
 });

@@ -7,8 +7,6 @@
 
 import { flowmq } from "../../cli/_testing.ts";
 import { MemoryTerminal } from "../../cli/terminal/_memory_terminal.ts";
-import { coreOf, Restoration } from "../../client/internal.ts";
-import { queueSettings } from "../../server/queue/mod.ts";
 import { DEFAULT_LIMITS } from "../../format/limits.ts";
 import { encodePublishCommand } from "../../lib/wire/commands/_publish_command.ts";
 import { connect } from "../../mod.ts";
@@ -203,19 +201,10 @@ export class Workload implements AsyncDisposable {
     await command(`backup ${folder}/${name} --queue ${queue}`);
     await command(`restore ${folder}/${name} --as ${name}-restored`);
     await command(`restore ${folder}/${name} --replace`);
-    const restoration = new Restoration(coreOf(admin));
-    const settings = queueSettings();
-    await restoration.restoreQueue({
-      name: app.freshName(),
-      settings,
-      paused: false,
-      restoration: name,
-    });
-    await restoration.endRestoration(name);
     for (const kind of ["renewRestoration", "abortRestoration"] as const) {
       await app.request({ kind, restoration: name });
     }
-    await restoration.restoreUsers([]);
+    await app.request({ kind: "restoreUsers", users: [] });
     await admin.cluster.compareReplicas();
     await admin.cluster.nodeStatus();
 

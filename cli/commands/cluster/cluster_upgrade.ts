@@ -5,8 +5,8 @@
  */
 
 import { version } from "../../../format/release/version.ts";
-import type { Client } from "../../../mod.ts";
-import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { type Client, ErrorCode } from "../../../mod.ts";
+import { BASE_LEVEL, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { type ClusterHealth, healthOf } from "../../../lib/health/cluster_health.ts";
 import {
@@ -30,7 +30,7 @@ import { CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
-import { coreOf } from "../../../client/internal.ts";
+import { coreOf, hasCode } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
@@ -59,6 +59,28 @@ async function limitWarnings(client: Client, health: ClusterHealth): Promise<str
   }
 }
 
+/** The result for a node that the client rejects as too old. Rethrows any other error. */
+function tooOldResult(error: unknown): CommandResult & { readonly exitCode: number } {
+  let cause = error;
+  while (cause instanceof Error && !hasCode(cause, ErrorCode.unsupportedProtocol)) {
+    cause = cause.cause;
+  }
+  if (!(cause instanceof Error)) throw error;
+  const obstacle = `the cluster has no rolling upgrade to ${version}, which needs ${
+    LEVEL_VERSIONS[BASE_LEVEL]
+  } or later on all nodes`;
+  return {
+    json: { version, isClear: false, obstacles: [obstacle] },
+    text: [
+      `1 problem blocking the upgrade to ${version}:`,
+      `- ${obstacle}`,
+      "",
+      ...FULL_STOP_STEPS,
+    ],
+    exitCode: ExitCode.failed,
+  };
+}
+
 const clusterUpgradeCheck = clusterCommand({
   name: "cluster upgrade check",
   summary: "Check that the cluster is ready for a rolling upgrade",
@@ -79,7 +101,7 @@ const clusterUpgradeCheck = clusterCommand({
   },
 
   async answer({ flags }, withCluster) {
-    const { health, versions, old, warnings } = await withCluster(async (client) => {
+    const inspected = await withCluster(async (client) => {
       const { health, versions } = await inspectCluster(client, flags.server);
       const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
       const isUpgrade = (old.length > 0 || versions.next !== undefined) && !old.some(isTooOld);
@@ -89,7 +111,9 @@ const clusterUpgradeCheck = clusterCommand({
         old,
         warnings: isUpgrade ? await limitWarnings(client, health) : [],
       };
-    });
+    }).catch(tooOldResult);
+    if ("exitCode" in inspected) return inspected;
+    const { health, versions, old, warnings } = inspected;
     const obstacles = upgradeProblems(version, health, versions);
     const needsFullStop = old.some(isTooOld);
     const notes = needsFullStop ? [...FULL_STOP_STEPS] : [

@@ -20,7 +20,6 @@ import {
   type MessageOptions,
   messageOptionsEnd,
   readMessageOptions,
-  readPriority,
 } from "./message_options.ts";
 
 /** The flags in a record's first byte, which show the optional fields that it contains. */
@@ -134,16 +133,6 @@ export function readMessageDetails(bytes: Uint8Array, start: number): MessageDet
   if ((flags & RecordFlag.headers) !== 0) at += 4 + readU32(bytes, at);
   const options = (flags & RecordFlag.options) === 0 ? noOptions : readMessageOptions(bytes, at);
   return key === undefined ? options : { key, ...options };
-}
-
-/** The priority of the validated record that begins at `start`. Allocates nothing. */
-export function messagePriority(bytes: Uint8Array, start: number): number {
-  const flags = bytes[start]!;
-  if ((flags & RecordFlag.options) === 0) return 0;
-  let at = start + 1;
-  if ((flags & RecordFlag.key) !== 0) at += 2 + readU16(bytes, at);
-  if ((flags & RecordFlag.headers) !== 0) at += 4 + readU32(bytes, at);
-  return readPriority(bytes, at);
 }
 
 /**

@@ -240,12 +240,7 @@ export interface PeerStatus {
   readonly obstacle?: string;
 }
 
-/**
- * The status that a node reports about itself.
- *
- * `flowmq cluster upgrade check` also reads it from nodes of every earlier release, so most fields
- * are optional.
- */
+/** The status that a node reports about itself. */
 export interface NodeStatus {
   /** The node id. */
   readonly nodeId: number;
@@ -277,15 +272,15 @@ export interface NodeStatus {
    * How far the node's clock is ahead of the cluster clock, in milliseconds; negative if it is
    * behind.
    */
-  readonly clockAheadMs?: number;
+  readonly clockAheadMs: number;
   /**
    * Whether remote clients have full access without authentication.
    */
-  readonly isExposed?: boolean;
+  readonly isExposed: boolean;
   /** Failed authentication attempts since the node started. */
-  readonly failedLogins?: number;
+  readonly failedLogins: number;
   /** Those that the rate limit on passwords rejected. */
-  readonly limitedLogins?: number;
+  readonly limitedLogins: number;
   /**
    * The earliest expiry time of the node's certificates, in milliseconds since 1970. Absent without
    * certificates.
@@ -304,9 +299,9 @@ export interface NodeStatus {
    * Whether the node considers itself active in every shard: it is the leader, or an up-to-date
    * voter connected to the leader. The leaders' view in `followers` is authoritative.
    */
-  readonly takesPart?: boolean;
+  readonly takesPart: boolean;
   /** The highest feature level that the node supports. */
-  readonly featureLevelMax?: number;
+  readonly featureLevelMax: number;
   /** Whether the node was started with `--hold-upgrade` and defers the newest feature level. */
   readonly holdsUpgrade?: boolean;
   /** Distinguishes clusters with the same id, such as the two sides of a recovery. */
@@ -327,7 +322,7 @@ export interface NodeStatus {
   /** What each tenant that the user can see has on this node, if there are any. */
   readonly quotas?: readonly QuotaUse[];
   /** The other nodes. */
-  readonly peers?: readonly PeerStatus[];
+  readonly peers: readonly PeerStatus[];
   /** The node's shard replicas. */
   readonly shards: readonly ShardStatus[];
 }
@@ -464,22 +459,22 @@ export const nodeStatus: Reader<NodeStatus> = record({
   diskFreeBytes: orNull(amount),
   isDiskLow: boolean,
   "blockedSnapshotBytes?": amount,
-  "clockAheadMs?": integer,
+  clockAheadMs: integer,
   "certificateEndsAtMs?": uint,
   "certificateOverdueAtMs?": uint,
   "isCaExpiry?": boolean,
-  "isExposed?": boolean,
-  "failedLogins?": uint,
-  "limitedLogins?": uint,
+  isExposed: boolean,
+  failedLogins: uint,
+  limitedLogins: uint,
   "waitsFor?": [uint],
-  "takesPart?": boolean,
-  "featureLevelMax?": uint,
+  takesPart: boolean,
+  featureLevelMax: uint,
   "holdsUpgrade?": boolean,
   "clusterUid?": text,
   "split?": record({ nodes: [uint], isRecovered: boolean, "areBothRecovered?": boolean }),
   "blocked?": [verdict],
   "quotas?": [quotaUse],
-  "peers?": [peer],
+  peers: [peer],
   shards: [shardStatus],
 });
 

@@ -232,10 +232,10 @@ export const queueRequests = {
     "reads",
   ],
   /**
-   * With `after`, returns the page after that name, or the first page if it is empty. With
+   * Returns the page after the name in `after`, or the first page if that is empty. With
    * `withTopics`, includes the catalog entries of topics.
    */
-  listQueues: [33, { "after?": text, "withTopics?": boolean }, "queueList", "reads"],
+  listQueues: [33, { after: text, "withTopics?": boolean }, "queueList", "reads"],
   queueStats: [
     34,
     {

@@ -29,21 +29,6 @@ export const RESTORE_LEASE_MS = 15_000;
 export const RESTORE_NAMES_MAX = 100;
 
 export const restoreRequests = {
-  /**
-   * Creates a queue that is unavailable until `endRestoration`. `restorePartition` sends its data.
-   */
-  restoreQueue: [
-    95,
-    {
-      name: text,
-      settings: allSettings,
-      paused: boolean,
-      "growingFrom?": uint,
-      /** A random id shared by all queues of one restore. */
-      restoration: text,
-    },
-    "queueReply",
-  ],
   /** Sends data for a partition. Idempotent. */
   restorePartition: [
     96,
@@ -55,10 +40,9 @@ export const restoreRequests = {
     },
     "arrivingReply",
   ],
-  /** Makes the queues of a restore available. */
-  endRestoration: [97, { restoration: text }, "done"],
   /**
-   * Like `restoreQueue`, but the restore is aborted unless it is renewed within `RESTORE_LEASE_MS`.
+   * Creates a queue that is unavailable until the commit. `restorePartition` sends its data. The
+   * restore is aborted unless it is renewed within `RESTORE_LEASE_MS`.
    * With `replace`, an existing queue of this name stays in use until the commit.
    */
   stageQueue: [
@@ -68,13 +52,14 @@ export const restoreRequests = {
       settings: allSettings,
       paused: boolean,
       "growingFrom?": uint,
+      /** A random id shared by all queues of one restore. */
       restoration: text,
       replace: boolean,
       /** Set for a topic. Its tags are in `settings`. */
       "topic?": topicOptions,
       /** Subscriptions from or to it, which the commit adds. Repeat the request to send more. */
       "subscriptions?": [subscription],
-      /** From feature level 4, new messages and partitions get ids far above these. */
+      /** New messages and partitions get ids far above these. */
       "usedIds?": usedIds,
     },
     "queueReply",

@@ -158,13 +158,12 @@ Deno.test(`a restore does not replace a queue that is quarantined after its stag
   await scene.placeNext(1);
   await scene.publish("jobs");
   const place = scene.locate("jobs");
-  const { stageQueue, commitRestoration, endRestoration } = requestsOf(0, "jobs");
+  const { stageQueue, commitRestoration } = requestsOf(0, "jobs");
   await scene.send(stageQueue, 0);
   const lastQueueId = scene.machine(0).catalog!.numbers.nextQueueId - 1;
   assertEquals(scene.machine(0).catalog!.restorations.size, 1);
   scene.quarantine("jobs");
   await scene.send({ ...commitRestoration, lastQueueId } as ClientRequest, 0);
-  await scene.send(endRestoration, 0);
   assertEquals(scene.locate("jobs"), place);
 });
 

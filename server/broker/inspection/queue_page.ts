@@ -12,7 +12,7 @@ import {
   type QueueInfo,
   type QueueSettings,
 } from "../../queue/mod.ts";
-import { frameBytesMax, utf8Length } from "../../../lib/wire/mod.ts";
+import { utf8Length } from "../../../lib/wire/mod.ts";
 
 /** One page of queues, sorted by name. */
 export interface QueuePage {
@@ -23,9 +23,6 @@ export interface QueuePage {
 
 /** The page size, chosen so that encoding or decoding a page takes only a few milliseconds. */
 const PAGE_BYTES = 256 << 10;
-
-/** A client that does not paginate gets as much as fits into a frame. */
-const LIST_BYTES = frameBytesMax - 1_024;
 
 /**
  * Upper bounds on the encoded size of a queue's fixed fields, of each setting, and of each
@@ -46,31 +43,29 @@ function bytesOf(settings: Partial<QueueSettings>): number {
 }
 
 /**
- * Lists the queues after a name, or from the start if it is empty or missing.
+ * Lists the queues after a name, or from the start if it is empty.
  *
  * @param all Every queue, sorted by name.
- * @param after Missing if the client does not support pagination.
  * @param canSee Whether a queue is visible to the client.
  * @param withTopics Whether to list the catalog entries of topics too.
  */
 export function queuePage(
   all: readonly QueueInfo[],
-  after: string | undefined,
+  after: string,
   canSee: (name: string) => boolean,
   withTopics = false,
 ): QueuePage {
-  const bytesMax = after === undefined ? LIST_BYTES : PAGE_BYTES;
   const queues: QueueInfo[] = [];
   let bytes = 0;
-  for (let at = indexByName(all, after ?? ""); at < all.length; at++) {
+  for (let at = indexByName(all, after); at < all.length; at++) {
     const queue = all[at]!;
     if (queue.name === after || isReplyQueue(queue.name) || !canSee(queue.name)) continue;
     if (queue.topic !== undefined && !withTopics) continue;
-    // A client that paginates fills in the default settings itself, so they are omitted.
-    const settings = after === undefined ? queue.settings : nonDefaultSettings(queue.settings);
+    // The client fills in the default settings itself, so they are omitted.
+    const settings = nonDefaultSettings(queue.settings);
     bytes += QUEUE_BYTES + utf8Length(queue.name) + PARTITION_BYTES * queue.partitions.length +
       bytesOf(settings);
-    if (bytes > bytesMax && queues.length > 0) return { queues, next: queues.at(-1)!.name };
+    if (bytes > PAGE_BYTES && queues.length > 0) return { queues, next: queues.at(-1)!.name };
     queues.push({ ...queue, settings: settings as QueueSettings });
   }
   return { queues };

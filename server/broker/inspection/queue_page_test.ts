@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { type QueueInfo, queueSettings } from "../../queue/mod.ts";
-import { encodeReply, frameBytesMax, replyQueueOf } from "../../../lib/wire/mod.ts";
+import { replyQueueOf } from "../../../lib/wire/mod.ts";
 import { queuePage } from "./queue_page.ts";
 
 const number = Number.MAX_SAFE_INTEGER;
@@ -44,17 +44,5 @@ Deno.test("queuePage() continues after a deleted queue", () => {
 
 Deno.test("queuePage() omits reply queues", () => {
   const queues = queuesNamed(["a", replyQueueOf("0".repeat(32), "ann"), "z"]);
-  for (const after of ["", undefined]) {
-    assertEquals(queuePage(queues, after, () => true).queues.map(({ name }) => name), ["a", "z"]);
-  }
-});
-
-Deno.test("queuePage() gives clients without pagination one full frame, with all settings", () => {
-  for (const queues of [all, queuesNamed(all.map(({ name }) => name).slice(0, 2_000), 1_024)]) {
-    const page = queuePage(queues, undefined, () => true);
-    assertEquals(page.queues[0], queues[0]);
-    assertEquals(page.next, page.queues.at(-1)?.name);
-    const { length } = encodeReply({ kind: "queueList", ...page }, 0, 1);
-    assertEquals(length > frameBytesMax / 2 && length <= frameBytesMax, true, `${length} bytes`);
-  }
+  assertEquals(queuePage(queues, "", () => true).queues.map(({ name }) => name), ["a", "z"]);
 });

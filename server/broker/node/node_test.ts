@@ -167,7 +167,7 @@ Deno.test("a malformed or oversized frame closes only its own connection", async
     await bad.ended;
     assertEquals(bad.rejection?.code, code, what);
   }
-  assert((await good.request({ kind: "listQueues" })).kind === "queueList");
+  assert((await good.request({ kind: "listQueues", after: "" })).kind === "queueList");
 });
 
 Deno.test("a connection must begin with a hello of a supported protocol", async () => {
@@ -205,7 +205,7 @@ Deno.test("requests that cannot be served get an error and keep their connection
   };
   assertEquals(await codeOf({ kind: "findQueue", name: "none" }), ErrorCode.queueNotFound);
   assertEquals(await codeOf({ kind: "attachSession", sessionId: 999 }), ErrorCode.sessionNotFound);
-  assertEquals(await codeOf({ kind: "listQueues" }, 7), ErrorCode.noLeader);
+  assertEquals(await codeOf({ kind: "listQueues", after: "" }, 7), ErrorCode.noLeader);
   assertEquals(
     await codeOf(publish(sessionId, partitionId, 0, "x".repeat(101))),
     ErrorCode.messageTooLarge,
@@ -368,7 +368,7 @@ Deno.test("a node reports that it is waiting for the other initial members", asy
   const status = await client.ask({ kind: "nodeStatus" }, "nodeStatusReply");
   assertEquals([status.waitsFor, status.shards[0]!.role], [[2], "starting"]);
   assertEquals((await client.ask({ kind: "metadata" }, "metadataReply")).shards[0]!.leader, 0);
-  const refused = await client.request({ kind: "listQueues" });
+  const refused = await client.request({ kind: "listQueues", after: "" });
   if (refused.kind !== "error") throw new Error(refused.kind);
   assertEquals(refused.code, ErrorCode.noLeader);
   assertStringIncludes(refused.message, "Node 1 is waiting for node 2");

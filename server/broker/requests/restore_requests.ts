@@ -21,7 +21,6 @@ import {
 import {
   RESTORE_NAMES_MAX,
   type restoreRequests,
-  type UsedIds,
 } from "../../../lib/wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
@@ -37,29 +36,17 @@ const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
 
 export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
-  restoreQueue: {
-    permission: ["cluster", "admin"],
-    isAudited: true,
-    changes: named,
-    serve: restoreQueue,
-  },
   // Of a restore's steps, the repeated ones are not audited.
   restorePartition: {
     permission: ["cluster", "admin"],
     isAudited: false,
     serve: restorePartition,
   },
-  endRestoration: {
-    permission: ["cluster", "admin"],
-    isAudited: true,
-    changes: stagedNames,
-    serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
-  },
   stageQueue: {
     permission: ["cluster", "admin"],
     isAudited: true,
     changes: named,
-    serve: restoreQueue,
+    serve: stageQueue,
   },
   commitRestoration: {
     permission: ["cluster", "admin"],
@@ -145,12 +132,7 @@ function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTrans
   });
 }
 
-function restoreQueue(
-  call: ShardCall,
-  { usedIds, ...request }: RequestOf<"restoreQueue" | "stageQueue"> & {
-    readonly usedIds?: UsedIds;
-  },
-): void {
+function stageQueue(call: ShardCall, { usedIds, ...request }: RequestOf<"stageQueue">): void {
   const { shard } = call;
   const ids = firstIds(usedIds, shard.dateOf(shard.nowMs));
   call.proposeFor("queue", { ...request, ...ids, ...placementOf(call) }, (reply) => {

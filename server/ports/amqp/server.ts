@@ -190,7 +190,7 @@ class Server implements AmqpServer, ConnectionHost {
   }
 }
 
-function reachesAnyLeader({ shards, peers = [] }: NodeStatus): boolean {
+function reachesAnyLeader({ shards, peers }: NodeStatus): boolean {
   return shards.some(({ leader }) =>
     leader !== 0 && peers.find(({ nodeId }) => nodeId === leader)?.isConnected !== false
   );

@@ -30,15 +30,20 @@ async function restore(
   const { client } = user;
   const cluster = new Restoration(coreOf(client));
   let requests = 0;
+  const stagedIds: number[] = [];
   const asking = <T>(answer: Promise<T>): Promise<T> => {
     injectFault(stage, user, ++requests);
     return answer;
   };
   const restoring = restorer.run({
     now: () => cluster.now(),
-    restoreQueue: (queue) => asking(cluster.restoreQueue(queue)),
+    restoreQueue: async (queue) => {
+      const staged = await asking(cluster.stageQueue({ ...queue, replace: false }));
+      stagedIds.push(staged.id);
+      return staged;
+    },
     restorePartition: (shard, arrival) => asking(cluster.restorePartition(shard, arrival)),
-    endRestoration: (id) => asking(cluster.endRestoration(id)),
+    endRestoration: (id) => asking(cluster.commit(id, stagedIds.length, Math.max(...stagedIds))),
   }, "r1");
   await stage.wait(restoring);
   for (const node of nodes) if (!node.alive) node.start();

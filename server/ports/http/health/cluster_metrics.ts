@@ -26,7 +26,7 @@ export function clusterMetrics(
   const cluster = shards.find(({ id }) => id === 0)?.cluster;
   // A replica has no member list until it has applied the first one.
   const states = cluster?.members?.nodes.map(stateOf) ??
-    Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
+    Array.from({ length: 1 + status.peers.length }, () => "active");
   const { fullAtMs, partialAtMs } = cluster?.lastBackups ?? {};
   const levels = status.shards.flatMap(({ featureLevel }) => featureLevel ?? []);
   const policies = isRestricted ? [] : cluster?.policies ?? [];

@@ -97,7 +97,7 @@ function transitMetrics({ shards }: NodeStatus, isRestricted: boolean): Metric[]
 export function nodeMetrics(
   { status, clusterId, threads, isRestricted = false }: NodeFacts,
 ): Metric[] {
-  const { nodeId, version, peers = [], certificateEndsAtMs } = status;
+  const { nodeId, version, peers, certificateEndsAtMs } = status;
   // The connections of a hung node stay open, so also treat a peer as disconnected if it does not
   // respond to a shard that this node leads.
   const silent = new Set(
@@ -152,11 +152,11 @@ export function nodeMetrics(
     ...quotaMetrics(status),
     ...tableMetrics(shards),
     gauge("client_connections", "Open client connections", sum(threads, ({ clients }) => clients)),
-    counter("failed_logins_total", "Failed authentication attempts", status.failedLogins ?? 0),
+    counter("failed_logins_total", "Failed authentication attempts", status.failedLogins),
     counter(
       "limited_logins_total",
       "Password logins rejected by the rate limit",
-      status.limitedLogins ?? 0,
+      status.limitedLogins,
     ),
     labeled(
       "peer_connected",
@@ -170,7 +170,7 @@ export function nodeMetrics(
     gauge(
       "clock_ahead_seconds",
       "How far this node's clock is ahead of the cluster's",
-      (status.clockAheadMs ?? 0) / 1_000,
+      status.clockAheadMs / 1_000,
     ),
     gauge(
       "certificate_end_timestamp_seconds",

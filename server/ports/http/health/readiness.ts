@@ -30,7 +30,7 @@ export function allChecksPass(checks: readonly Check[]): boolean {
 
 /** Checks that the node is an active member of every shard. */
 export function readiness(status: NodeStatus): Check[] {
-  const { nodeId, waitsFor, shards, peers = [], takesPart } = status;
+  const { nodeId, waitsFor, shards, peers, takesPart } = status;
   if (waitsFor !== undefined) {
     const text = waitsFor.length === 0
       ? "the node is opening its data directory"
@@ -52,7 +52,7 @@ export function readiness(status: NodeStatus): Check[] {
     if (role !== "learner") return { isWell: true, text: led };
     return { isWell: false, text: `${led}, and this node is still catching up as a learner` };
   });
-  if (takesPart === false && checks.every(({ isWell }) => isWell)) {
+  if (!takesPart && checks.every(({ isWell }) => isWell)) {
     checks.push({ isWell: false, text: "the node is still catching up" });
   }
   // A disconnected peer does not fail readiness, but is listed for diagnosis.
