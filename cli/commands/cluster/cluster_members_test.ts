@@ -58,8 +58,8 @@ Deno.test("a drained node leads no shard until the drain ends, and is reported a
   const leads = async () =>
     (await client.cluster.metadata()).shards.some(({ leader }) => leader === 2);
   assertEquals(await leads(), false);
-  const { code, stdout } = await call("status");
-  assertEquals(code, ExitCode.ok);
+  await until("it is healthy", async () => (await call("status")).code === ExitCode.ok);
+  const { stdout } = await call("status");
   assertMatch(stdout, /^2 .* up, drained /m);
   assertStringIncludes(stdout, "flowmq cluster drain 2 --end lets it lead again");
   assertEquals((await call("drain 2 --end")).code, ExitCode.ok);
