@@ -14,6 +14,7 @@ import { writeAll } from "../../lib/runtime/file_system.ts";
 import type { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { inspectShard, ReadOnlyView, readShardRecords } from "../../storage/mod.ts";
 import { sampledTests } from "../search_size.ts";
+import { VirtualWorld } from "../virtual/virtual_world.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const SHARD = "/data/shard-0";
@@ -81,6 +82,8 @@ class Rig implements AsyncDisposable {
   readonly #failed = new Set<number>();
 
   static async start(nodes: number, storage = { segmentBytesMax: 4_000 }): Promise<Rig> {
+    // A retry stays in this world, because a new one would repeat the same election.
+    await using _ = VirtualWorld.enter();
     const rig = new Rig();
     const cluster = rig.cluster = await TestCluster.start(nodes, {
       shards: 2,
@@ -113,7 +116,7 @@ class Rig implements AsyncDisposable {
         // With two leaders, the writes of the shards may never coincide.
         await client.close();
         await cluster[Symbol.asyncDispose]();
-        return Rig.start(nodes);
+        return await Rig.start(nodes);
       }
       await publish();
       await cluster.advance(50);
@@ -254,16 +257,19 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       });
 
       if (replaces && HAS_RECENT_ENTRIES.includes(kind)) {
-        sampledTest(`the intact node recovers a cluster: ${way} in the ${kind}${also}`, async () => {
-          await using rig = await Rig.start(3);
-          await rig.stop(1, kind === "journal");
-          rig.damage(1, kind, way);
-          await Promise.all([2, 3].map((id) => rig.stop(id)));
-          await rig.salvage([1, 3]);
-          await Promise.all([1, 3].map((id) => rig.start(id)));
-          await rig.healthy();
-          assertEquals((await rig.read()).texts, rig.published);
-        });
+        sampledTest(
+          `the intact node recovers a cluster: ${way} in the ${kind}${also}`,
+          async () => {
+            await using rig = await Rig.start(3);
+            await rig.stop(1, kind === "journal");
+            rig.damage(1, kind, way);
+            await Promise.all([2, 3].map((id) => rig.stop(id)));
+            await rig.salvage([1, 3]);
+            await Promise.all([1, 3].map((id) => rig.start(id)));
+            await rig.healthy();
+            assertEquals((await rig.read()).texts, rig.published);
+          },
+        );
         continue;
       }
       sampledTest(`a stopped node heals at its start: ${way} in the ${kind}${also}`, async () => {
@@ -291,36 +297,39 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
     });
 
-    sampledTest(`a stopped single node starts after one command: ${way} in the ${kind}`, async () => {
-      await using rig = await Rig.start(1);
-      const disk = rig.cluster.disk(1);
-      await rig.stop(1, kind === "journal");
-      const indexes = readShardRecords(disk, SHARD)
-        .flatMap(({ entry }) => entry.data.length > 500 ? [entry.index] : []).toArray();
-      rig.damage(1, kind, way);
-      const readable = new Set(
-        readShardRecords(disk, SHARD, 0, () => {}).map(({ entry }) => entry.index),
-      );
-      const survivor = await rig.salvage();
-      await rig.start(1);
-      await rig.cluster.advance(3 * SCRUB_MS);
+    sampledTest(
+      `a stopped single node starts after one command: ${way} in the ${kind}`,
+      async () => {
+        await using rig = await Rig.start(1);
+        const disk = rig.cluster.disk(1);
+        await rig.stop(1, kind === "journal");
+        const indexes = readShardRecords(disk, SHARD)
+          .flatMap(({ entry }) => entry.data.length > 500 ? [entry.index] : []).toArray();
+        rig.damage(1, kind, way);
+        const readable = new Set(
+          readShardRecords(disk, SHARD, 0, () => {}).map(({ entry }) => entry.index),
+        );
+        const survivor = await rig.salvage();
+        await rig.start(1);
+        await rig.cluster.advance(3 * SCRUB_MS);
 
-      const { texts, corrupt } = await rig.read();
-      const { discarded: range, unreadableEntries = 0 } = survivor.shards[0]!.corruption ?? {};
-      const { first = Infinity, last = 0 } = range ?? {};
-      const discarded = indexes.filter((index) => first <= index && index <= last);
-      assertEquals(texts.length + corrupt + discarded.length, rig.published.length);
-      const { unapplied, unreadable } = survivor.losses!;
-      const listed = (messages: number) =>
-        messages > 0 ? [{ shard: 0, queue: rig.queue, messages }] : [];
-      assertEquals(unreadable, listed(corrupt));
-      assertEquals(unapplied, listed(discarded.filter((index) => readable.has(index)).length));
-      assert(discarded.filter((index) => !readable.has(index)).length <= unreadableEntries);
-      if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
-      if (kind === "journal") {
-        assertEquals(survivor.losses!.damagedFiles.length, +(way !== "deletion"));
-      }
-    });
+        const { texts, corrupt } = await rig.read();
+        const { discarded: range, unreadableEntries = 0 } = survivor.shards[0]!.corruption ?? {};
+        const { first = Infinity, last = 0 } = range ?? {};
+        const discarded = indexes.filter((index) => first <= index && index <= last);
+        assertEquals(texts.length + corrupt + discarded.length, rig.published.length);
+        const { unapplied, unreadable } = survivor.losses!;
+        const listed = (messages: number) =>
+          messages > 0 ? [{ shard: 0, queue: rig.queue, messages }] : [];
+        assertEquals(unreadable, listed(corrupt));
+        assertEquals(unapplied, listed(discarded.filter((index) => readable.has(index)).length));
+        assert(discarded.filter((index) => !readable.has(index)).length <= unreadableEntries);
+        if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
+        if (kind === "journal") {
+          assertEquals(survivor.losses!.damagedFiles.length, +(way !== "deletion"));
+        }
+      },
+    );
   }
 }
 

@@ -122,10 +122,9 @@ export class TestCluster implements AsyncDisposable {
     settings: Partial<NodeConfig>,
     settingsFor: SettingsFor | undefined,
   ): Promise<TestCluster> {
-    const { hosts, ports } = allocateAddresses(count);
-    const members = hosts.map((hostname, i) => ({
+    const members = this.#peerAddresses(count).map((peerAddress, i) => ({
       id: i + 1,
-      peerAddress: { hostname, port: ports[i]!.peer },
+      peerAddress,
     }));
     try {
       for (const { id, peerAddress } of members) {
@@ -147,6 +146,14 @@ export class TestCluster implements AsyncDisposable {
       await this[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  #peerAddresses(count: number): Address[] {
+    if (!this.#hasSockets) {
+      return Array.from({ length: count }, () => ({ hostname: this.#world.newHost(), port: 7402 }));
+    }
+    const { hosts, ports } = allocateAddresses(count);
+    return hosts.map((hostname, i) => ({ hostname, port: ports[i]!.peer }));
   }
 
   /**

@@ -26,7 +26,7 @@ for await (const delivery of queue.consume()) {
 
 /** Publishes and consumes on Node. */
 async function useClient(shell: Shell, home: string): Promise<void> {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   await Deno.writeTextFile(`${home}/script.mjs`, script);
   const output = await shell.output(`node script.mjs ${formatAddress(cluster.address(1))}`);
   assertEquals(output, "hello\n");

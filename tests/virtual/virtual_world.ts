@@ -49,6 +49,7 @@ export class VirtualWorld {
   /** The clock for nodes. Its timers end with the world. */
   readonly clock: Clock;
   #nextPort = FIRST_PORT;
+  #hosts = 0;
   #visits = 0;
 
   /** @param wallMs The wall time at which a new world begins. */
@@ -96,6 +97,12 @@ export class VirtualWorld {
   /** Lets the running code take `ms`. Otherwise, code takes no time and never uses up a slice. */
   spend(ms: number): void {
     this.#world.timeline.stall(ms);
+  }
+
+  /** An unused host. A cluster's identity and its first leaders depend on its addresses. */
+  newHost(): string {
+    const number = ++this.#hosts;
+    return `127.255.${number >> 8}.${number & 255}`;
   }
 
   /** The network of a node on a host. */
