@@ -66,7 +66,7 @@ Deno.test({
   name: "a Prometheus that scrapes a three-node cluster returns data for every dashboard query",
   ignore: Deno.build.os !== "linux" || !await isInstalled("prometheus"),
   async fn() {
-    await using cluster = await TestCluster.start(3, { shards: 2 });
+    await using cluster = await TestCluster.startOnSockets(3, { shards: 2 });
     await using client = await cluster.connect();
     await client.queue("orders").publishBatch([{ body: "one" }, { body: "two" }]);
     await using ports = new AsyncDisposableStack();

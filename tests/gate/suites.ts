@@ -88,6 +88,13 @@ function processSuite(suite: Omit<Suite, "command"> & { readonly name: ProgramNa
   return onExecutable({ ...suite, command: `DENO_JOBS=3 ${commandOf(suite.name)}` });
 }
 
+/** CI runs only a part of these: see `tests/search_size.ts`. */
+const SAMPLED_FILES = [
+  "server/queue/machine/model_test.ts",
+  "tests/cluster/file_damage_test.ts",
+  "tests/simulation/simulation_test.ts",
+];
+
 const PROCESS_SUITES: readonly Suite[] = [
   processSuite({
     name: "process",
@@ -127,7 +134,7 @@ export function ciSuites(commit: string): Suite[] {
       runs: "alone",
     }),
     // The two longest start next, so that the run does not end with one of them alone.
-    seeded({ name: "slow", command: "DENO_JOBS=4 deno task test:slow", uses: ["prometheus"] }),
+    seeded({ name: "slow", command: "deno task test:slow --sample", uses: ["prometheus"] }),
     ...PROCESS_SUITES.map(seeded),
     { name: "steady:short", command: commandOf("steady") },
     onExecutable({ name: "guide", command: `DENO_JOBS=3 ${commandOf("guide")}` }),
@@ -164,6 +171,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       runs: "background",
     },
     processSuite({ name: "large" }),
+    { name: "unsampled", command: `deno task test ${SAMPLED_FILES.join(" ")}` },
     {
       name: "properties",
       command: `${properties} DENO_JOBS=3 deno task test --properties`,
