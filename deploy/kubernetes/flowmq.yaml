@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (a612c966ee84a30e).
+# Generated from deploy/helm/flowmq by `deno task manifest` (fda146c8ae59a513).
 ---
 apiVersion: v1
 kind: Service

@@ -2,7 +2,7 @@
  * Parses schedule expressions in the syntax of the crontab, Quartz, Spring, AWS and systemd. Each
  * form keeps its native meaning, or is rejected with a message that suggests an alternative.
  *
- * The result is a normalized expression, so every node interprets it the same way. Expressions that were valid then are unchanged.
+ * The result is a normalized expression, so every node interprets it the same way.
  *
  * @module
  */
