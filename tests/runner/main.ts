@@ -52,8 +52,8 @@ const PASSED_FLAG = /^--(filter=.+|fail-fast|repeats=\d+|shuffle(=\d+)?|trace-le
 
 const OWN_FLAG = /^--(verbose|sample|slowest(=\d+)?|save-times)?$/;
 
-/** Many tests wait for timers, so more processes run at once than there are cores. */
-const JOBS = Number(Deno.env.get("DENO_JOBS")) || Math.min(3 * navigator.hardwareConcurrency, 12);
+/** Some tests wait for sockets or processes, so more processes run at once than there are cores. */
+const JOBS = Number(Deno.env.get("DENO_JOBS")) || Math.min(2 * navigator.hardwareConcurrency, 12);
 
 const SUBSETS: Readonly<Record<string, (path: string) => boolean>> = {
   "--slow": isInSlowRun,
