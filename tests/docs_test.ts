@@ -149,8 +149,8 @@ Deno.test("the indexes of the manual and of the internals list every page", () =
 });
 
 Deno.test("every docs path in messages, comments, scripts and deployment files resolves", () => {
-  // Markdown has its own check, and released clients cannot change.
-  const broken = [...filesIn("")].filter((path) => !/\.md$|^packaging\/released\//.test(path))
+  // Markdown has its own check.
+  const broken = [...filesIn("")].filter((path) => !path.endsWith(".md"))
     .flatMap((file) =>
       docsPathsOf(read(file)).filter((path) => !resolves("README.md", path))
         .map((path) => `${file} names ${path}`)

@@ -346,7 +346,7 @@ Deno.test("HTTP/2 has the same routes and limits", async () => {
   assertEquals(messages.map(({ body }: { body: string }) => body.length), [1e6]);
 });
 
-Deno.test("an HTTP/2 connection serves 200 long polls at once, as in 0.3.0", async () => {
+Deno.test("an HTTP/2 connection serves 200 long polls at once", async () => {
   await using node = await HttpNode.startOnSockets();
   await node.json("PUT /v1/queues/q");
   using client = Deno.createHttpClient({ http1: false, http2: true });
