@@ -32,7 +32,7 @@ console.log(client instanceof Client);
 `;
 
 Deno.test("a script imports the typed client from a node and connects to that node", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnSockets(1);
   const directory = await Deno.makeTempDir({ prefix: "flowmq-module-" });
   const authority = await createAuthority();
   await Deno.writeTextFile(`${directory}/ca.pem`, authority.cert);
