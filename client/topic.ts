@@ -10,6 +10,7 @@ import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import type { Receipt } from "./publish/completions.ts";
 import { type MessageProperties, propertyNames } from "./publish/message_properties.ts";
+import type { PublishOptions } from "./publish/publisher.ts";
 import type { QueueHost } from "./queue_host.ts";
 import { type MessageToRoute, routeMessages, type Routing } from "./topics/routes.ts";
 import {
@@ -26,7 +27,8 @@ import { asTopicError } from "./topics/routing_key.ts";
 export type TopicMessageProperties = MessageProperties;
 
 /** Options for `Topic.publish()`: message properties, timeout and abort signal. */
-export interface TopicPublishOptions extends TopicMessageProperties, WaitOptions {}
+export interface TopicPublishOptions
+  extends TopicMessageProperties, WaitOptions, Pick<PublishOptions, "failWhenFull"> {}
 
 /** A message for `Topic.publishBatch()`. */
 export interface TopicMessage<Body = MessageBody> extends TopicMessageProperties {
@@ -37,7 +39,11 @@ export interface TopicMessage<Body = MessageBody> extends TopicMessageProperties
 /** The receiving end of a subscription: a queue, a topic, a queue name, or `topic:NAME`. */
 export type SubscriptionTarget = string | { readonly name: string };
 
-const publishNames: OptionNames<TopicPublishOptions> = [...propertyNames, ...waitOptionNames];
+const publishNames: OptionNames<TopicPublishOptions> = [
+  ...propertyNames,
+  ...waitOptionNames,
+  "failWhenFull",
+];
 
 /**
  * A handle for a topic, which copies each message to the queues whose subscriptions match it.

@@ -34,7 +34,7 @@ export function variablesOf(flags: Flags): string[] {
 
 /** Variables that Kubernetes and Docker inject into containers when a service is named `flowmq`. */
 const injectedByContainers =
-  /^FLOWMQ_(.+_)?(SERVICE_(HOST|PORT)(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?|NAME|ENV_.+)$/;
+  /^FLOWMQ_(.+_)?(SERVICE_(HOST|PORT)(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?|ENV_.+)$/;
 
 /**
  * Returns the variables that look as if they were meant for a command, which does not read them.

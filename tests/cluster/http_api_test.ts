@@ -178,8 +178,10 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
   /** Values that later requests refer to. */
   const known = { TOKEN: "", LEASE: "", REDRIVE: "" };
   for (const [name, [what, status, asked]] of Object.entries(tries)) {
+    // Every operation accepts a timeout.
+    const timed = `${what}${what.includes("?") ? "&" : "?"}timeout=30s`;
     const response = await node.ask(
-      what.replace(/TOKEN|LEASE|REDRIVE/, (name) => known[name as keyof typeof known]),
+      timed.replace(/TOKEN|LEASE|REDRIVE/, (name) => known[name as keyof typeof known]),
       { headers, ...asked },
     );
     if (response.status !== status) assertEquals(await response.text(), `${name}: ${status}`);
@@ -202,6 +204,15 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
     }
   }
   assertEquals(node.errors, []);
+});
+
+Deno.test("a publish to a topic accepts fail-when-full", async () => {
+  await using node = await HttpNode.start();
+  await node.json("PUT /v1/topics/orders");
+  const { status } = await node.ask("POST /v1/topics/orders/messages?fail-when-full=true", {
+    body: "a",
+  });
+  assertEquals(status, 201);
 });
 
 Deno.test("granting the permission that a denial names allows each operation", async () => {

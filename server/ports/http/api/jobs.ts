@@ -112,8 +112,9 @@ export const jobOperations = [
       }),
     },
     async handle({ client, path, query, wait }) {
-      const { state = "waiting", "job-id": jobId, batch: batchId, max: pageSize, ...rest } = query;
-      const options = { ...rest, state, jobId, batchId, pageSize, ...wait };
+      const { state = "waiting", "job-id": jobId, batch: batchId, max: pageSize } = query;
+      const { order, key, from, to, cursor } = query;
+      const options = { order, key, from, to, cursor, state, jobId, batchId, pageSize, ...wait };
       const page = await jobPage(coreOf(client), path.queue, options, parseLossless);
       return json({ ...page, jobs: page.jobs.map(listedJobJson) });
     },
@@ -194,10 +195,12 @@ export const jobOperations = [
     tag,
     summary: "Store the progress of a leased job",
     description: "Each request is a replicated write, so send at most a few per second and job.",
-    json: jsonBody(annotate({
-      leaseId: text,
-      progress: annotate(anyJson, "Any JSON value of up to 1,024 bytes."),
-    }, { additionalProperties: false })),
+    json: jsonBody(
+      annotate(
+        { leaseId: text, progress: annotate(anyJson, "Any JSON value of up to 1,024 bytes.") },
+        { additionalProperties: false },
+      ),
+    ),
     answers: {
       204: { description: "The progress is stored" },
       409: problemResponseSpec("The lease was lost, or the queue keeps no job records"),
@@ -214,10 +217,12 @@ export const jobOperations = [
     path: "/v1/queues/{queue}/messages:checkpoint",
     tag,
     summary: "Save the checkpoint of a leased job, which its next deliveries receive",
-    json: jsonBody(annotate({
-      leaseId: text,
-      checkpoint: annotate(anyJson, "Any JSON value of up to 64 KiB."),
-    }, { additionalProperties: false })),
+    json: jsonBody(
+      annotate(
+        { leaseId: text, checkpoint: annotate(anyJson, "Any JSON value of up to 64 KiB.") },
+        { additionalProperties: false },
+      ),
+    ),
     answers: {
       204: { description: "The checkpoint is on disk on a majority of the nodes" },
       409: problemResponseSpec("The lease was lost"),
