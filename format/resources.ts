@@ -73,8 +73,8 @@ export interface JobMemoryPool {
   /** The limit. */
   readonly bytesMax: number;
   /**
-   * Set if the limit is the memory for the state of all queues. The publishers of the largest
-   * queues then wait as it fills, and acks never fail.
+   * Always set: the limit is the memory for the state of all queues, and the publishers of the
+   * largest queues wait as it fills.
    */
   readonly hasBackpressure?: boolean;
   /**
@@ -86,7 +86,7 @@ export interface JobMemoryPool {
 
 /** A shard's memory for job records. */
 export interface JobMemory {
-  /** The records of completed jobs. Without `hasBackpressure`, acks fail while it is full. */
+  /** The records of completed jobs. */
   readonly completed: JobMemoryPool;
   /** Errors, progress and all other endings. They are not recorded beyond a partition's share. */
   readonly other: JobMemoryPool;

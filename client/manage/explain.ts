@@ -185,10 +185,7 @@ async function explainQueue(
   const isParked = activity.some((one) => explainParked(name, one) !== undefined);
   const blockers = isParked ? [] : await transitBacklogs(core, options, { source: name, shards });
   const hasCorruptMessages = activity.some((one) => corruptRangesOf(one).length > 0);
-  // Failing acks come first, because they are the cause of whatever the partitions report.
-  const memory = activity.flatMap(explainJobMemory);
   return [
-    ...memory.filter(({ reason }) => reason === "jobRecordsFull"),
     ...explainCorruption(activity),
     ...explanations.length > 0 || hasCorruptMessages ? explanations : [explainEmpty(name)],
     ...blockers.map((one): Explanation => ({
@@ -197,7 +194,7 @@ async function explainQueue(
     })),
     ...explainShortages(activity),
     ...explainRetries(name, activity),
-    ...memory.filter(({ reason }) => reason !== "jobRecordsFull"),
+    ...activity.flatMap(explainJobMemory),
   ];
 }
 

@@ -12,7 +12,7 @@ import type {
   PartitionCounts,
   PartitionInspection,
 } from "../../lib/wire/mod.ts";
-import { jobMemoryProblems } from "../../lib/health/job_memory.ts";
+import { jobMemoryWarnings } from "../../lib/health/job_memory.ts";
 import { electorateOf, marginOf, type Replica } from "../../lib/health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
@@ -50,8 +50,7 @@ import { describeName } from "../../format/topic.ts";
  * - `diskFull`: publishes wait, because the disks are nearly full;
  * - `queueFull`: publishes wait, because the queue has reached a size limit;
  * - `limitReached`: publishes wait for another resource, which `verdict` names;
- * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
- * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
+ * - `jobRecordsNearlyFull`: a warning about the memory for job records, which delays nothing yet;
  * - `corrupt`: a log file is corrupt, and no reachable node has an intact copy;
  * - `quarantined`: a partition is out of service after a bug;
  * - `noQuorum`: the shard has lost its quorum;
@@ -82,7 +81,6 @@ export type ExplanationReason =
   | "diskFull"
   | "queueFull"
   | "limitReached"
-  | "jobRecordsFull"
   | "jobRecordsNearlyFull"
   | "noSubscription"
   | "copiesBlocked"
@@ -190,8 +188,8 @@ function describeParked(
 export function explainJobMemory(
   { shard, jobMemory }: Pick<PartitionInspection, "jobMemory"> & { readonly shard: number },
 ): Explanation[] {
-  return jobMemoryProblems(shard, jobMemory)
-    .map(({ kind, message }) => ({ reason: kind, sentence: message, shard }));
+  return jobMemoryWarnings(shard, jobMemory)
+    .map((sentence) => ({ reason: "jobRecordsNearlyFull", sentence, shard }));
 }
 
 const REFUSAL_REASONS: { readonly [Name in Resource]?: ExplanationReason } = {

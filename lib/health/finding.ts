@@ -31,7 +31,6 @@ export interface Finding {
     | "memoryFull"
     | "memoryNearlyFull"
     | "corruptSegment"
-    | "jobRecordsFull"
     | "jobRecordsNearlyFull"
     | "transitBlocked"
     | "schedulesLate"

@@ -13,7 +13,7 @@ import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from ".
 import { corruptionProblems, describeSetAside } from "./corruption.ts";
 import { dataLossFindings } from "./data_loss.ts";
 import { haltProblems, partialRepairProblems, quarantineProblems } from "./halted_shards.ts";
-import { jobMemoryProblems } from "./job_memory.ts";
+import { jobMemoryWarnings } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { blockedOwners, describeBlocked, scaledQuotaProblems } from "./quotas.ts";
 import { transitProblems } from "./transit.ts";
@@ -242,8 +242,8 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
 function jobMemoryFindings(statuses: readonly NodeStatus[]): Finding[] {
   const shardIds = new Set(statuses.flatMap(({ shards }) => shards.map(({ id }) => id)));
   return [...shardIds]
-    .flatMap((id) => jobMemoryProblems(id, leaderOf(id, statuses)?.shard.jobMemory))
-    .map(({ kind, message }) => (kind === "jobRecordsFull" ? critical : warning)(kind, message));
+    .flatMap((id) => jobMemoryWarnings(id, leaderOf(id, statuses)?.shard.jobMemory))
+    .map((message) => warning("jobRecordsNearlyFull", message));
 }
 
 /** Only leaders send transfers, so only they report blocked ones. */

@@ -267,7 +267,6 @@ const HEADLINES: readonly [Finding["kind"], string][] = [
   ["diskFull", "disk shares full"],
   ["corruptSegment", "corrupt log"],
   ["memoryFull", "memory full"],
-  ["jobRecordsFull", "job record memory full"],
   ["quarantined", "quarantine in effect"],
   ["blocked", "some clients blocked"],
   ["schedulesLate", "schedules late"],

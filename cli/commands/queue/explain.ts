@@ -32,7 +32,7 @@ export const explain = clusterCommand({
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
     "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, keyCooldown, queueCooldown, heldBack, noCredit, underWay, " +
     "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, queueFull, limitReached, " +
-    "jobRecordsFull, jobRecordsNearlyFull, quarantined, corrupt, noQuorum and noLeader. A topic can also have noSubscription or copiesBlocked.",
+    "jobRecordsNearlyFull, quarantined, corrupt, noQuorum and noLeader. A topic can also have noSubscription or copiesBlocked.",
   ],
   positionals: [{
     name: "TARGET",

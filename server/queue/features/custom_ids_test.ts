@@ -42,7 +42,6 @@ Deno.test("messages with a custom id wait while the ids are at their share, unti
   for (const id of "abcd") assertEquals(publish(id), "published");
   shard.restart();
   assertEquals([publish("f"), publish()], ["queueFull", "published"]);
-  assertEquals(shard.machine.jobMemory()?.customIds?.queues, [{ name: "jobs", bytes: 488 }]);
   // Only two records fit, so the other ids are dropped with their jobs.
   shard.apply({ kind: "purgePartition", partitionId: 1 });
   assertEquals([..."abc"].map(stateOf), ["removed", "removed", "unknown"]);

@@ -5,36 +5,30 @@
  */
 
 import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../../../format/resources.ts";
-import { type Feature, hasFeature } from "../../../format/feature_level.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
 const QUEUES_MAX = 3;
 
-type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes" | "packedIdBytes";
+type PoolField = "ackedBytes" | "otherBytes" | "packedIdBytes";
 
 /**
  * `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full.
  */
 export function measureJobMemory(
-  { jobBudget: budget, partitions, level }: ShardTables,
+  { jobBudget: budget, partitions }: ShardTables,
   stateBytesMax: number,
 ): JobMemory | undefined {
   if (budget.ackedBytes + budget.otherBytes + budget.customIdBytes === 0) return undefined;
-  const shared = {
-    bytesMax: Math.min(stateBytesMax, Number.MAX_SAFE_INTEGER),
-    hasBackpressure: true,
-  };
-  const pool = (field: PoolField, bytesMax: number, sharedFrom: Feature): JobMemoryPool => {
-    const use = { bytes: budget[field], bytesMax, ...hasFeature(level, sharedFrom) && shared };
+  const bytesMax = Math.min(stateBytesMax, Number.MAX_SAFE_INTEGER);
+  const pool = (field: PoolField): JobMemoryPool => {
+    const use = { bytes: budget[field], bytesMax, hasBackpressure: true };
     return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions.busy, field) : [] };
   };
-  const idField = hasFeature(level, "throttles") ? "packedIdBytes" : "customIdBytes";
   return {
-    completed: pool("ackedBytes", budget.bytesMax, "storedResults"),
-    other: pool("otherBytes", budget.failureBytesMax, "throttles"),
-    ...(budget.customIdBytes > 0 &&
-      { customIds: pool(idField, budget.customIdBytesMax, "throttles") }),
+    completed: pool("ackedBytes"),
+    other: pool("otherBytes"),
+    ...(budget.customIdBytes > 0 && { customIds: pool("packedIdBytes") }),
   };
 }
 

@@ -46,7 +46,6 @@ const SUGGESTED_FIXES: {
   diskFull: seeNodes,
   queueFull: changeSettings,
   limitReached: () => null,
-  jobRecordsFull: () => null,
   jobRecordsNearlyFull: () => null,
   delayed: () => null,
   underWay: () => null,
