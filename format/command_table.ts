@@ -716,7 +716,7 @@ export const COMMANDS = {
       owner: "uint?",
       /** The settings that the client chose. Policies supply only others. */
       chosen: "texts?",
-      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      /** Halted shards, which get no new partitions. */
       avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
@@ -732,7 +732,7 @@ export const COMMANDS = {
       paused: "boolean?",
       /** The cluster's shard count, for placing new partitions. */
       shardCount: "uint?",
-      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      /** Halted shards, which get no new partitions. */
       avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
@@ -809,7 +809,7 @@ export const COMMANDS = {
       /** The same for partition ids, which are part of lease ids. */
       firstPartitionId: "uint?",
       shardCount: "uint",
-      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      /** Halted shards, which get no new partitions. */
       avoidedShards: "uints?",
     },
   },

@@ -142,8 +142,6 @@ export const COMMAND_BOUNDS = {
   prefetchMax: 65_536,
   /** Priorities start at 0, the default. */
   priorityMax: 15,
-  /** The highest priority without the feature `highPriorities`. */
-  basicPriorityMax: 9,
   /** Bytes of a job's progress, as JSON. */
   progressBytesMax: 1_024,
   /** Bytes of a job's checkpoint, as JSON. */

@@ -125,7 +125,6 @@ const KINDS: Record<keyof typeof BOUNDS, Kind> = {
   batchExpiryMsMax: NO_TABLE,
   redriveRateMax: NO_TABLE,
   priorityMax: NO_TABLE,
-  basicPriorityMax: NO_TABLE,
   shardCountMax: NO_TABLE,
   nodeIdMax: NO_TABLE,
   u32Max: NO_TABLE,

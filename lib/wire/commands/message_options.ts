@@ -192,13 +192,6 @@ export function checkMessageOptions(bytes: Uint8Array, start: number, end: numbe
   }
 }
 
-/** Reads only the priority of the options that begin at `start`. */
-export function readPriority(bytes: Uint8Array, start: number): number {
-  const fields = bytes[start]!;
-  if ((fields & Field.priority) === 0) return 0;
-  return bytes[start + fixedBytes(fields & (Field.delay | Field.at | Field.ttl))]!;
-}
-
 /** Reads the options that begin at `start`. */
 export function readMessageOptions(bytes: Uint8Array, start: number): MessageOptions {
   const fields = bytes[start]!;

@@ -3,8 +3,8 @@
  * (`format/feature_level.ts`), so that no code outside the state machine has to check for the
  * features up to that level.
  *
- * While the gate is closed, the replica replays, votes and replicates, but serves and relays no
- * client request, runs no reconciler, and proposes no tick. Its leader raises the level at once,
+ * While the gate is closed, the replica replays, votes and replicates, but serves no client
+ * request, runs no reconciler, and proposes no tick. Its leader raises the level at once,
  * without waiting for absent nodes, free memory or `--hold-upgrade`: nodes without that level are
  * not accepted as peers, and waiting would be an outage.
  *

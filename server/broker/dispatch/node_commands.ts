@@ -102,9 +102,8 @@ export function proposeForNode(
 function rejectionOf({ admission }: Shard, demand: Demand): CommandResponse | undefined {
   if (admission.preview(demand) === undefined) return undefined;
   const { source, count = 1, bytes = 0 } = demand;
-  const canSplit = source === "transfer";
   let part = demand;
-  for (let capacity = count >>> 1; canSplit && capacity > 0; capacity >>>= 1) {
+  for (let capacity = count >>> 1; source === "transfer" && capacity > 0; capacity >>>= 1) {
     part = { ...demand, count: capacity, bytes: Math.ceil(bytes * capacity / count) };
     if (admission.preview(part) === undefined) return { takenId: 0, capacity };
   }

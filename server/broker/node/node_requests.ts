@@ -112,9 +112,7 @@ export class NodeRequests {
     }
     shard.unquiesce();
     const { leader } = shard;
-    // The leader may be of a release that serves clients below the base level.
-    const mayRelay = shard.isServing || isInternal(frame);
-    const isRelayed = leader !== 0 && mayRelay && !link.relayed &&
+    const isRelayed = leader !== 0 && !link.relayed &&
       this.#host.toNodes.forward(link, leader, frame);
     if (!isRelayed) rejectNotLeader(link, frame, leader);
   }

@@ -133,12 +133,12 @@ export class ShardRunner {
   }
 
   /**
-   * Enables the journal once all shards serve. Until then, the version that wrote the logs may
-   * still return, and may not read a journal.
+   * Enables the journal once all shards serve or have halted. Until then, the version that wrote
+   * the logs may still return, and may not read a journal.
    */
   #shareSyncs(): void {
     if (this.#sharesSyncs || this.#shards.size < 2) return;
-    for (const { isServing } of this.list()) if (!isServing) return;
+    for (const { isServing, isClosed } of this.list()) if (!isServing && !isClosed) return;
     this.#sharesSyncs = true;
     this.#opener.shareSyncs();
   }

@@ -102,7 +102,7 @@ export function copyUsers(tables: ShardTables, command: CommandOf<"copyUsers">):
   return { kind: "usersCopied", revision: access.revision };
 }
 
-/** Rejects a user command that was sent to the wrong shard, or before all nodes support users. */
+/** Rejects a user command that was sent to the wrong shard. */
 function checkShard({ shard }: ShardTables, needsShardZero: boolean): Reply | undefined {
   if ((shard === 0) === needsShardZero) return undefined;
   return refused(

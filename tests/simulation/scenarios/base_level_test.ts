@@ -201,7 +201,7 @@ Deno.test("a new cluster serves at the base level without writing a snapshot", a
 });
 
 for (const threads of [1, 2]) {
-  Deno.test(`one upgraded node of ${threads} threads stays out of an unfinalized cluster, and can be rolled back`, async () => {
+  Deno.test(`one upgraded node of ${threads} threads stays out of a cluster whose nodes defer the base level, and can be rolled back`, async () => {
     const stage = await Stage.withOldData(5, BASE_LEVEL - 1, { threads });
     const { nodes } = stage.cluster;
     const [early, ...others] = nodes;
