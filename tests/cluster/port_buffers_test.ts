@@ -263,7 +263,7 @@ Deno.test("WebSocket consumers that do not read stay within the buffers, and are
 });
 
 /** Publishes to the queue `large` until it has reached its share of memory. */
-async function fillMemory(cluster: TestCluster, client: Client): Promise<void> {
+async function fillMemory(client: Client): Promise<void> {
   await client.createQueue("large", { order: "key" });
   for (let i = 0, size = 512; size >= 1; i++) {
     const messages = Array.from({ length: size }, (_, j) => ({ body: "a", key: `${i}/${j}` }));
@@ -279,7 +279,7 @@ Deno.test("only the AMQP connection that publishes to a queue without memory is 
   await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 4 << 20 });
   await using client = await amqp.cluster.connect();
   await client.createQueue("small");
-  await fillMemory(amqp.cluster, client);
+  await fillMemory(client);
   const [blocked, other] = [await amqp.connect(), await amqp.connect()];
   const events: string[] = [];
   other.on("blocked", (reason) => events.push(reason));
@@ -319,7 +319,7 @@ Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds", async ()
   const { cluster } = node;
   await using client = await cluster.connect();
   await client.createQueue("small");
-  await fillMemory(cluster, client);
+  await fillMemory(client);
   const waiting = Promise.all(publishOverBoth(node, "a"));
   assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);
   await cluster.advance(3_000);
@@ -336,7 +336,7 @@ Deno.test("HTTP and SQS report a shortage after a second if the waiting requests
   const { cluster } = node;
   await using client = await cluster.connect();
   await client.createQueue("small");
-  await fillMemory(cluster, client);
+  await fillMemory(client);
   const startMs = cluster.now();
   const waiting = [1, 2, 3, 4, 5].flatMap(() => publishOverBoth(node, "a".repeat(60_000)));
   assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);

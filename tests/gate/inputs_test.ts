@@ -66,7 +66,7 @@ Deno.test("the fingerprint changes with an input or a new test, and with nothing
 
 Deno.test("documents, the dashboard and commands do not invalidate the simulators' seeds", () => {
   const sources = checkout();
-  for (const name of ["simulator", "amqp-simulator", "random", "mutants"] as const) {
+  for (const name of ["simulator", "amqp-simulator", "random"] as const) {
     const inputs = sources.inputsOf(commandOf(name));
     assert(inputs.includes("server/queue/machine/machine.ts"), name);
     // The simulated operator does run the code that writes and restores backups.
@@ -78,6 +78,8 @@ Deno.test("documents, the dashboard and commands do not invalidate the simulator
 Deno.test("a suite depends on the program that it builds, and on the files that it runs", () => {
   const sources = checkout();
   const expected: [ProgramName, string][] = [
+    // The test that kills the mutants of stored data runs commands.
+    ["mutants", "cli/run.ts"],
     ["browser", "server/ports/dashboard/main.css"],
     ["sqs", "tests/sqs/clients/tasks.py"],
     ["soak", "cli/commands/serve.ts"],

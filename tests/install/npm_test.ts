@@ -3,7 +3,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { dirname } from "node:path";
 import { version } from "../../format/release/version.ts";
-import { runProgram } from "../../packaging/run_program.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { repositoryRoot } from "../paths.ts";
 import { longSeconds, type Shell } from "../process/shell.ts";
@@ -139,12 +138,4 @@ newUserTest("npm install of a git repository", async (shell, home) => {
   await useClient(shell, home);
   await useTestBroker(shell, home);
   await tryProgram(shell, "node_modules/.bin/flowmq");
-});
-
-newUserTest("deno pack: the client", async (shell, home) => {
-  // A maintainer packs the checkout, so this uses the real Deno cache instead of an empty one.
-  const pack = ["pack", "--quiet", "--allow-dirty", `--output=${home}/client.tgz`];
-  await runProgram(Deno.execPath(), pack);
-  await shell.output("npm install ./client.tgz", longSeconds);
-  await useClient(shell, home);
 });

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, Fragment } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { live, streamError } from "../state/live.ts";
 import { cluster, useFreshCluster } from "../state/nodes.ts";
@@ -126,11 +126,12 @@ function ConnectionBanner() {
       {streamError.value}. Retrying.{live.value !== undefined && " The data below is out of date."}
       {others.length > 0 && (
         <>
-          {" "}You can also open the dashboard on {others.map(({ id, url }, i) => (
-            <>
+          {" "}You can also open the dashboard on{" "}
+          {others.map(({ id, url }, i) => (
+            <Fragment key={id}>
               {i > 0 && ", "}
               <a href={url}>node {id}</a>
-            </>
+            </Fragment>
           ))}.
         </>
       )}
