@@ -30,7 +30,6 @@ export {
   parseJobId,
   withNewerThan,
 } from "./common/job_id.ts";
-export { closestOption } from "./common/option_names.ts";
 export { randomHex } from "./common/secure_random.ts";
 export type { ConsumerChange, ConsumerShare } from "./consume/attachment.ts";
 export { DeliveryBuffer } from "./consume/delivery_buffer.ts";

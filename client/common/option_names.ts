@@ -92,7 +92,7 @@ const namesMax = 1_000;
 const suggestionCache = new WeakMap<readonly string[], Map<string, string | undefined>>();
 
 /** Returns the option that an unknown name is a misspelling of, if any. */
-export function closestOption<Name extends string>(
+function closestOption<Name extends string>(
   name: string,
   known: readonly Name[],
 ): Name | undefined {

@@ -1,42 +1,31 @@
-/** A deletion over HTTP ignores a body only if it cannot be meant to limit the deletion. */
+/** A deletion over HTTP ignores no body, because it may be meant to limit the deletion. */
 
 import { assertEquals } from "@std/assert";
 import { HttpNode } from "./http_port.ts";
 
-Deno.test("a deletion ignores a harmless body, and rejects a dry run, a condition or a filter", async () => {
+Deno.test("a deletion rejects any body but empty JSON", async () => {
   await using node = await HttpNode.start();
   const queue = "/v1/queues/jobs";
-  const send = async (route: string, body: object | string): Promise<string> => {
-    const response = await node.ask(route, { body });
-    await response.body?.cancel();
-    return response.ok
-      ? `${response.headers.get("flowmq-warning")?.split(";")[0]}`
-      : `${response.status}`;
-  };
   for (const body of ["a", "b", "c"]) await node.json(`POST ${queue}/messages`, { body });
-  const harmless: [string, object | string][] = [
-    [`POST ${queue}/messages/0/0:cancel`, { id: "jobs/0/0", reason: "only a test ".repeat(20) }],
-    [`DELETE ${queue}/messages/0/1`, "reason=only+a+test"],
-    [`POST ${queue}:purge`, { force: true }],
-    [`DELETE ${queue}`, { reason: "unused", dryRun: false, actor: { name: "ada" } }],
+  const routes = [
+    `POST ${queue}/messages/0/0:cancel`,
+    `DELETE ${queue}/messages/0/1`,
+    `POST ${queue}:purge`,
+    `DELETE ${queue}`,
   ];
-  const limiting = [
+  const bodies = [
     { dryRun: true },
-    { options: { dry_run: true } },
-    { ifEmpty: true },
-    { queueId: 7 },
-    { id: "jobs/0/2" },
+    { reason: "unused" },
     ["jobs/0/2"],
     "reason=x&dry-run=1",
-    "{dryRun: true}",
-    { reason: "x".repeat(5_000), dryRun: true },
+    { reason: "x".repeat(5_000) },
   ];
-  for (const [route] of harmless) {
-    for (const body of limiting) assertEquals(await send(route, body), "400", route);
+  for (const route of routes) {
+    for (const body of bodies) assertEquals((await node.ask(route, { body })).status, 400, route);
   }
-  assertEquals(await send(`POST ${queue}:purge`, { reason: "expired" }), "400");
   assertEquals((await node.json(`GET ${queue}`))["ready"], 3);
-  for (const [route, body] of harmless) {
-    assertEquals(await send(route, body), "body-ignored", route);
+  for (const route of routes) {
+    const { ok, headers } = await node.ask(route, { body: {} });
+    assertEquals([ok, headers.get("flowmq-warning")], [true, null], route);
   }
 });

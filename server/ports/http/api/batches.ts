@@ -215,7 +215,7 @@ export const batchOperations = [
     id: "cancelBatch",
     method: "POST",
     path: `${path}:cancel`,
-    deletes: "one",
+    deletes: true,
     tag,
     summary: "Cancel a job batch, and its waiting and running members",
     answers: { 200: jsonResponseSpec("The batch: canceled, unless it had finished", batch) },

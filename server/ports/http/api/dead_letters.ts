@@ -400,7 +400,7 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/dead-letters:purge",
     tag,
     summary: "Purge the dead letters of a queue",
-    deletes: "all",
+    deletes: true,
     query: {
       until: time(
         "Only messages dead-lettered at or before this time. They are deleted one by one.",

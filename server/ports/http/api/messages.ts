@@ -167,7 +167,7 @@ export const messageOperations = [
     id: "cancelJob",
     method: "POST",
     path: `${path}:cancel`,
-    deletes: "one",
+    deletes: true,
     tag,
     summary: "Cancel a waiting or running job",
     query: precondition,

@@ -7,7 +7,7 @@
  */
 
 import { Compile, type Validator } from "npm:typebox@1.4.13/schema";
-import { closestOption, invalidateQueue } from "../../../../client/internal.ts";
+import { invalidateQueue } from "../../../../client/internal.ts";
 import type { Client, WaitOptions } from "../../../../client/mod.ts";
 import { topicTarget } from "../../../../format/topic.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
@@ -118,9 +118,9 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   readonly jsonBytesMax?: number;
   /**
    * Set for an operation that deletes data. An unexpected request body is then an error instead of
-   * a warning, if it may be meant to limit the operation. @default {"one" for DELETE}
+   * a warning, because it may be meant to limit the operation. @default {true for DELETE}
    */
-  readonly deletes?: Extent;
+  readonly deletes?: boolean;
   readonly answers: A;
   handle(
     call: Call<Path, ValuesOf<Q>, B>,
@@ -165,7 +165,6 @@ export function operation<
   const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
   const names = [...spec.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
   const route = `${spec.method} ${spec.path}`;
-  const extent = deletes ?? (spec.method === "DELETE" ? "one" : undefined);
   const ignoresKey = spec.method === "POST" && spec.headers?.["Idempotency-Key"] === undefined;
   // A POST with the tag "Messages" is ordinary message traffic. Every other write is audited, so it
   // gets a private client that carries the caller's address.
@@ -189,14 +188,10 @@ export function operation<
       const path: Record<string, string> = {};
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
       const takesBody = json !== undefined || spec.requestBody !== undefined;
-      const ignored = takesBody ? "" : await readIgnoredBody(request);
-      if (ignored !== "") {
-        const known = Object.keys(parameters);
+      if (!takesBody && await hasBody(request)) {
         const detail = `${route} takes no request body. Its query parameters are ` +
-          known.join(", ");
-        if (extent !== undefined && bodyMayLimit(extent, ignored, known, Object.values(path))) {
-          throw new RequestError(detail);
-        }
+          Object.keys(parameters).join(", ");
+        if (deletes ?? spec.method === "DELETE") throw new RequestError(detail);
         warn("body-ignored", detail);
       }
       if (ignoresKey && request.headers.has("idempotency-key")) {
@@ -273,88 +268,17 @@ function validatorOf(shape: Shape): Validator<JsonSchema> {
   return validator;
 }
 
-/** The longest unexpected body that is inspected. */
-const IGNORED_BYTES_MAX = 4_096;
+/** An unexpected body above this size is not read. */
+const EMPTY_JSON_BYTES_MAX = 4_096;
 
-/**
- * Reads the body of a request that takes none. Returns `""` also for the empty JSON that some
- * clients always send, and `undefined` for a body that is not inspected.
- */
-async function readIgnoredBody(request: HttpRequest): Promise<string | undefined> {
+/** Whether a request has a body, other than the empty JSON that some clients always send. */
+async function hasBody(request: HttpRequest): Promise<boolean> {
   const length = Number(request.headers.get("content-length"));
-  if (length === 0 && !request.headers.has("transfer-encoding")) return "";
-  if (request.method === "GET" || request.method === "HEAD") return length > 0 ? undefined : "";
-  if (length > IGNORED_BYTES_MAX) return undefined;
+  if (length === 0 && !request.headers.has("transfer-encoding")) return false;
+  if (request.method === "GET" || request.method === "HEAD") return length > 0;
+  if (length > EMPTY_JSON_BYTES_MAX) return true;
   const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax));
-  if (["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""))) return "";
-  return text.length > IGNORED_BYTES_MAX ? undefined : text;
-}
-
-/** What a destructive call affects: the one thing that it names, or all messages of a queue. */
-type Extent = "one" | "all";
-
-/** Options of other calls and systems that control how a call runs, and select nothing. */
-const harmlessOption =
-  /^(force|ifexists|create|failwhenfull|concurrency|prefetch|(wait|lease|grace)ms|\w*timeout\w*)$/;
-
-/** A dry run, a condition or a selection. */
-const limitingOption = new RegExp(
-  "dry|empty|unused|only|condition|filter|" +
-    "^(if|unless|when|where|expect|except|keep|older|newer|idle|preview|simulate|check|validate)|" +
-    "^((message|queue)?ids?|keys?|partitions?|offsets?|state|status|limit|max|count|" +
-    "before|after|since|until|version|etag|\\d+)$",
-);
-
-/**
- * Whether ignoring an option could make a call delete or move more than the caller meant. Any name
- * can be a filter for all messages, but a call on one thing can only be conditional or partial.
- * Nested fields count at any depth.
- *
- * @param known The options that the call applies, whose misspellings also count.
- * @param ids The ids of the one thing, which an `id` may repeat.
- */
-function mayLimit(
-  extent: Extent,
-  name: string,
-  value: unknown,
-  known: readonly string[],
-  ids: readonly unknown[] = [],
-): boolean {
-  const seen = new Set<unknown>();
-  const fields: [string, unknown][] = [[name, value]];
-  for (const [name, value] of fields) {
-    if ((value ?? false) === false) continue;
-    if (extent === "one" && name === "id" && ids.includes(value)) continue;
-    const word = name.replaceAll(/[_-]/g, "").toLowerCase();
-    const limits = extent === "all" || limitingOption.test(word) ||
-      closestOption(name, known) !== undefined;
-    if (limits && !harmlessOption.test(word)) return true;
-    if (typeof value !== "object" || seen.has(value)) continue;
-    seen.add(value);
-    for (const field of Object.entries(value as object)) fields.push(field);
-  }
-  return false;
-}
-
-/** Whether a body has a field, at any depth, that may be meant to limit the request. */
-function bodyMayLimit(
-  extent: Extent,
-  text: string | undefined,
-  known: readonly string[],
-  path: readonly string[],
-): boolean {
-  if (text === undefined) return true;
-  const target: readonly unknown[] = [path.at(-1), path.join("/")];
-  const limits = ([name, value]: [string, unknown]): boolean =>
-    mayLimit(extent, name, value, known, target);
-  try {
-    const value: unknown = JSON.parse(text);
-    if (value instanceof Object) return Object.entries(value).some(limits);
-  } catch {
-    // In a form or in malformed JSON, any word that is not a value after `=` may be a name.
-  }
-  const words = text.replace(/=[\w%+.-]*/g, "").match(/[\w-]+/g) ?? [];
-  return extent === "all" || words.some((word) => limits([word, true]));
+  return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
 /** The memory of a parsed value, with what a handler builds from it. */
