@@ -274,16 +274,19 @@ Deno.test("the demo kills a leader and finds no lost or duplicated messages", as
   const bodies = Array.from({ length: 3_000 }, (_, i) => new TextEncoder().encode(`line ${i}`));
   const events: string[] = [];
   const { signal } = new AbortController();
-  const result = await runDemo({ bodies, nodes: 3, ratePerSecond: 3_000, signal }, {
-    started: () => events.push("started"),
-    leading: () => events.push("leading"),
-    progress: () => {},
-    killed: () => events.push("killed"),
-    elected: () => events.push("elected"),
-    paused: () => events.push("paused"),
-    restarted: () => events.push("restarted"),
-    caughtUp: () => events.push("caughtUp"),
-  });
+  const result = await runDemo(
+    { bodies, nodes: 3, ratePerSecond: 3_000, signal },
+    {
+      started: () => events.push("started"),
+      leading: () => events.push("leading"),
+      progress: () => {},
+      killed: () => events.push("killed"),
+      elected: () => events.push("elected"),
+      paused: () => events.push("paused"),
+      restarted: () => events.push("restarted"),
+      caughtUp: () => events.push("caughtUp"),
+    },
+  );
   assertEquals(result.failure, undefined);
   assertEquals(result.verdict, {
     published: 3_000,
@@ -315,14 +318,14 @@ Deno.test("the demo holds back messages for the new leader at any publish rate",
   const bodies = Array.from({ length: 400 }, (_, i) => new TextEncoder().encode(`line ${i}`));
   let confirmedBefore = 0;
   const { signal } = new AbortController();
-  const result = await runDemo({ bodies, nodes: 3, ratePerSecond: 1_000_000, signal }, {
-    killed: (_nodeId, { confirmed }) => confirmedBefore = confirmed,
-  });
-  assertEquals([result.failure, result.verdict.confirmed, result.verdict.ok], [
-    undefined,
-    400,
-    true,
-  ]);
+  const result = await runDemo(
+    { bodies, nodes: 3, ratePerSecond: 1_000_000, signal },
+    { killed: (_nodeId, { confirmed }) => confirmedBefore = confirmed },
+  );
+  assertEquals(
+    [result.failure, result.verdict.confirmed, result.verdict.ok],
+    [undefined, 400, true],
+  );
   assert(confirmedBefore <= 300, String(confirmedBefore));
 });
 

@@ -22,11 +22,10 @@ Deno.test("Voters with a live leader ignore campaigns", () => {
   group.elect(1);
   group.raft(3).campaign();
   group.run();
-  assertEquals([group.raft(1).role, group.raft(1).term, group.raft(3).role], [
-    "leader",
-    1,
-    "candidate",
-  ]);
+  assertEquals(
+    [group.raft(1).role, group.raft(1).term, group.raft(3).role],
+    ["leader", 1, "candidate"],
+  );
 });
 
 Deno.test("A candidate with a later term rejoins although it rejects the leader's messages", () => {

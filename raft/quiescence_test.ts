@@ -109,11 +109,14 @@ Deno.test("waking a group does not depose a live leader", () => {
   group.run();
   assertEquals(group.resting, []);
   group.pass(100);
-  assertEquals([group.raft(1).role, group.raft(1).term, group.resting], ["leader", term, [
-    1,
-    2,
-    3,
-  ]]);
+  assertEquals(
+    [group.raft(1).role, group.raft(1).term, group.resting],
+    ["leader", term, [
+      1,
+      2,
+      3,
+    ]],
+  );
 });
 
 Deno.test("a lost connection to a follower wakes the leader, which notices that it is alone", () => {

@@ -204,8 +204,8 @@ Deno.test("A node accepts a snapshot that does not list it as a member", () => {
   raft.proposeConfigChange(change("addVoter", 4));
   group.run();
   group.tick(2, 1);
-  assertEquals([group.raft(4).appliedIndex, group.raft(4).configuration], [
-    3,
-    configurationOf([1, 2, 3, 4]),
-  ]);
+  assertEquals(
+    [group.raft(4).appliedIndex, group.raft(4).configuration],
+    [3, configurationOf([1, 2, 3, 4])],
+  );
 });

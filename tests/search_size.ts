@@ -25,7 +25,9 @@ export function searchSize(full: number, sample: number = full): number {
 }
 
 /** Returns a `Deno.test()` that, with `--sample`, registers only one of every `stride` tests. */
-export function sampledTests(stride: number): (name: string, test: Deno.TestDefinition["fn"]) => void {
+export function sampledTests(
+  stride: number,
+): (name: string, test: Deno.TestDefinition["fn"]) => void {
   let position = Number(Deno.env.get("FLOWMQ_TEST_SEED") ?? 1);
   return (name, test) => {
     if (runSize() !== "sample" || position++ % stride === 0) Deno.test(name, test);

@@ -22,8 +22,5 @@ Deno.test("flowmq ping fails for a hung process, although the OS accepts its con
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const server = `127.0.0.1:${silent.addr.port}`;
   const { code, stdout } = await flowmq(["ping", "-s", server, "--timeout", "100ms"]);
-  assertEquals([code, stdout], [
-    ExitCode.unreachable,
-    `${server} did not respond: timed out\n`,
-  ]);
+  assertEquals([code, stdout], [ExitCode.unreachable, `${server} did not respond: timed out\n`]);
 });

@@ -121,9 +121,8 @@ function readHosts(names: string): string[] {
 async function removeExpiredJoinUsers(users: Users): Promise<void> {
   const nowMs = Date.now();
   const isExpired = ({ name, allow, tokens }: UserRecord) =>
-    name.startsWith(JOIN_USER_PREFIX) && allow.every((permission) =>
-      permission.startsWith("join=")
-    ) &&
+    name.startsWith(JOIN_USER_PREFIX) &&
+    allow.every((permission) => permission.startsWith("join=")) &&
     tokens.every(({ endsAtMs = Infinity }) => endsAtMs < nowMs);
   for (const { name } of (await users.list()).filter(isExpired)) await users.remove(name);
 }

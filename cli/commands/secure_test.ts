@@ -112,8 +112,10 @@ Deno.test("a secret that other users can read is rejected, with the command that
     const path = `${directory}/token`;
     Deno.writeTextFileSync(path, "fmq_x", { mode: 0o644 });
     const { code, stderr } = await flowmq(["queue", "ls", "--token-file", path]);
-    assertEquals([code, stderr], [
-      ExitCode.usage,
-      [`flowmq: other users can read the secret in ${path}: run chmod 600 ${path}`],
-    ]);
+    assertEquals(
+      [code, stderr],
+      [ExitCode.usage, [
+        `flowmq: other users can read the secret in ${path}: run chmod 600 ${path}`,
+      ]],
+    );
   }));

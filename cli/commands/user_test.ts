@@ -114,10 +114,10 @@ Deno.test("expired tokens do not block a rotation, and valid ones are never evic
     for (let i = 0; i < 14; i++) await add(nowMs + 86_400_000);
     await cluster.advance(2_000);
     const { tokens } = await add(nowMs + 86_400_000);
-    assertEquals([tokens.length, tokens.some((one) => one.endsAtMs === nowMs + 1_000)], [
-      16,
-      false,
-    ]);
+    assertEquals(
+      [tokens.length, tokens.some((one) => one.endsAtMs === nowMs + 1_000)],
+      [16, false],
+    );
     const { code, stderr } = await call(`token add boss --token ${token}`);
     assertEquals(code, ExitCode.refused);
     assertMatch(stderr.join(), /at most 16 tokens.*flowmq token rm boss/);

@@ -143,13 +143,16 @@ Deno.test("the other settings delete nothing from a queue at its limit", () => {
 });
 
 Deno.test("the count for a size limit covers what a partition drops", async () => {
-  const limits = fc.record({
-    overflow: fc.constantFrom("reject", "dropOldest"),
-    maxMessages: fc.nat(40),
-    maxBytes: fc.nat(40 * SIZE),
-    maxReady: fc.integer({ min: -1, max: 40 }),
-    maxReadyBytes: fc.integer({ min: -1, max: 40 * SIZE }),
-  }, { requiredKeys: [] });
+  const limits = fc.record(
+    {
+      overflow: fc.constantFrom("reject", "dropOldest"),
+      maxMessages: fc.nat(40),
+      maxBytes: fc.nat(40 * SIZE),
+      maxReady: fc.integer({ min: -1, max: 40 }),
+      maxReadyBytes: fc.integer({ min: -1, max: 40 * SIZE }),
+    },
+    { requiredKeys: [] },
+  );
   await fc.assert(
     fc.property(limits, limits, fc.nat(30), fc.nat(5), (before, change, ready, delayed) => {
       const partition = filled({ ...before, overflow: "reject" }, ready, delayed);
@@ -232,11 +235,10 @@ Deno.test("expired messages are at risk unless a subscriber of their topic keeps
   });
   const count = (d: Settings, pattern: string) =>
     atRisk(routed({}, d, pattern), routed(EXPIRES_NOW, d, pattern), { ready: 6 });
-  assertEquals([await count({}, "#"), await count({}, "a"), await count({ ttlMs: 1 }, "#")], [
-    0,
-    6,
-    6,
-  ]);
+  assertEquals(
+    [await count({}, "#"), await count({}, "a"), await count({ ttlMs: 1 }, "#")],
+    [0, 6, 6],
+  );
 });
 
 Deno.test("a queue that becomes a dead-letter queue loses its expiring messages", async () => {

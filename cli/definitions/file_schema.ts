@@ -49,10 +49,13 @@ const exemptions = {
 };
 
 function secret(description: string): Shape {
-  return annotate({
-    "file?": annotate(text, "A file with the secret, relative to the definitions file."),
-    "env?": annotate(text, "An environment variable with the secret."),
-  }, { description, minProperties: 1, maxProperties: 1 });
+  return annotate(
+    {
+      "file?": annotate(text, "A file with the secret, relative to the definitions file."),
+      "env?": annotate(text, "An environment variable with the secret."),
+    },
+    { description, minProperties: 1, maxProperties: 1 },
+  );
 }
 
 const token = {

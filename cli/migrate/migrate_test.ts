@@ -198,10 +198,10 @@ Deno.test("flowmq migrate", async (t) => {
     await declare("due.delay", delay, delay);
     await from.fill("due.delay", 3);
     assertEquals((await migrate("--queue due --delay-queue *.delay")).code, ExitCode.ok);
-    assertEquals([await to.drain("due"), (await to.client.queue("due.delay").info()).published], [
-      upTo(3),
-      0,
-    ]);
+    assertEquals(
+      [await to.drain("due"), (await to.client.queue("due.delay").info()).published],
+      [upTo(3), 0],
+    );
   });
 
   await t.step(

@@ -133,10 +133,10 @@ async function setUpFirstOfTwo() {
   const node = await setUp();
   const secure = `${node.path}/data/secure`;
   const peerAddress = { hostname: "a.example", port: 1 };
-  const cluster = [{ id: 1, peerAddress }, {
-    id: 2,
-    peerAddress: { hostname: "b.example", port: 1 },
-  }];
+  const cluster = [
+    { id: 1, peerAddress },
+    { id: 2, peerAddress: { hostname: "b.example", port: 1 } },
+  ];
   const read = (name: string) => Deno.readTextFileSync(`${node.path}/all/${name}`);
   const authority = { cert: read("ca.pem"), key: read("ca.key") };
   const stranger = await createAuthority();

@@ -92,9 +92,10 @@ export async function runQueueWorker(
             : `released, with a cooldown of its ${scope},`;
           stderr.line(`flowmq: ${job.id} ${what} for ${writeDuration(delayMs)}: ${reason}`);
         }
-        const { failure } = await (scope === undefined
-          ? job.release({ reason, delayMs })
-          : job.cooldown({ reason, forMs: delayMs, scope }));
+        const { failure } =
+          await (scope === undefined
+            ? job.release({ reason, delayMs })
+            : job.cooldown({ reason, forMs: delayMs, scope }));
         if (failure === undefined) {
           released++;
         }

@@ -17,22 +17,35 @@ async function runTraced(args: readonly string[]): Promise<string> {
 }
 
 Deno.test("with OTEL_DENO, sub --post sends the message's traceparent and exports no URL", () =>
-  withNode(async (call, server) => {
-    const traceparents: (string | null)[] = [];
-    await using endpoint = Deno.serve(
-      { hostname: "127.0.0.1", port: 0, onListen() {} },
-      (request) => {
-        traceparents.push(request.headers.get("traceparent"));
-        return new Response(null, { status: 204 });
-      },
-    );
-    const url = `http://127.0.0.1:${endpoint.addr.port}/private-path?token=private-value`;
-    await call(`pub jobs traced --header traceparent:${TRACEPARENT}`);
-    await call("pub jobs untraced");
-    const sub = ["sub", "jobs", "--post", url, "--count=2", "--concurrency=1", "--server", server];
-    const output = await runTraced([...selfCommand().args, ...sub]);
-    assertEquals(traceparents, [TRACEPARENT, null]);
-    assertEquals(output.match(/.*(private|SPAN).*/g), null);
-    // These variables do export the URL of an ordinary request.
-    assertStringIncludes(await runTraced(["eval", `await fetch("${url}")`]), "private-value");
-  }, {}, TestCluster.startOnSockets));
+  withNode(
+    async (call, server) => {
+      const traceparents: (string | null)[] = [];
+      await using endpoint = Deno.serve(
+        { hostname: "127.0.0.1", port: 0, onListen() {} },
+        (request) => {
+          traceparents.push(request.headers.get("traceparent"));
+          return new Response(null, { status: 204 });
+        },
+      );
+      const url = `http://127.0.0.1:${endpoint.addr.port}/private-path?token=private-value`;
+      await call(`pub jobs traced --header traceparent:${TRACEPARENT}`);
+      await call("pub jobs untraced");
+      const sub = [
+        "sub",
+        "jobs",
+        "--post",
+        url,
+        "--count=2",
+        "--concurrency=1",
+        "--server",
+        server,
+      ];
+      const output = await runTraced([...selfCommand().args, ...sub]);
+      assertEquals(traceparents, [TRACEPARENT, null]);
+      assertEquals(output.match(/.*(private|SPAN).*/g), null);
+      // These variables do export the URL of an ordinary request.
+      assertStringIncludes(await runTraced(["eval", `await fetch("${url}")`]), "private-value");
+    },
+    {},
+    TestCluster.startOnSockets,
+  ));

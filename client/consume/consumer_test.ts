@@ -29,26 +29,20 @@ Deno.test("consume() attaches to every partition and yields messages in order", 
     [[100, 25, []], [101, 25, []]],
   );
   const first = take(consumer);
-  server.deliver(ids[0]!, 100, [{ offset: 7, body: "a", key: "k", headers: { h: "v" } }, {
-    offset: 8,
-    body: '{"b":1}',
-  }]);
+  server.deliver(ids[0]!, 100, [
+    { offset: 7, body: "a", key: "k", headers: { h: "v" } },
+    { offset: 8, body: '{"b":1}' },
+  ]);
   server.deliver(ids[1]!, 101, [{ offset: 1, body: "c", deliveryCount: 3 }]);
   const a = await first;
-  assertEquals([a.queue, a.partition, a.offset, a.deliveryCount, a.term, a.index], [
-    "orders",
-    0,
-    7,
-    1,
-    3,
-    50,
-  ]);
-  assertEquals([a.key, a.headers, a.text(), a.publishedAt.getTime()], [
-    "k",
-    { h: "v" },
-    "a",
-    1_700_000_000_000,
-  ]);
+  assertEquals(
+    [a.queue, a.partition, a.offset, a.deliveryCount, a.term, a.index],
+    ["orders", 0, 7, 1, 3, 50],
+  );
+  assertEquals(
+    [a.key, a.headers, a.text(), a.publishedAt.getTime()],
+    ["k", { h: "v" }, "a", 1_700_000_000_000],
+  );
   const b = await take(consumer);
   assertEquals([b.offset, b.key, b.headers, b.json()], [8, undefined, {}, { b: 1 }]);
   const c = await take(consumer);
@@ -409,10 +403,10 @@ Deno.test("a lease that outlives extendForMs fails with an error that names the 
 
 Deno.test("when the session expires, the consumer loses its leases and reattaches", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
-  server.deliver(ids[0]!, 100, [{ offset: 1, body: "taken" }, {
-    offset: 2,
-    body: "not yet taken",
-  }]);
+  server.deliver(ids[0]!, 100, [
+    { offset: 1, body: "taken" },
+    { offset: 2, body: "not yet taken" },
+  ]);
   const taken = await take(consumer);
   const { attachSession } = server.behavior;
   server.behavior.attachSession = () => errorReply(ErrorCode.sessionNotFound, "forgotten");

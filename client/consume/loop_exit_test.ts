@@ -37,10 +37,10 @@ Deno.test("an error that exits a loop fails only the current message", async () 
   }, "no such address");
   assertEquals(failed(server), [2]);
   const { command } = server.settles.at(-1)!;
-  assertEquals([command.delayMs, command.reason], [
-    undefined,
-    "the consume loop exited before the message was settled, probably on an error",
-  ]);
+  assertEquals(
+    [command.delayMs, command.reason],
+    [undefined, "the consume loop exited before the message was settled, probably on an error"],
+  );
   // The nack is sent before the consumer releases the rest.
   assertEquals(server.requests.at(-1)!.request.kind, "detachConsumer");
   await client.close();

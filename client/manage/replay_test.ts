@@ -30,10 +30,10 @@ Deno.test("replay() retries the same range after a lost response, so nothing is 
   const asked = server!.requestsOf("replay").filter(({ partitionId }) =>
     partitionId === partitions[1]!.id
   );
-  assertEquals(asked.map(({ sinceMs, untilIndex }) => [sinceMs, untilIndex]), [[5_000, 70], [
-    5_000,
-    70,
-  ]]);
+  assertEquals(asked.map(({ sinceMs, untilIndex }) => [sinceMs, untilIndex]), [
+    [5_000, 70],
+    [5_000, 70],
+  ]);
   await client.close();
 });
 

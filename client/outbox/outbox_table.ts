@@ -90,8 +90,7 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     after: (ms) => `now() + ${ms}::float8 * interval '1 millisecond'`,
     // In PostgreSQL 13, `extract` returns a double, whose text depends on `extra_float_digits`, and
     // `numeric` has no infinity.
-    epochMs: (time) =>
-      `CASE WHEN NOT isfinite(${time}) THEN 'NaN'
+    epochMs: (time) => `CASE WHEN NOT isfinite(${time}) THEN 'NaN'
         ELSE CAST(extract(epoch FROM ${time}) * 1000 AS numeric) END`,
     hex: (bytes) => `encode(${bytes}, 'hex')`,
     encoded: (value) => `convert_to(CAST(${value} AS text), 'UTF8')`,
@@ -157,8 +156,7 @@ export class OutboxTable {
       },
     };
     const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
-    return this.#select(columns, (bind, packed) =>
-      `WITH RECURSIVE flowmq_queues (name) AS (
+    return this.#select(columns, (bind, packed) => `WITH RECURSIVE flowmq_queues (name) AS (
         SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
@@ -171,11 +169,11 @@ export class OutboxTable {
             CASE WHEN attempts <> 0 THEN retry_at END NULLS FIRST, id
           ) AS place
         FROM ${this.#name} WHERE ${
-        this.#dialect.isAmong(
-          `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
+          this.#dialect.isAmong(
+            `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
           FROM flowmq_queues AS q`,
-        )
-      } AND ${this.#isDue}
+          )
+        } AND ${this.#isDue}
       )
       SELECT ${packed} FROM flowmq_heads
       WHERE place <= CAST(${bind(countMax)} AS integer)
@@ -231,8 +229,7 @@ export class OutboxTable {
         ttl_ms: row.number(),
       }),
     };
-    return this.#select(columns, (bind, packed) =>
-      `WITH flowmq_oldest AS (
+    return this.#select(columns, (bind, packed) => `WITH flowmq_oldest AS (
         SELECT id, token, ${size} AS bytes FROM ${this.#name}
         WHERE failed_at IS NULL
           AND queue = (SELECT queue FROM ${this.#name} WHERE ${this.#isOneOf([head], bind)})
@@ -268,8 +265,10 @@ export class OutboxTable {
     };
     const updated = await this.#select(
       isFailed,
-      (bind, packed) =>
-        `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
+      (
+        bind,
+        packed,
+      ) => `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
       FROM ${members(bind(JSON.stringify(errors)))} AS e
       WHERE token = CAST(e.key AS ${tokenType}) RETURNING ${packed}`,
     );
@@ -284,11 +283,11 @@ export class OutboxTable {
 
   /** Records the error of a head, and pauses its queue. */
   async postpone(row: RowError, delayMs: number): Promise<void> {
-    await this.#run((bind) =>
-      `UPDATE ${this.#name} SET attempts = attempts + 1, error = ${bind(errorText(row.error))},
+    await this.#run((
+      bind,
+    ) => `UPDATE ${this.#name} SET attempts = attempts + 1, error = ${bind(errorText(row.error))},
         retry_at = ${this.#dialect.after(bind(delayMs))}
-      WHERE ${this.#isOneOf([row], bind)} RETURNING 1`
-    );
+      WHERE ${this.#isOneOf([row], bind)} RETURNING 1`);
   }
 
   /** Ends the pause of these heads' queues. */
@@ -304,8 +303,7 @@ export class OutboxTable {
   ): Promise<Row[]> {
     const found = await this.#select(
       this.#token,
-      (bind, packed) =>
-        `SELECT ${packed} FROM ${this.#name}
+      (bind, packed) => `SELECT ${packed} FROM ${this.#name}
       WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`,
     );
     const tokens = new Set(found);

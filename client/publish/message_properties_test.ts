@@ -104,9 +104,11 @@ Deno.test("a deduplicated message gets the receipt of the original", async () =>
     if (reply.kind !== "published") throw new TypeError("not published");
     return { ...reply, repeats: [{ position: 1, offset: 77, index: 50, term: 2 }] };
   };
-  const receipts = await queue.publishBatch([{ body: "a" }, { body: "b", unique: "u" }, {
-    body: "c",
-  }]);
+  const receipts = await queue.publishBatch([
+    { body: "a" },
+    { body: "b", unique: "u" },
+    { body: "c" },
+  ]);
   assertEquals(receipts, [
     { id: "orders/0/0", partition: 0, offset: 0, term: 3, index: 100, duplicate: false },
     { id: "orders/0/77", partition: 0, offset: 77, term: 2, index: 50, duplicate: true },

@@ -25,12 +25,15 @@ Deno.test("a stream waits while the window is full", async () => {
   await queue.publish("the queue is known");
   server.behavior.publish = () => "silence";
   let taken = 0;
-  const source = new ReadableStream<string>({
-    pull(controller) {
-      if (++taken > 100) controller.close();
-      else controller.enqueue("x".repeat(100));
+  const source = new ReadableStream<string>(
+    {
+      pull(controller) {
+        if (++taken > 100) controller.close();
+        else controller.enqueue("x".repeat(100));
+      },
     },
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
   const piping = outcomeOf(source.pipeTo(queue.writable()));
   await runMicrotasks();
   assert(taken < 15, `${taken} chunks were taken`);

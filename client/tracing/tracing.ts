@@ -129,10 +129,10 @@ export class Tracing {
   ): Promise<Result> {
     const spans = messages.flatMap((message) =>
       message.headers && guarded(() => {
-          const parent = this.#headers.extract(this.#api.context.active(), message);
-          if (this.#headers.spanOf(parent) === undefined) return undefined;
-          return this.#start("publish", queue, SpanKind.client, parent, {}, []);
-        }) || []
+        const parent = this.#headers.extract(this.#api.context.active(), message);
+        if (this.#headers.spanOf(parent) === undefined) return undefined;
+        return this.#start("publish", queue, SpanKind.client, parent, {}, []);
+      }) || []
     );
     return spans.reduce((result, span) => span.endWith(() => result), publish());
   }

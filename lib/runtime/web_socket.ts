@@ -229,12 +229,14 @@ function frameOf(opcode: number, content: Uint8Array, isMasked: boolean): Uint8A
     frame[1 + lengthBytes - i] = rest % 256;
   }
   if (!isMasked) frame.set(content, start);
-  else {masked(
+  else {
+    masked(
       content,
       crypto.getRandomValues(frame.subarray(start - 4, start)),
       0,
       frame.subarray(start),
-    );}
+    );
+  }
   return frame;
 }
 

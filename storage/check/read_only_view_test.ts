@@ -31,11 +31,10 @@ Deno.test("ReadOnlyView is unaffected by later changes to the files", () => {
   assertEquals(text(view.readFile("d/inner/b")), "second");
   assertEquals(view.list("d").map(({ name }) => name), ["a", "inner"]);
   assertEquals(view.list("d/inner").map(({ name }) => name), ["b"]);
-  assertEquals([view.exists("d/late"), view.exists("d/a"), view.exists("d/inner")], [
-    false,
-    true,
-    true,
-  ]);
+  assertEquals(
+    [view.exists("d/late"), view.exists("d/a"), view.exists("d/inner")],
+    [false, true, true],
+  );
   assertEquals([view.fileCount, view.bytes], [2, 11]);
   const handle = view.open("d/a", { read: true });
   handle.close();

@@ -191,11 +191,10 @@ async function directoryWithShards() {
 Deno.test("DataDirectory.discardReplica() keeps the first copy, and deleteDiscarded() removes it", async () => {
   const { disk, clock, directory } = await directoryWithShards();
   await clock.run(directory.discardReplica(0));
-  assertEquals([directory.hasShard(0), directory.hasDiscarded(0), directory.hasDiscarded(1)], [
-    false,
-    true,
-    false,
-  ]);
+  assertEquals(
+    [directory.hasShard(0), directory.hasDiscarded(0), directory.hasDiscarded(1)],
+    [false, true, false],
+  );
   disk.makeDirectory("data/shard-0/log-1");
   await clock.run(directory.discardReplica(0));
   const survivor = disk.crash(() => 0);

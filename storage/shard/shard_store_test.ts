@@ -358,11 +358,10 @@ Deno.test("ShardStore.persist() changes nothing if it finds corruption at the tr
     () => again.persist({ term: 2, vote: 0, commit: 0 }, entriesFrom(2, 4, 2)),
     CorruptRecordError,
   );
-  assertEquals([again.lastIndex(), again.term(9), again.segments.length], [
-    9,
-    1,
-    rig.segments().length,
-  ]);
+  assertEquals(
+    [again.lastIndex(), again.term(9), again.segments.length],
+    [9, 1, rig.segments().length],
+  );
   assertEquals(again.initialState().hardState.term, 1);
   assertEquals(again.entries(4, 10, 1e9).map(plain), entriesFrom(4, 10));
 });

@@ -81,11 +81,10 @@ export class Shop implements AsyncDisposable {
     const webhooks = this.client.queue("webhooks");
     const customers = ["acme", "globex", "initech", "umbrella", "hooli"];
     const publish = (i: number, delayMs = 0) =>
-      webhooks.publish({ event: "order.paid", order: 4_100 + i }, {
-        key: customers[i % customers.length]!,
-        jobId: `order-${4_100 + i}`,
-        delayMs,
-      });
+      webhooks.publish(
+        { event: "order.paid", order: 4_100 + i },
+        { key: customers[i % customers.length]!, jobId: `order-${4_100 + i}`, delayMs },
+      );
     const next = async () => (await webhooks.receive({ waitMs: 5_000, leaseMs: hourMs }))[0]!;
     const errors = ["HTTP 503 from the customer's endpoint", "Request timed out after 10 s"];
     for (let i = 0; i < 36; i++) {

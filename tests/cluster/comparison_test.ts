@@ -75,11 +75,10 @@ Deno.test("flowmq verify reports a diverged replica and an unresponsive one", as
   assertMatch((await verify(cluster)).stdout, /^2 shards, 6 replicas: all identical$/m);
   // Make one replica diverge by applying a command that is not in any log.
   const { machine } = insider.of(2, 1);
-  machine.apply({ index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 }, {
-    kind: "openSession",
-    timeoutMs: 86_400_000,
-    clientName: "a ghost",
-  });
+  machine.apply(
+    { index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 },
+    { kind: "openSession", timeoutMs: 86_400_000, clientName: "a ghost" },
+  );
   const astray = await verify(cluster);
   assertEquals(astray.code, ExitCode.failed);
   assertMatch(astray.stdout, /^2 shards, 6 replicas: 1 replica differing$/m);
@@ -105,11 +104,10 @@ Deno.test("the background comparison reports a diverged replica in cluster statu
   await using cluster = await TestCluster.start(3, { observer: insider, limits: { compareMs: 1 } });
   await cluster.leader();
   const { machine } = insider.shards.find((shard) => !shard.leading)!;
-  machine.apply({ index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 }, {
-    kind: "openSession",
-    timeoutMs: 86_400_000,
-    clientName: "a ghost",
-  });
+  machine.apply(
+    { index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 },
+    { kind: "openSession", timeoutMs: 86_400_000, clientName: "a ghost" },
+  );
   await using client = await cluster.connect();
   await client.createQueue("queue");
   await cluster.advanceUntil(

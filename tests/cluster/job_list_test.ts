@@ -174,12 +174,10 @@ Deno.test("a shared dead-letter queue lists only the queue's own jobs, whatever 
   });
   assertEquals(await bodies(client.queue("a"), { state: "failed" }), ["a"]);
   const [odd, own] = await list(client.queue("b"), { state: "failed" });
-  assertEquals([own!.id, odd!.id, odd!.attempts, odd!.error!.length], [
-    "b/0/0",
-    "dead/0/2",
-    0,
-    1_023,
-  ]);
+  assertEquals(
+    [own!.id, odd!.id, odd!.attempts, odd!.error!.length],
+    ["b/0/0", "dead/0/2", 0, 1_023],
+  );
 });
 
 Deno.test("mistakes in a listing name their fix", async () => {

@@ -21,11 +21,14 @@ Deno.test("a queue rejects messages over its limit, and accepts others published
   ]);
   assertEquals(published.map(({ status }) => status[0]).join(""), "frfrrf");
   const { reason } = published[1] as PromiseRejectedResult;
-  assertEquals([reason.constructor, reason.message, reason.maybeApplied], [
-    MessageTooLargeError,
-    'Cannot publish a message over 100 bytes to queue "small": its size is 101 bytes',
-    false,
-  ]);
+  assertEquals(
+    [reason.constructor, reason.message, reason.maybeApplied],
+    [
+      MessageTooLargeError,
+      'Cannot publish a message over 100 bytes to queue "small": its size is 101 bytes',
+      false,
+    ],
+  );
   assertEquals((await queue.info()).ready, 5, "those of a batch that are not too large are stored");
 
   const refused = await node.ask("POST /v1/queues/small/messages", { body: large });

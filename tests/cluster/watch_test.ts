@@ -57,14 +57,17 @@ Deno.test("a watcher gets the full state first, then changes", async () => {
   await using watcher = new Watcher(await node.ask("GET /v1/watch"));
   const first = await watcher.next();
   assertEquals(first.isComplete, true);
-  assertEquals(first.queues!.map(({ name, ready }) => [name, ready]), [["mails", 1], [
-    "orders",
-    0,
-  ]]);
-  assertEquals([first.nodes!.map(({ id }) => id), first.shards], [[1], {
-    count: 1,
-    leaderless: [],
-  }]);
+  assertEquals(first.queues!.map(({ name, ready }) => [name, ready]), [
+    ["mails", 1],
+    ["orders", 0],
+  ]);
+  assertEquals(
+    [first.nodes!.map(({ id }) => id), first.shards],
+    [[1], {
+      count: 1,
+      leaderless: [],
+    }],
+  );
   // A later watcher shares the statistics, and also gets the full state first.
   await using other = new Watcher(await node.ask("GET /v1/watch"));
   assertEquals((await other.next()).queues!.length, 2);

@@ -74,11 +74,10 @@ const COMMANDS = [
 Deno.test("record() prints a recording that compareRecording() agrees with", () => {
   const recorded = record(COMMANDS);
   const { steps, difference, otherDifferences } = compareRecording(recorded);
-  assertEquals({ steps, difference, otherDifferences }, {
-    steps: 3,
-    difference: undefined,
-    otherDifferences: [],
-  });
+  assertEquals(
+    { steps, difference, otherDifferences },
+    { steps: 3, difference: undefined, otherDifferences: [] },
+  );
 });
 
 Deno.test("compareRecording() shows the first difference", () => {

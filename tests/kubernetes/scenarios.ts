@@ -153,11 +153,15 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
   await upgrade(3);
   await mq.fillBacklog();
   const login = `app:${tokens.app}@${mq.host}`;
-  const load = await Load.start(mq.host, { ...mq.access, token: tokens.app }, {
-    publisherUrl: `amqps://${login}:5671?heartbeat=10`,
-    consumerUrl: `amqp://${login}:5672?heartbeat=10`,
-    ca: await cluster.run("cat shop-secure/ca.pem"),
-  });
+  const load = await Load.start(
+    mq.host,
+    { ...mq.access, token: tokens.app },
+    {
+      publisherUrl: `amqps://${login}:5671?heartbeat=10`,
+      consumerUrl: `amqp://${login}:5672?heartbeat=10`,
+      ca: await cluster.run("cat shop-secure/ca.pem"),
+    },
+  );
   await load.step("backup", async () => {
     await mq.kubectl("create job backup --from cronjob/shop-flowmq-backup");
     await mq.kubectl("wait job backup --for condition=Complete --timeout 5m");

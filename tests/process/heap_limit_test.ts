@@ -33,8 +33,8 @@ Deno.test("a node with a small heap lowers its budget to fit two copies, and war
 Deno.test("a node collects garbage without --expose-gc", async () => {
   const code = `
     import { collectGarbage } from "${
-    import.meta.resolve("../../lib/runtime/platforms/deno_heap.ts")
-  }";
+      import.meta.resolve("../../lib/runtime/platforms/deno_heap.ts")
+    }";
     const garbage = new WeakRef({});
     setTimeout(() => (collectGarbage(), Deno.exit(garbage.deref() ? 1 : 0)), 1);`;
   assert((await new Deno.Command(Deno.execPath(), { args: ["eval", code] }).output()).success);

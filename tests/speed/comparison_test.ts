@@ -11,10 +11,14 @@ Deno.test("contenders take turns, and the order reverses in each round", async (
 });
 
 Deno.test("ratios are taken within each round, and a missing figure has none", () => {
-  const lines = formatComparison("publish", ["new", "old"], [
-    [{ rate: 2_000, delay: 1 }, { rate: 9_000, delay: 2 }, { rate: 4_000, delay: 3 }],
-    [{ rate: 1_000 }, { rate: 3_000 }, { rate: 4_000 }],
-  ]);
+  const lines = formatComparison(
+    "publish",
+    ["new", "old"],
+    [
+      [{ rate: 2_000, delay: 1 }, { rate: 9_000, delay: 2 }, { rate: 4_000, delay: 3 }],
+      [{ rate: 1_000 }, { rate: 3_000 }, { rate: 4_000 }],
+    ],
+  );
   assertEquals(lines.map((line) => line.trim().split(/ {2,}/)), [
     ["publish", "new", "old", "ratio"],
     ["rate", "4,000", "3,000", "2.00 (1.00 to 3.00)"],

@@ -24,8 +24,10 @@ Deno.test("flowmq policy sets, shows and deletes policies", () =>
     });
     assertMatch((await call("policy ls")).stdout, /shop +shop\.\* +1 +2 +1 .* max-bytes=1024/);
     // A node learns of a new tenant at its next periodic check.
-    await until("the limit is shown", async () =>
-      /B, limit 1(\.0+)? GiB/.test((await call("policy ls")).stdout));
+    await until(
+      "the limit is shown",
+      async () => /B, limit 1(\.0+)? GiB/.test((await call("policy ls")).stdout),
+    );
     assertMatch(
       (await call("policy info shop")).stdout,
       /disk-quota: 0B\nmax-disk: 1GiB\n[^]*above a limit: shop\.old/,

@@ -140,11 +140,14 @@ Deno.test("messages that share a deduplication key are all imported, and the win
     const options = stdout.trimEnd().split("\n").map((line) => JSON.parse(line).options);
     const { uniqueForMs, ...timed } = options[2];
     assert(uniqueForMs > HOUR - 60_000 && uniqueForMs <= HOUR);
-    assertEquals([options[0], options[1], timed], [
-      undefined,
-      { unique: "job", uniqueUntil: "delivery" },
-      { unique: "hour", uniqueDigest: "d" },
-    ]);
+    assertEquals(
+      [options[0], options[1], timed],
+      [
+        undefined,
+        { unique: "job", uniqueUntil: "delivery" },
+        { unique: "hour", uniqueDigest: "d" },
+      ],
+    );
     for (const flags of ["", " --producer p"]) {
       const target = `copy${flags.length}`;
       const taken = await call(`import ${target}${flags} --json`, stdout);

@@ -100,10 +100,7 @@ Deno.test("flowmq queue dlq redrive --background runs the redrive in the cluster
     assertEquals(none.code, ExitCode.notFound);
     await call("queue add mail");
     const early = await call("queue dlq redrive mail --background");
-    assertEquals([early.code, early.stdout], [
-      ExitCode.ok,
-      "queue mail has no dead letters\n",
-    ]);
+    assertEquals([early.code, early.stdout], [ExitCode.ok, "queue mail has no dead letters\n"]);
     assertMatch((await call("queue dlq redrives mail")).stderr[0]!, /has no redrives/);
     for (let i = 0; i < 3; i++) {
       const note = `-H ${DeadLetterHeader.queue}:mail -H ${DeadLetterHeader.reason}:rejected`;

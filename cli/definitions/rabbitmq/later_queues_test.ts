@@ -30,10 +30,10 @@ function imported(vhost: string, given: readonly Given[], operator: readonly Giv
 
 const anyPolicy: fc.Arbitrary<Given> = fc.record({
   pattern: anyRegex,
-  definition: fc.record({
-    "message-ttl": fc.integer({ min: 1, max: 1_000 }),
-    "max-length": fc.nat(1_000),
-  }, { requiredKeys: [] }),
+  definition: fc.record(
+    { "message-ttl": fc.integer({ min: 1, max: 1_000 }), "max-length": fc.nat(1_000) },
+    { requiredKeys: [] },
+  ),
 });
 
 Deno.test("a later queue gets the values of RabbitMQ's policies, or a listed lack of them", async () => {
@@ -76,11 +76,10 @@ Deno.test("a policy for one name does not expire the messages of NAME.dead", () 
   const wide = { pattern: ".*", definition: { "message-ttl": 9_000 } };
   for (const [given, ttlMs] of [[[short], 0], [[wide, short], 9_000]] as const) {
     const { settingsOf, notes } = imported("a", given);
-    assertEquals([settingsOf("a/tmp").ttlMs, settingsOf("a/tmp.dead").ttlMs, notes], [
-      1_000,
-      ttlMs,
-      [],
-    ]);
+    assertEquals(
+      [settingsOf("a/tmp").ttlMs, settingsOf("a/tmp.dead").ttlMs, notes],
+      [1_000, ttlMs, []],
+    );
   }
 });
 

@@ -10,8 +10,8 @@ async function endOf(action: string): Promise<{ stdout: string; stderr: string }
     port.post("here");`;
   const program = `import { startThread } from "${threads}";
     const port = startThread("data:text/javascript," + encodeURIComponent(${
-    JSON.stringify(thread)
-  }));
+      JSON.stringify(thread)
+    }));
     port.listen((message) => { console.log(message); port.post("go"); }, (error) => {
       console.log(error.message, error.stack.includes("data:text"));
       setTimeout(() => port.close(), 200);

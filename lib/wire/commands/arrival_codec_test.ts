@@ -55,11 +55,11 @@ Deno.test("moved messages keep their offsets, content and publish times", () => 
     const { key, body } = decodeMessage(bytes, messageStart(bytes, at), messageEnd(bytes, at));
     return [key, new TextDecoder().decode(body), movedPublishTime(bytes, at)];
   });
-  assertEquals(found, [["a key", "first", TIME], [undefined, "", 0], [
-    undefined,
-    "third",
-    TIME + 2,
-  ]]);
+  assertEquals(found, [
+    ["a key", "first", TIME],
+    [undefined, "", 0],
+    [undefined, "third", TIME + 2],
+  ]);
 });
 
 Deno.test("movedPublishTime() returns undefined for messages that were not moved", () => {

@@ -225,14 +225,17 @@ const commands: EncodableCommand[] = [
   {
     kind: "beginMembers",
     uid: "c1",
-    nodes: [{ id: 1, peerAddress: "a:7500" }, {
-      id: 3,
-      peerAddress: "c:7500",
-      incarnation: "i3",
-      change: "leaving",
-      since: 4,
-      isDrained: true,
-    }],
+    nodes: [
+      { id: 1, peerAddress: "a:7500" },
+      {
+        id: 3,
+        peerAddress: "c:7500",
+        incarnation: "i3",
+        change: "leaving",
+        since: 4,
+        isDrained: true,
+      },
+    ],
     shardCount: 2,
   },
   { kind: "addNode", peerAddress: "d:7500", incarnation: "i4", user: "u" },

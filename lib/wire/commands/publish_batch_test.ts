@@ -65,13 +65,16 @@ const anyMessage = record({
     { nil: undefined },
   ),
   options: option(
-    record({
-      // 1 encodes an explicit delay of 0, which is just as due.
-      atMs: integer({ min: 2, max: Number.MAX_SAFE_INTEGER }),
-      ttlMs: integer({ min: 1, max: messageTimeMsMax }),
-      priority: integer({ min: 1, max: 9 }),
-      unique: string({ unit: "grapheme", minLength: 1, maxLength: 20 }),
-    }, { requiredKeys: [] }),
+    record(
+      {
+        // 1 encodes an explicit delay of 0, which is just as due.
+        atMs: integer({ min: 2, max: Number.MAX_SAFE_INTEGER }),
+        ttlMs: integer({ min: 1, max: messageTimeMsMax }),
+        priority: integer({ min: 1, max: 9 }),
+        unique: string({ unit: "grapheme", minLength: 1, maxLength: 20 }),
+      },
+      { requiredKeys: [] },
+    ),
     { nil: undefined },
   ),
 }).map(({ body, key, headers, options }) => {
@@ -333,11 +336,12 @@ Deno.test("PublishBatch.recordAt() returns a record that another batch accepts u
 Deno.test("deduplication windows are stored in the publish command, not in its records", () => {
   const options = { unique: "u" };
   const time = { uniqueForMs: 300_000, uniqueDigest: "a1" };
-  const messages = [{ body: "plain" }, { body: "one", options }, {
-    body: "two",
-    key: "k",
-    options,
-  }, { body: "three", options }];
+  const messages = [
+    { body: "plain" },
+    { body: "one", options },
+    { body: "two", key: "k", options },
+    { body: "three", options },
+  ];
   const times = [undefined, { uniqueForMs: 5 }, time, { uniqueUntil: "delivery" } as const];
   const command = encodePublishCommand(
     target,

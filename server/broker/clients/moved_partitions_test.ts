@@ -131,10 +131,10 @@ Deno.test("requests for local partitions are not forwarded", () => {
 
 Deno.test("a request for a partition between two shards gets a retryable error", () => {
   const rig = new Rig();
-  assertEquals([rig.publish(CLOSED), rig.ask({ kind: "inspect", partitionIds: [CLOSED] })], [
-    true,
-    true,
-  ]);
+  assertEquals(
+    [rig.publish(CLOSED), rig.ask({ kind: "inspect", partitionIds: [CLOSED] })],
+    [true, true],
+  );
   assertEquals(rig.errors, [ErrorCode.overloaded, ErrorCode.overloaded]);
 });
 
@@ -218,12 +218,10 @@ Deno.test("deliveries appear to come from the old shard, and those of a former l
   const [frame] = rig.notifications;
   const offsets: number[] = [];
   visitDeliveries(frame!.payload, (offset) => offsets.push(offset));
-  assertEquals([rig.notifications.length, frame!.type, frame!.shard, offsets], [
-    1,
-    PushType.deliver,
-    OLD,
-    [6],
-  ]);
+  assertEquals(
+    [rig.notifications.length, frame!.type, frame!.shard, offsets],
+    [1, PushType.deliver, OLD, [6]],
+  );
 });
 
 Deno.test("a client that connects to the new shard directly gets no sessionEnded notice", async () => {

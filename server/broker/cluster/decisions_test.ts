@@ -114,9 +114,8 @@ Deno.test("above its limit, only a small partition may use the margin of memory"
     const usage = { capacity: CAPACITY, used: 20 * MIB, reserved: 0, owner, own };
     return decideMemory({ usage, addedBytes: 1_000, shares: 1 }, siblings);
   };
-  assertEquals([decide(MIB / 2, 1), decide(MIB, 1), decide(MIB / 2, 2)], [
-    "small",
-    "refused",
-    "refused",
-  ]);
+  assertEquals(
+    [decide(MIB / 2, 1), decide(MIB, 1), decide(MIB / 2, 2)],
+    ["small", "refused", "refused"],
+  );
 });

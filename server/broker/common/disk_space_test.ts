@@ -158,12 +158,10 @@ async function withBallast() {
 Deno.test("the ballast is kept while nothing needs space, and counts toward the reserve", async () => {
   const { space, sizeWith } = await withBallast();
   assertEquals([0, 0, 0].map(sizeWith), [4_000, 4_000, 4_000]);
-  assertEquals([sizeWith(80_000), space.isLow, sizeWith(60_000), space.isLow], [
-    4_000,
-    false,
-    4_000,
-    false,
-  ]);
+  assertEquals(
+    [sizeWith(80_000), space.isLow, sizeWith(60_000), space.isLow],
+    [4_000, false, 4_000, false],
+  );
 });
 
 Deno.test("a blocked snapshot gets what it needs from the ballast, down to the last byte", async () => {

@@ -108,10 +108,7 @@ Deno.test("a client with an invalid certificate gets an error, and is logged onc
   const { hostname, port } = server.address;
   for (let i = 0; i < 3; i++) {
     const error = await assertRejects(() => connect(`${hostname}:${port}`), FlowMQError);
-    assertEquals([error.code, error.message], [
-      ErrorCode.loginFailed,
-      "The certificate has ended",
-    ]);
+    assertEquals([error.code, error.message], [ErrorCode.loginFailed, "The certificate has ended"]);
   }
   assertEquals(server.warnings, ["Rejected a client connection"]);
 });

@@ -9,14 +9,14 @@ Deno.test("an announced address takes priority over the member list, and the lis
   const places = new PeerAddresses(members, configured);
   const ofTwo = () => places.of(2).map(formatAddress);
   assertEquals(ofTwo(), ["node-2:7402", "old:7402"]);
-  assertEquals([places.recordAnnounced(2, "new:7402"), places.recordAnnounced(2, "new:7402")], [
-    true,
-    false,
-  ]);
-  assertEquals([places.recordAnnounced(2, "nowhere"), places.recordAnnounced(2, "old:7402")], [
-    false,
-    true,
-  ]);
+  assertEquals(
+    [places.recordAnnounced(2, "new:7402"), places.recordAnnounced(2, "new:7402")],
+    [true, false],
+  );
+  assertEquals(
+    [places.recordAnnounced(2, "nowhere"), places.recordAnnounced(2, "old:7402")],
+    [false, true],
+  );
   assertEquals(places.recordAnnounced(2, "new:7402"), true);
   assertEquals(ofTwo(), ["new:7402", "node-2:7402", "old:7402"]);
 

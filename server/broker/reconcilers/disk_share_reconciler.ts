@@ -553,10 +553,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
 
   #headroom(name: string, bytes: number, addedBytes: number, shares: number): number {
     const tenant = this.host.memory.tenants.of(name);
-    return diskHeadroom({ usage: this.usageOf(tenant, bytes)!, addedBytes, shares }, {
-      ownerBytes: smallestShare(this.#shares!.use),
-      partitionBytes: this.#smallBytes(tenant),
-    });
+    return diskHeadroom(
+      { usage: this.usageOf(tenant, bytes)!, addedBytes, shares },
+      { ownerBytes: smallestShare(this.#shares!.use), partitionBytes: this.#smallBytes(tenant) },
+    );
   }
 
   /**

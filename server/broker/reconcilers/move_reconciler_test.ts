@@ -53,10 +53,10 @@ class Rig {
   constructor(bodies: readonly string[], resultTtlMs = 0) {
     this.#settings = queueSettings({ resultTtlMs });
     for (const machine of [this.machine, this.target]) {
-      machine.apply({ index: 1, term: 1, timestampMs: 1 }, {
-        kind: "raiseLevel",
-        level: FEATURE_LEVEL,
-      });
+      machine.apply(
+        { index: 1, term: 1, timestampMs: 1 },
+        { kind: "raiseLevel", level: FEATURE_LEVEL },
+      );
     }
     this.#index = 1;
     const identity = { partitionId: P, queueId: 1, queueName: "jobs", partitionNumber: 0 };

@@ -44,15 +44,18 @@ class Source extends ShardOfOne {
 
   async open(): Promise<Restorer> {
     const backup = await BackupReader.open([await backupOf([this])], "a backup");
-    return new Restorer({
-      machines: backup.machines,
-      transfers: () => backup.transfers(),
-      async *entries() {
-        yield* backup.entries();
-        // As in a large file, a later block replaces those entries in memory.
-        yield { shard: 0, entries: [] };
+    return new Restorer(
+      {
+        machines: backup.machines,
+        transfers: () => backup.transfers(),
+        async *entries() {
+          yield* backup.entries();
+          // As in a large file, a later block replaces those entries in memory.
+          yield { shard: 0, entries: [] };
+        },
       },
-    }, {});
+      {},
+    );
   }
 
   /** Restores a backup of it, and returns the first partition of a queue. */
@@ -130,11 +133,14 @@ Deno.test("a message in transit to a full topic is restored", async () => {
   source.consume("jobs")(SettleOperation.reject, [0]);
   const backup = await BackupReader.open([await backupOf([source])], "a backup");
   // Skip the copies in the outbox, to save time.
-  const restorer = new Restorer({
-    machines: backup.machines,
-    transfers: () => backup.transfers().filter(({ transfer }) => transfer.death !== undefined),
-    entries: () => backup.entries(),
-  }, {});
+  const restorer = new Restorer(
+    {
+      machines: backup.machines,
+      transfers: () => backup.transfers().filter(({ transfer }) => transfer.death !== undefined),
+      entries: () => backup.entries(),
+    },
+    {},
+  );
   await restorer.verify();
   assertEquals(restorer.messages, pending() + subscribers);
 });

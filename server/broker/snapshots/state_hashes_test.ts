@@ -52,11 +52,10 @@ Deno.test("StateHashes hashes the state at the mark, despite concurrent changes"
   const { promise, resolve } = Promise.withResolvers<MarkedHash | undefined>();
   hashes.request(5, resolve);
   hashes.applied(5, 9, 2, machine);
-  machine.apply({ index: 10, term: 2, timestampMs: 2_000 }, {
-    kind: "openSession",
-    timeoutMs: 10_000,
-    clientName: "later",
-  });
+  machine.apply(
+    { index: 10, term: 2, timestampMs: 2_000 },
+    { kind: "openSession", timeoutMs: 10_000, clientName: "later" },
+  );
   assertEquals((await clock.run(promise))!.hash, (await hashAt(machineWith(3)))!.hash);
 });
 

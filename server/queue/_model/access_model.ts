@@ -67,9 +67,9 @@ export class AccessModel {
     for (const { name, allow, tokens } of before) {
       const now = this.#find(name);
       const hashes = now?.tokens.map(({ hash }) => hash) ?? [];
-      const isLess = now === undefined || allow.some((permission) =>
-        !now.allow.includes(permission)
-      ) || tokens.some(({ hash }) => !hashes.includes(hash));
+      const isLess = now === undefined ||
+        allow.some((permission) => !now.allow.includes(permission)) ||
+        tokens.some(({ hash }) => !hashes.includes(hash));
       if (isLess) ended.push({ user: name });
     }
     return true;

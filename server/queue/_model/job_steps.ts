@@ -20,16 +20,20 @@ export const cooldownStep: fc.Arbitrary<Step> = fc.record({
   command: fc.oneof(
     {
       weight: 4,
-      arbitrary: fc.record({
-        kind: fc.constant("setCooldown"),
-        ...target,
-        forMs: fc.constantFrom(0, 40, 300, 2_000),
-        offset: fc.nat(8),
-      }, { requiredKeys: ["kind", "partitionId", "forMs"] }),
+      arbitrary: fc.record(
+        {
+          kind: fc.constant("setCooldown"),
+          ...target,
+          forMs: fc.constantFrom(0, 40, 300, 2_000),
+          offset: fc.nat(8),
+        },
+        { requiredKeys: ["kind", "partitionId", "forMs"] },
+      ),
     },
-    fc.record({ kind: fc.constant("liftCooldowns"), ...target }, {
-      requiredKeys: ["kind", "partitionId"],
-    }),
+    fc.record(
+      { kind: fc.constant("liftCooldowns"), ...target },
+      { requiredKeys: ["kind", "partitionId"] },
+    ),
   ),
   passMs: fc.constantFrom(0, 10, 100),
 });

@@ -32,12 +32,15 @@ const details: fc.Arbitrary<MessageDetails> = fc.oneof(
   { weight: 8, arbitrary: fc.record({ key: fc.constantFrom("a", "a", "b") }) },
   {
     weight: 1,
-    arbitrary: fc.record({
-      key: fc.constantFrom("a", "b"),
-      delayMs: fc.constant(30),
-      priority: fc.constant(5),
-      ttlMs: fc.constant(200),
-    }, { requiredKeys: ["key"] }),
+    arbitrary: fc.record(
+      {
+        key: fc.constantFrom("a", "b"),
+        delayMs: fc.constant(30),
+        priority: fc.constant(5),
+        ttlMs: fc.constant(200),
+      },
+      { requiredKeys: ["key"] },
+    ),
   },
   { weight: 1, arbitrary: fc.constant({}) },
 );

@@ -98,17 +98,28 @@ const openSession = command(
 
 const userName = fc.constantFrom("ann", "bob", "cid");
 const setUser = command(
-  fc.record({
-    name: userName,
-    create: fc.boolean(),
-    allow: fc.constantFrom(["admin"], ["admin"], ["publish=a", "admin"], ["publish=a", "consume"]),
-    addToken: fc.record({
-      hash: fc.constantFrom("a1", "a2", "b3", "b4").map((digits) => digits.padEnd(64, "0")),
-      createdAtMs: fc.constant(0),
-      endsAtMs: fc.constantFrom(1_500, 4_000),
-    }, { requiredKeys: ["hash", "createdAtMs"] }),
-    removeToken: fc.constantFrom("a", "a1", "b"),
-  }, { requiredKeys: ["name", "create"] }).map((fields) => ({ kind: "setUser", ...fields })),
+  fc.record(
+    {
+      name: userName,
+      create: fc.boolean(),
+      allow: fc.constantFrom(
+        ["admin"],
+        ["admin"],
+        ["publish=a", "admin"],
+        ["publish=a", "consume"],
+      ),
+      addToken: fc.record(
+        {
+          hash: fc.constantFrom("a1", "a2", "b3", "b4").map((digits) => digits.padEnd(64, "0")),
+          createdAtMs: fc.constant(0),
+          endsAtMs: fc.constantFrom(1_500, 4_000),
+        },
+        { requiredKeys: ["hash", "createdAtMs"] },
+      ),
+      removeToken: fc.constantFrom("a", "a1", "b"),
+    },
+    { requiredKeys: ["name", "create"] },
+  ).map((fields) => ({ kind: "setUser", ...fields })),
 );
 
 const sometimes = fc.constantFrom(false, false, true);
@@ -363,13 +374,18 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: command(userName.map((name) => ({ kind: "removeUser", name }))) },
   {
     weight: 8,
-    arbitrary: command(fc.record({
-      kind: fc.constant("cancelJob" as const),
-      partitionId: knownPartition,
-      offset: fc.oneof(fc.nat(4), fc.nat(30)),
-      token: fc.nat(2),
-      replyTo: fc.constant(REPLY_QUEUE),
-    }, { requiredKeys: ["kind", "partitionId", "offset", "token"] })),
+    arbitrary: command(
+      fc.record(
+        {
+          kind: fc.constant("cancelJob" as const),
+          partitionId: knownPartition,
+          offset: fc.oneof(fc.nat(4), fc.nat(30)),
+          token: fc.nat(2),
+          replyTo: fc.constant(REPLY_QUEUE),
+        },
+        { requiredKeys: ["kind", "partitionId", "offset", "token"] },
+      ),
+    ),
   },
   {
     weight: 10,
@@ -504,17 +520,20 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 3,
     arbitrary: command(
-      fc.record({
-        name: queueName,
-        leaseMs,
-        partitions: fc.constantFrom(1, 2, 3, 4),
-        deadLetterQueue,
-        forDeadLetters: fc.boolean(),
-        feeds,
-        tags,
-        changeTags,
-        ...limits,
-      }, { requiredKeys: ["name"] }).chain(({ name, ...settings }) =>
+      fc.record(
+        {
+          name: queueName,
+          leaseMs,
+          partitions: fc.constantFrom(1, 2, 3, 4),
+          deadLetterQueue,
+          forDeadLetters: fc.boolean(),
+          feeds,
+          tags,
+          changeTags,
+          ...limits,
+        },
+        { requiredKeys: ["name"] },
+      ).chain(({ name, ...settings }) =>
         fc.record({ paused: fc.boolean() }, { requiredKeys: [] })
           .map((state) => ({ kind: "editQueue", name, settings, shardCount: 2, ...state }))
       ),

@@ -35,9 +35,14 @@ export const redriveStep: fc.Arbitrary<RedriveStep> = fc.record({
   id: fc.constantFrom("x", "y", "z"),
   what: fc.constantFrom("start", "start", "move", "move", "move", "move", "cancel", "fail"),
   ratePerSecond: fc.constantFrom(undefined, undefined, 20),
-  selection: fc.constantFrom({}, {}, { limit: 2 }, { awaited: true as const }, { diedIn: "a" }, {
-    diedIn: "b",
-  }),
+  selection: fc.constantFrom(
+    {},
+    {},
+    { limit: 2 },
+    { awaited: true as const },
+    { diedIn: "a" },
+    { diedIn: "b" },
+  ),
   count: fc.nat(6),
   behind: fc.constantFrom(0, 0, 0, 1),
   passMs: fc.constantFrom(0, 0, 20, 400),

@@ -28,11 +28,14 @@ const declaration: fc.Arbitrary<Command> = fc.record({
   replace: fc.constant(true),
 });
 
-const details: fc.Arbitrary<MessageDetails> = fc.record({
-  unique: fc.constantFrom("u", "v"),
-  uniqueUntil: fc.constant("delivery" as const),
-  delayMs: fc.constantFrom(30, 300),
-}, { requiredKeys: ["unique"] });
+const details: fc.Arbitrary<MessageDetails> = fc.record(
+  {
+    unique: fc.constantFrom("u", "v"),
+    uniqueUntil: fc.constant("delivery" as const),
+    delayMs: fc.constantFrom(30, 300),
+  },
+  { requiredKeys: ["unique"] },
+);
 
 export const scheduleStep: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant("command" as const), command: declaration, passMs }),

@@ -70,9 +70,10 @@ function stepOf(command: Command): Step {
 const createTopic: fc.Arbitrary<Command> = fc.record({
   kind: fc.constant("createTopic" as const),
   topic,
-  options: fc.record({ fallback: fc.oneof(target, fc.constant("")), autoDelete: fc.boolean() }, {
-    requiredKeys: [],
-  }),
+  options: fc.record(
+    { fallback: fc.oneof(target, fc.constant("")), autoDelete: fc.boolean() },
+    { requiredKeys: [] },
+  ),
   ifExists: fc.constantFrom("accept" as const, "update" as const, "reject" as const),
 });
 

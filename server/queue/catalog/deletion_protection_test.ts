@@ -40,10 +40,10 @@ function setUp() {
 }
 
 Deno.test("deletion protection needs feature level 4", () => {
-  assertEquals([levelOfSettings(PROTECTED), levelOfSettings({ deletionProtection: false })], [
-    4,
-    0,
-  ]);
+  assertEquals(
+    [levelOfSettings(PROTECTED), levelOfSettings({ deletionProtection: false })],
+    [4, 0],
+  );
 });
 
 Deno.test("a protected queue is deleted only after the protection is turned off", () => {

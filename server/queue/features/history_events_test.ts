@@ -83,12 +83,10 @@ Deno.test("HistoryEvents.of() and acked() return the matching events", () => {
   events.add(eventOf(4, { kind: acked, offset: 15 }));
   events.add(eventOf(5, { kind: acked, offset: 11 }));
   const indexes = (offset: number) => [...events.of(offset)].map(({ index }) => index);
-  assertEquals([indexes(9), indexes(12), indexes(14), indexes(15)], [
-    [],
-    [100, 101, 103],
-    [100],
-    [102, 104],
-  ]);
+  assertEquals(
+    [indexes(9), indexes(12), indexes(14), indexes(15)],
+    [[], [100, 101, 103], [100], [102, 104]],
+  );
   assertEquals([...events.acked(0, 999).map(({ offset }) => offset)], [12, 15, 11]);
   assertEquals([...events.acked(1_004, 999).map(({ offset }) => offset)], [15, 11]);
   assertEquals([...events.acked(0, 104).map(({ offset }) => offset)], [12, 15]);

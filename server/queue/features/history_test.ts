@@ -140,11 +140,10 @@ Deno.test("a history records events caused by timeouts, the queue and operators"
   shard.publish(2);
   shard.apply({ kind: "attachConsumer", ...consumer, prefetch: 1, drain: false });
   shard.apply({ kind: "purgePartition", partitionId: 1 });
-  assertEquals([shard.history(1).at(-1), shard.history(2), shard.history(3)], [
-    "removed",
-    ["published", "leased"],
-    ["published", "purged"],
-  ]);
+  assertEquals(
+    [shard.history(1).at(-1), shard.history(2), shard.history(3)],
+    ["removed", ["published", "leased"], ["published", "purged"]],
+  );
   shard.edit({ maxMessages: 1, overflow: "dropOldest" });
   shard.publish(1);
   assertEquals(shard.history(4), ["published", "dropped"]);
@@ -307,11 +306,10 @@ Deno.test("a queue without history retains nothing, and reports that", () => {
   shard.settle(0, [0]);
   const replay = { kind: "replay", partitionId: 1, sinceMs: 0, untilIndex: 9 } as const;
   assertEquals(shard.outcome(replay), "noHistory");
-  assertEquals([shard.report, shard.machine.partition(1)?.historyOf(0), shard.live()], [
-    undefined,
-    undefined,
-    [],
-  ]);
+  assertEquals(
+    [shard.report, shard.machine.partition(1)?.historyOf(0), shard.live()],
+    [undefined, undefined, []],
+  );
   assertEquals(shard.outcome({ ...replay, partitionId: 9 }), "partitionNotFound");
   shard.edit({ historyMs: 5_000 });
   assertEquals(shard.outcome({ ...replay, sinceMs: -1 }), "invalidArgument");

@@ -80,16 +80,16 @@ Deno.test("a record has the key, the batch and the times, across snapshots and e
   shard.settle(0, [1], { consumerId: 0, results: [new Uint8Array(99)], resultsAt: 56 });
   shard.restart();
   const facts = { batchId: "done/0/7", publishedMs, startedMs };
-  assertEquals([factsOf(shard, 0), factsOf(shard, 1)], [
-    { key: "ü", ...facts },
-    { key: "b", ...facts },
-  ]);
+  assertEquals(
+    [factsOf(shard, 0), factsOf(shard, 1)],
+    [{ key: "ü", ...facts }, { key: "b", ...facts }],
+  );
   const partition = shard.machine.partition(1)!;
   assertEquals(partition.job(0).result, new Uint8Array([1, 2]));
-  assertEquals([partition.job(1).storedResult?.position, partition.job(1).state], [
-    56,
-    "completed",
-  ]);
+  assertEquals(
+    [partition.job(1).storedResult?.position, partition.job(1).state],
+    [56, "completed"],
+  );
 });
 
 Deno.test("a record has the start of the attempt that ended its job, and of no earlier one", () => {

@@ -69,10 +69,10 @@ Deno.test("two nodes cannot share an address, and a node can change its address"
     shard.outcome({ kind: "addNode", peerAddress, incarnation: peerAddress });
   assertEquals(outcome("node-2:7500"), "invalidArgument");
   shard.apply({ kind: "moveNode", node: 2, peerAddress: "elsewhere:7500" });
-  assertEquals([outcome("node-2:7500"), outcome("elsewhere:7500")], [
-    "nodeAdded",
-    "invalidArgument",
-  ]);
+  assertEquals(
+    [outcome("node-2:7500"), outcome("elsewhere:7500")],
+    ["nodeAdded", "invalidArgument"],
+  );
   assertEquals(shard.outcome({ kind: "moveNode", node: 9, peerAddress: "x:1" }), "invalidArgument");
 });
 
@@ -108,11 +108,10 @@ Deno.test("nodes cannot join while shards are added, and vice versa", () => {
   const addShards = () => shard.outcome({ kind: "addShards", from: 2, to: 3 });
   assertEquals(addShards(), "overloaded");
   shard.follow(0, 1);
-  assertEquals([addShards(), shard.add("c").kind, shard.add("d").kind], [
-    "ok",
-    "nodeAdded",
-    "refused",
-  ]);
+  assertEquals(
+    [addShards(), shard.add("c").kind, shard.add("d").kind],
+    ["ok", "nodeAdded", "refused"],
+  );
   // A node may leave meanwhile, because it may be down. The new shard must remove it too.
   shard.remove(3);
   shard.follow(0, 1);

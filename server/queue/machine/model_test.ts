@@ -570,10 +570,10 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
 Deno.test("ShardMachine.apply() matches the reference model with awaited keys", async () => {
   const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
   const report = (from: number) =>
-    fc.record({
-      awaitedKeys: fc.subarray(["a", "b", "c"]),
-      uniqueKeys: fc.subarray(["a", "b", "u"]),
-    }, { requiredKeys: ["awaitedKeys"] }).map((keys) => {
+    fc.record(
+      { awaitedKeys: fc.subarray(["a", "b", "c"]), uniqueKeys: fc.subarray(["a", "b", "u"]) },
+      { requiredKeys: ["awaitedKeys"] },
+    ).map((keys) => {
       const empty = { atMs: 0, isLast: false, texts: columnsOf([]) };
       return stepOf({ kind: "inheritTexts", partitionId: 3, from, ...keys, ...empty });
     });

@@ -221,11 +221,14 @@ Deno.test("a redrive moves with its partition to another shard", () => {
   movePartition(shard, { machine, apply }, 1);
   machine.checkInvariants();
   assertEquals([...shard.machine.redrives.running], []);
-  assertEquals([...machine.redrives.running], [{
-    ...before,
-    startedAtMs: before.startedAtMs + laterMs,
-    restsUntilMs: before.restsUntilMs! + laterMs,
-  }]);
+  assertEquals(
+    [...machine.redrives.running],
+    [{
+      ...before,
+      startedAtMs: before.startedAtMs + laterMs,
+      restsUntilMs: before.restsUntilMs! + laterMs,
+    }],
+  );
 });
 
 Deno.test("background redrives conflict only if they cover the same queue, and awaited ones never", () => {

@@ -104,10 +104,10 @@ Deno.test("a schedule with a deduplication key does not accumulate messages", ()
   assertEquals(rig.declare({ ...message, uniqueUntil: "delivery" }, 11_000), "invalidArgument");
   rig.declare({ ...message, unique: "u" }, 11_000);
   rig.nowMs = 13_000;
-  assertEquals([rig.fire(11_000, { unique: "u" }), rig.fire(12_000, { unique: "u" })], [
-    "published",
-    "repeat",
-  ]);
+  assertEquals(
+    [rig.fire(11_000, { unique: "u" }), rig.fire(12_000, { unique: "u" })],
+    ["published", "repeat"],
+  );
   const { ready = 0, repeated = 0 } = rig.machine.stats(1) ?? {};
   assertEquals([ready, repeated, rig.schedule.fired], [1, 1, 2]);
 });

@@ -34,11 +34,10 @@ class FirstShard extends TestShard {
 Deno.test("the shard count increases once the new shards are running, and never decreases", () => {
   const shard = new FirstShard();
   assertEquals(shard.numbers, [0, 0]);
-  assertEquals([shard.add(2), shard.add(1), shard.add(0)], [
-    "ok",
-    "invalidArgument",
-    "invalidArgument",
-  ]);
+  assertEquals(
+    [shard.add(2), shard.add(1), shard.add(0)],
+    ["ok", "invalidArgument", "invalidArgument"],
+  );
   assertEquals(shard.numbers, [0, 0]);
   assertEquals([shard.add(4), shard.add(4)], ["ok", "ok"]);
   assertEquals(shard.numbers, [2, 4]);

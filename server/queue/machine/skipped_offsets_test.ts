@@ -79,21 +79,28 @@ class Twin extends JobsShard {
   }
 }
 
-const settings = fc.record({
-  ttlMs: fc.constant(500),
-  maxBytes: fc.constant(80),
-  overflow: fc.constant("dropOldest" as const),
-  order: fc.constant("key" as const),
-  historyMs: fc.constant(1_000),
-  resultTtlMs: fc.constant(60_000),
-  maxDeliveries: fc.constant(2),
-}, { requiredKeys: [] });
+const settings = fc.record(
+  {
+    ttlMs: fc.constant(500),
+    maxBytes: fc.constant(80),
+    overflow: fc.constant("dropOldest" as const),
+    order: fc.constant("key" as const),
+    historyMs: fc.constant(1_000),
+    resultTtlMs: fc.constant(60_000),
+    maxDeliveries: fc.constant(2),
+  },
+  { requiredKeys: [] },
+);
 
 const options = fc.oneof(
   { weight: 3, arbitrary: fc.constant({}) },
-  fc.constantFrom<MessageDetails>({ delayMs: 200 }, { priority: 3 }, { key: "k" }, { ttlMs: 100 }, {
-    unique: "u",
-  }),
+  fc.constantFrom<MessageDetails>(
+    { delayMs: 200 },
+    { priority: 3 },
+    { key: "k" },
+    { ttlMs: 100 },
+    { unique: "u" },
+  ),
 );
 
 type Step = (twin: Twin, isSkipping: boolean) => unknown;

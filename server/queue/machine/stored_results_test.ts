@@ -54,10 +54,10 @@ Deno.test("an ack is never rejected for memory, and needs none that its publishe
   const { memory } = shard.machine;
   const before = memory.bytesOf(1);
   for (let offset = 0; offset < 100; offset++) {
-    assertEquals([ack(offset, offset % 2 ? 16 : 60_000), job(offset).state], [
-      "settled",
-      "completed",
-    ]);
+    assertEquals(
+      [ack(offset, offset % 2 ? 16 : 60_000), job(offset).state],
+      ["settled", "completed"],
+    );
   }
   assert(memory.bytesOf(1) <= before);
   assertEquals(shard.machine.jobMemory()!.completed.bytes, 50 * (64 + 52));
@@ -84,11 +84,10 @@ Deno.test("from feature level 5, progress is charged at once, and only a throttl
   assertEquals([report(0, 900), shard.machine.memory.bytes - before], ["settled", 1_020]);
   shard.apply({ kind: "throttlePartition", partitionId: 1, isThrottled: true });
   shard.restart();
-  assertEquals([report(1, 9), report(0, 9), report(1, 9, 2)], [
-    "jobRecordsFull",
-    "settled",
-    "settled",
-  ]);
+  assertEquals(
+    [report(1, 9), report(0, 9), report(1, 9, 2)],
+    ["jobRecordsFull", "settled", "settled"],
+  );
   ack(0, 9);
   assertEquals([job(0).state, job(0).progress], ["completed", undefined]);
 });
@@ -127,10 +126,10 @@ Deno.test("beyond its queue's share, a completed job keeps its result but not it
   const { ack, report, job } = setUp(40_000);
   for (const [partitionId, count] of [[1, 50], [2, 1]] as const) {
     for (let offset = 0; offset < count; offset++) {
-      assertEquals([report(offset, 200, partitionId), ack(offset, 99, partitionId)], [
-        "settled",
-        "settled",
-      ]);
+      assertEquals(
+        [report(offset, 200, partitionId), ack(offset, 99, partitionId)],
+        ["settled", "settled"],
+      );
     }
   }
   const found = [job(0), job(49), job(0, 2)];

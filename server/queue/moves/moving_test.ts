@@ -334,10 +334,10 @@ Deno.test("a partition deleted during its move is removed from both shards", () 
   other.apply({ kind: "deletePartition", partitionId: P });
   const late = { partitionId: P, revision: 9, after: 0, firstOffset: 0, count: 1 };
   assertEquals(other.outcome({ kind: "arriveMessages", ...late }), "partitionNotFound");
-  assertEquals([old.machine.lowestLiveEntryIndex(), other.machine.lowestLiveEntryIndex()], [
-    undefined,
-    undefined,
-  ]);
+  assertEquals(
+    [old.machine.lowestLiveEntryIndex(), other.machine.lowestLiveEntryIndex()],
+    [undefined, undefined],
+  );
 });
 
 Deno.test("a partition that arrives without its header part is rejected", () => {

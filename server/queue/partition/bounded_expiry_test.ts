@@ -67,10 +67,10 @@ Deno.test("sessions that are due together end in batches, each with all its leas
     for (const left of states) {
       shard.pass(0);
       const detached = shard.machine.sessions().filter(({ state }) => state === "detached");
-      assertEquals([detached.length, shard.machine.effects.sessionsEnded.length], [
-        left,
-        level === 0 ? 30 : 10,
-      ]);
+      assertEquals(
+        [detached.length, shard.machine.effects.sessionsEnded.length],
+        [left, level === 0 ? 30 : 10],
+      );
     }
   }
 });

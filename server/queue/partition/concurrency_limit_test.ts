@@ -96,10 +96,10 @@ Deno.test("the shares of the partitions add up to the concurrency limit", () => 
 });
 
 Deno.test("a new partition gets its share after the handover of every old one", () => {
-  const bench = new Bench({ maxConcurrency: 6, partitions: 3 }, {
-    partitionNumber: 2,
-    growingFrom: 2,
-  });
+  const bench = new Bench(
+    { maxConcurrency: 6, partitions: 3 },
+    { partitionNumber: 2, growingFrom: 2 },
+  );
   bench.attach(bench.sessionId);
   const leased = [0, 1].map((from) => {
     const handover = { from, atMs: bench.nowMs, isLast: true, texts: columnsOf([]) };

@@ -705,10 +705,10 @@ Deno.test("Partition retries dead-lettering an expired message while the outbox 
   isFull = false;
   partition.advanceTime(partition.firstDeadlineMs!, 9);
   partition.checkInvariants();
-  assertEquals(deaths.map(({ offset, reason }) => [offset, reason]), [[0, "expired"], [
-    1,
-    "expired",
-  ]]);
+  assertEquals(deaths.map(({ offset, reason }) => [offset, reason]), [
+    [0, "expired"],
+    [1, "expired"],
+  ]);
   assertEquals(partition.stats().dead, 2);
 });
 

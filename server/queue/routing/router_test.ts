@@ -74,9 +74,10 @@ Deno.test("header filters that do not match are not evaluated", () => {
     headers: { type: "order", tenant: `${at}` },
   })));
   let reads = 0;
-  const headers = new Proxy({ type: "order", tenant: "7" }, {
-    get: (own, name) => (reads++, Reflect.get(own, name)),
-  });
+  const headers = new Proxy(
+    { type: "order", tenant: "7" },
+    { get: (own, name) => (reads++, Reflect.get(own, name)) },
+  );
   assertEquals(router.match({ headers }), ["q7"]);
   assert(reads < 10, `${reads} reads`);
 });

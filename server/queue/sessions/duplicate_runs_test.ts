@@ -14,14 +14,17 @@ Deno.test("packDuplicates() encodes consecutive or identical originals as one ru
 });
 
 Deno.test("unpackDuplicates() inverts packDuplicates()", async () => {
-  const repeat = fc.record({
-    skipped: fc.nat(1),
-    offset: fc.nat(4),
-    index: fc.nat(1),
-    term: fc.nat(1),
-    partition: fc.nat(1),
-    refusal: fc.constantFrom("uniqueConflict" as const, "limitReached" as const),
-  }, { requiredKeys: ["skipped", "offset", "index", "term"] })
+  const repeat = fc.record(
+    {
+      skipped: fc.nat(1),
+      offset: fc.nat(4),
+      index: fc.nat(1),
+      term: fc.nat(1),
+      partition: fc.nat(1),
+      refusal: fc.constantFrom("uniqueConflict" as const, "limitReached" as const),
+    },
+    { requiredKeys: ["skipped", "offset", "index", "term"] },
+  )
     .filter(({ partition, refusal }) => partition === undefined || refusal === undefined);
   await fc.assert(
     fc.property(fc.array(repeat), (found) => {

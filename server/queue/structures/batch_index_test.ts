@@ -196,11 +196,14 @@ Deno.test("batchesIn() lists the batches of a run", () => {
   const writer = new StepWriter();
   writer.add(2, 1);
   writer.add(4, 5);
-  assertEquals([...batchesIn({ firstOffset: 3, entryIndex: 7, steps: writer.finish() })], [
-    { firstOffset: 3, entryIndex: 7 },
-    { firstOffset: 5, entryIndex: 8 },
-    { firstOffset: 9, entryIndex: 13 },
-  ]);
+  assertEquals(
+    [...batchesIn({ firstOffset: 3, entryIndex: 7, steps: writer.finish() })],
+    [
+      { firstOffset: 3, entryIndex: 7 },
+      { firstOffset: 5, entryIndex: 8 },
+      { firstOffset: 9, entryIndex: 13 },
+    ],
+  );
   const lone = { firstOffset: 2 ** 33, entryIndex: 40 };
   assertEquals([...batchesIn({ ...lone, steps: writer.finish() })], [lone]);
 });

@@ -21,13 +21,16 @@ Deno.test("DeadlineHeap orders by deadline, then by id", async () => {
         }
         heap.checkInvariants();
         const [first] = [...plain].sort(([a, aMs], [b, bMs]) => aMs - bMs || a - b);
-        assertEquals([heap.size, heap.firstId, heap.firstDeadlineMs], [
-          plain.size,
-          ...first ?? [
-            undefined,
-            undefined,
+        assertEquals(
+          [heap.size, heap.firstId, heap.firstDeadlineMs],
+          [
+            plain.size,
+            ...first ?? [
+              undefined,
+              undefined,
+            ],
           ],
-        ]);
+        );
         assertEquals(heap.has(id), plain.has(id));
       }
     }),

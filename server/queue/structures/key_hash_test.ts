@@ -14,11 +14,10 @@ Deno.test("hashKey() gives many similar keys distinct integers", () => {
 });
 
 Deno.test("hashKey() is stable, because snapshots contain its results", () => {
-  assertEquals([hashKey(""), hashKey("tenant-1"), hashKey("ключ")], [
-    7700696121685745,
-    5646417717389555,
-    3230304870896699,
-  ]);
+  assertEquals(
+    [hashKey(""), hashKey("tenant-1"), hashKey("ключ")],
+    [7700696121685745, 5646417717389555, 3230304870896699],
+  );
 });
 
 Deno.test("hashKey() spreads keys over the lowest and the highest bits", () => {

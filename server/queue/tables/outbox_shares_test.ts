@@ -91,8 +91,8 @@ Deno.test("the largest ack fits while copies keep its target's share filled", ()
 Deno.test("a dead letter that cannot wait may exceed the share", () => {
   const outbox = newOutbox();
   fill(outbox, "deadLetter", "dead");
-  assertEquals([outbox.admitsDeadLetter("dead"), outbox.admitsDeadLetter("dead", false)], [
-    false,
-    true,
-  ]);
+  assertEquals(
+    [outbox.admitsDeadLetter("dead"), outbox.admitsDeadLetter("dead", false)],
+    [false, true],
+  );
 });

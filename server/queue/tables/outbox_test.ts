@@ -24,21 +24,24 @@ const death: DeadLetterRecord = {
 Deno.test("Outbox.deadLetter() sends a message to its dead-letter queue, with the failure details", () => {
   const outbox = new Outbox(10);
   assert(outbox.deadLetter({ ...death, detail: "no such address" }, "mail.dead"));
-  assertEquals([...outbox.values()], [{
-    id: 1,
-    target: { queue: "mail.dead", partition: 0 },
-    entryIndex: 230,
-    position: 1,
-    death: {
-      queue: "mail",
-      partition: 0,
-      offset: 17,
-      deliveryCount: 10,
-      reason: "maxDeliveries",
-      detail: "no such address",
-      atMs: 1_000,
-    },
-  }]);
+  assertEquals(
+    [...outbox.values()],
+    [{
+      id: 1,
+      target: { queue: "mail.dead", partition: 0 },
+      entryIndex: 230,
+      position: 1,
+      death: {
+        queue: "mail",
+        partition: 0,
+        offset: 17,
+        deliveryCount: 10,
+        reason: "maxDeliveries",
+        detail: "no such address",
+        atMs: 1_000,
+      },
+    }],
+  );
   outbox.checkInvariants();
 });
 

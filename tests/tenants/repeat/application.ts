@@ -143,10 +143,13 @@ export class Application extends Fixtures implements AsyncDisposable {
   /** Stops in the handshake, after `connection.tune`. */
   async logInAmqp(): Promise<AmqpChannel> {
     const { hostname, port, username, password } = new URL(this.tenant.amqpUrls[this.node]!);
-    const connection = await RawAmqp.logIn({ hostname, port: Number(port) }, {
-      response: new TextEncoder().encode(`\0${username}\0${password}`),
-      clientProperties: new Map([["capabilities", new Map([["connection.blocked", true]])]]),
-    });
+    const connection = await RawAmqp.logIn(
+      { hostname, port: Number(port) },
+      {
+        response: new TextEncoder().encode(`\0${username}\0${password}`),
+        clientProperties: new Map([["capabilities", new Map([["connection.blocked", true]])]]),
+      },
+    );
     this.onDisconnect(() => connection[Symbol.dispose]());
     (connection.socket as Deno.TcpConn).setNoDelay(true);
     const channel = new AmqpChannel(connection, 1);

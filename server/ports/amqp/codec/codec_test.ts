@@ -58,30 +58,39 @@ const { table } = fc.letrec<{ table: FieldTable; value: FieldValue }>((tie) => (
   ),
 }));
 
-const properties = fc.record({
-  contentType: text,
-  headers: table,
-  priority: fc.nat(255),
-  replyTo: text,
-  timestamp: fc.maxSafeNat(),
-  clusterId: text,
-}, { requiredKeys: [], noNullPrototype: true });
+const properties = fc.record(
+  {
+    contentType: text,
+    headers: table,
+    priority: fc.nat(255),
+    replyTo: text,
+    timestamp: fc.maxSafeNat(),
+    clusterId: text,
+  },
+  { requiredKeys: [], noNullPrototype: true },
+);
 
 const method: fc.Arbitrary<Method> = fc.oneof(
-  fc.record({
-    kind: fc.constant("basic.nack"),
-    deliveryTag: fc.maxSafeNat(),
-    multiple: fc.boolean(),
-    requeue: fc.boolean(),
-  }, { noNullPrototype: true }),
-  fc.record({
-    kind: fc.constant("queue.bind"),
-    queue: text,
-    exchange: text,
-    routingKey: text,
-    noWait: fc.boolean(),
-    arguments: table,
-  }, { noNullPrototype: true }),
+  fc.record(
+    {
+      kind: fc.constant("basic.nack"),
+      deliveryTag: fc.maxSafeNat(),
+      multiple: fc.boolean(),
+      requeue: fc.boolean(),
+    },
+    { noNullPrototype: true },
+  ),
+  fc.record(
+    {
+      kind: fc.constant("queue.bind"),
+      queue: text,
+      exchange: text,
+      routingKey: text,
+      noWait: fc.boolean(),
+      arguments: table,
+    },
+    { noNullPrototype: true },
+  ),
 );
 
 const traffic = fc.array(

@@ -184,8 +184,7 @@ function DeadLetterList({ queue }: QueueProps) {
                   confirmLabel={`Retry ${all}`}
                   no="Cancel"
                   isLong
-                  run={() =>
-                    retryAll(name, total).finally(() => search.restart())}
+                  run={() => retryAll(name, total).finally(() => search.restart())}
                 >
                   Retry all{allCount}
                 </ConfirmButton>

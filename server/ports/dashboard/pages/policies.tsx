@@ -23,9 +23,11 @@ const QUOTA_LABELS: { readonly [Name in QuotaName]: string } = {
 };
 
 export function Policies() {
-  const { value, error, reload } = useResource(endpoint("GET /v1/policies"), {}, {
-    everyMs: 5_000,
-  });
+  const { value, error, reload } = useResource(
+    endpoint("GET /v1/policies"),
+    {},
+    { everyMs: 5_000 },
+  );
   return (
     <>
       <header class="title">

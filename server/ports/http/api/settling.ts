@@ -24,26 +24,35 @@ import { RequestError } from "../common/problem.ts";
 import { publishedMessage } from "../common/published_message.ts";
 import { outgoing } from "../common/shapes.ts";
 
-const messageToQueue = annotate({
-  queue: text,
-  ...fieldsOf(outgoing),
-  "create?": annotate(boolean, "Whether to create the queue if it does not exist. Default: true."),
-  "joinBatch?": annotate(boolean, "Adds the message to the job batch of the acked message."),
-}, { additionalProperties: false });
+const messageToQueue = annotate(
+  {
+    queue: text,
+    ...fieldsOf(outgoing),
+    "create?": annotate(
+      boolean,
+      "Whether to create the queue if it does not exist. Default: true.",
+    ),
+    "joinBatch?": annotate(boolean, "Adds the message to the job batch of the acked message."),
+  },
+  { additionalProperties: false },
+);
 
-export const settleJson = annotate({
-  leaseId: text,
-  operation: word("ack", "nack", "reject", "extend", "release"),
-  "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
-  "reason?": text,
-  "leaseMs?": annotate(positive, { maximum: COMMAND_BOUNDS.looseLeaseMsMax }),
-  "answer?": annotate(anyJson, "For an ack: the job's result, if the queue has a resultTtlMs."),
-  "answerBase64?": annotate(text, "Instead of answer: a binary result."),
-  "publish?": annotate([messageToQueue], {
-    description: "For an ack: messages to publish atomically with it.",
-    maxItems: COMMAND_BOUNDS.settlePublishCountMax,
-  }),
-}, { additionalProperties: false });
+export const settleJson = annotate(
+  {
+    leaseId: text,
+    operation: word("ack", "nack", "reject", "extend", "release"),
+    "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
+    "reason?": text,
+    "leaseMs?": annotate(positive, { maximum: COMMAND_BOUNDS.looseLeaseMsMax }),
+    "answer?": annotate(anyJson, "For an ack: the job's result, if the queue has a resultTtlMs."),
+    "answerBase64?": annotate(text, "Instead of answer: a binary result."),
+    "publish?": annotate([messageToQueue], {
+      description: "For an ack: messages to publish atomically with it.",
+      maxItems: COMMAND_BOUNDS.settlePublishCountMax,
+    }),
+  },
+  { additionalProperties: false },
+);
 
 type SettleJson = TypeOf<typeof settleJson>;
 

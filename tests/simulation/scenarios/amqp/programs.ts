@@ -230,10 +230,11 @@ export class Programs {
     const news = this.#inbox(link);
     const exclusive = random.chance(0.5);
     if (!exclusive) this.unconsumed.add(name);
-    const queue = await client.declareQueue(exclusive ? "" : name, {}, {
-      exclusive,
-      autoDelete: !exclusive,
-    });
+    const queue = await client.declareQueue(
+      exclusive ? "" : name,
+      {},
+      { exclusive, autoDelete: !exclusive },
+    );
     await client.bind(queue, "news");
     await client.consume(queue, "news", true);
     this.unconsumed.delete(name);

@@ -24,12 +24,15 @@ Deno.test("the query and JSON protocols parse to the same input", () => {
   });
   const json = {
     QueueUrl: "http://127.0.0.1/000000000000/orders",
-    Entries: [{
-      Id: "a",
-      MessageBody: "tea",
-      DelaySeconds: 5,
-      MessageAttributes: { table: { StringValue: "7", DataType: "Number" } },
-    }, { Id: "b" }],
+    Entries: [
+      {
+        Id: "a",
+        MessageBody: "tea",
+        DelaySeconds: 5,
+        MessageAttributes: { table: { StringValue: "7", DataType: "Number" } },
+      },
+      { Id: "b" },
+    ],
   };
   assertEquals(readQueryInput("SendMessageBatch", form), json);
   const body = new TextEncoder().encode(JSON.stringify(json));
