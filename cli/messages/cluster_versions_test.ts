@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../../mod.ts";
 import { healthOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import { describeUpgradeBlockers, describeVersions, versionsOf } from "./cluster_versions.ts";
-import { connectionWarnings, memoryWarnings, upgradeProblems } from "./upgrade_check.ts";
+import { memoryWarnings, upgradeProblems } from "./upgrade_check.ts";
 
 /** The status fields that a node reports. */
 type Word = Partial<NodeStatus> & { readonly level?: number };
@@ -107,22 +107,4 @@ Deno.test("the upgrade check warns of queues that are above their memory budget"
   const warningOf = (word: Word): string => memoryWarnings(healthOf(viewsOf([word]))).join();
   assertEquals(warningOf({ stateBytes: 5, stateBytesMax: 5 }), "");
   assertMatch(warningOf({ stateBytes: 6, stateBytesMax: 5 }), /^Queues use 6 /);
-});
-
-Deno.test("the upgrade check warns of connections that the new version would refuse", () => {
-  const warningsOf = (nodeCount: number, workers: number, mib: number, protocol = "amqp") => {
-    const word = { memoryLimitBytes: 512 << 20, memoryBytes: mib << 20, stateBytes: 0 };
-    const connections = Array.from(
-      { length: nodeCount * workers },
-      (_, at) => ({ nodeId: 1 + at % nodeCount, protocol }),
-    );
-    const health = healthOf(viewsOf(Array(nodeCount).fill(word)));
-    return connectionWarnings(health, connections, 160 * connections.length);
-  };
-  assertEquals(warningsOf(1, 220, 352), []);
-  assertMatch(warningsOf(1, 300, 352).join(), /^Node 1 uses 352.* may refuse .*--memory-limit/);
-  assertEquals(warningsOf(1, 220, 450).length, 1, "the resident size is too high to borrow");
-  assertEquals(warningsOf(1, 50, 450), [], "they fit their share");
-  assertEquals(warningsOf(3, 220, 352).length, 3, "a restart moves workers to the other nodes");
-  assertEquals(warningsOf(1, 300, 352, "native"), []);
 });

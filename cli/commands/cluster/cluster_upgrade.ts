@@ -8,7 +8,7 @@ import { version } from "../../../format/release/version.ts";
 import { type Client, ErrorCode } from "../../../mod.ts";
 import { BASE_LEVEL, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { type ClusterHealth, healthOf } from "../../../lib/health/cluster_health.ts";
+import { healthOf } from "../../../lib/health/cluster_health.ts";
 import {
   compareVersions,
   describeUpgradeBlockers,
@@ -23,7 +23,6 @@ import {
   isUnavailableDuringRestart,
   memoryWarnings,
   upgradeProblems,
-  warningsByLimit,
 } from "../../messages/upgrade_check.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
@@ -33,7 +32,6 @@ import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
 import { coreOf, hasCode } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
-import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { formatNodeIds } from "../../../lib/text/counts.ts";
 
 const POLL_MS = 100;
@@ -42,21 +40,6 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
   const { nodes } = await client.cluster.metadata();
   const views = await viewNodes(client, nodes, servers);
   return { health: healthOf(views), versions: versionsOf(views) };
-}
-
-/** Evaluates this version's limits against the current load. */
-async function limitWarnings(client: Client, health: ClusterHealth): Promise<string[]> {
-  // Without a leader, the requests would only time out.
-  if (health.leaderless.length > 0) return memoryWarnings(health);
-  try {
-    const [{ connections }, queues] = await Promise.all([
-      client.cluster.connections(),
-      client.queueReports(),
-    ]);
-    return Object.values(warningsByLimit({ health, connections, queues })).flat();
-  } catch (error) {
-    return [...memoryWarnings(health), `Only the memory was checked: ${messageOf(error)}`];
-  }
 }
 
 /** The result for a node that the client rejects as too old. Rethrows any other error. */
@@ -92,8 +75,7 @@ const clusterUpgradeCheck = clusterCommand({
     "the steps of an upgrade that stops all nodes.",
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
-    "It also warns if the current load is near the new version's limits on memory, disk space, " +
-    "connections, consumers, sessions, queues or partitions. Run it under the usual load.",
+    "It also warns if the queues exceed their memory budget.",
   ],
   examples: {
     "./flowmq cluster upgrade check -s 10.0.0.1":
@@ -101,19 +83,12 @@ const clusterUpgradeCheck = clusterCommand({
   },
 
   async answer({ flags }, withCluster) {
-    const inspected = await withCluster(async (client) => {
-      const { health, versions } = await inspectCluster(client, flags.server);
-      const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
-      const isUpgrade = (old.length > 0 || versions.next !== undefined) && !old.some(isTooOld);
-      return {
-        health,
-        versions,
-        old,
-        warnings: isUpgrade ? await limitWarnings(client, health) : [],
-      };
-    }).catch(tooOldResult);
+    const inspected = await withCluster((client) => inspectCluster(client, flags.server))
+      .catch(tooOldResult);
     if ("exitCode" in inspected) return inspected;
-    const { health, versions, old, warnings } = inspected;
+    const { health, versions } = inspected;
+    const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
+    const warnings = old.length > 0 || versions.next !== undefined ? memoryWarnings(health) : [];
     const obstacles = upgradeProblems(version, health, versions);
     const needsFullStop = old.some(isTooOld);
     const notes = needsFullStop ? [...FULL_STOP_STEPS] : [
