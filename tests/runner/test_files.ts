@@ -28,7 +28,6 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/process_test.ts",
   "cli/run_test.ts",
   "deploy/deploy_test.ts",
-  "deploy/kubernetes/kubernetes_test.ts",
   "server/ports/http/module/mod_test.ts",
   "tests/allow_net_test.ts",
   "tests/cluster/examples_test.ts",
