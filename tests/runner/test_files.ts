@@ -82,7 +82,6 @@ export const SLOW_TESTS: readonly string[] = [
   "server/broker/recovery/every_command_test.ts",
   "server/broker/recovery/recover_crash_test.ts",
   "server/broker/snapshots/snapshot_test.ts",
-  "server/queue/machine/model_test.ts",
   "server/queue/memory/memory_ledger_test.ts",
   "storage/log/rewriting_test.ts",
   "storage/shard/shard_store_crash_test.ts",
