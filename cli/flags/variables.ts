@@ -53,40 +53,47 @@ export function strayVariables(names: readonly string[], flags: Flags): string[]
   const read = variablesOf(flags);
   return names.filter((name) =>
     name.startsWith(prefix) && !injectedByContainers.test(name) && !read.includes(name) &&
-    (Object.keys(flags).map(variableName).includes(name) || nearest(name, read) !== undefined)
+    meantKey(name, flags) !== undefined
   );
 }
 
-/** Warns about the stray variables that are misspellings of one that the command reads. */
+/** The flag that a variable is named after or misspells. Any command can be meant to run dry. */
+function meantKey(name: string, flags: Flags): string | undefined {
+  const keys = [...Object.keys(flags), "dryRun"];
+  const meant = nearest(name, keys.map(variableName));
+  return keys.find((key) => variableName(key) === meant);
+}
+
+/** Warns about the stray variables that are misspellings. */
 export function misspelledVariableWarnings(stray: readonly string[], flags: Flags): string[] {
   return stray.flatMap((name) => {
-    const meant = nearest(name, variablesOf(flags));
-    return meant === undefined ? [] : [`unknown variable ${name}: did you mean ${meant}?`];
+    const key = meantKey(name, flags)!;
+    const meant = flags[key]?.variable ?? flagName(key);
+    return name === variableName(key) ? [] : [`unknown variable ${name}: did you mean ${meant}?`];
   });
 }
 
 /**
- * Rejects a stray variable that is named after a flag, unless the flag is passed too. A warning
- * would come too late: without `--dry-run` or `--exec`, a command deletes data.
+ * Rejects a stray variable that is named after a flag, or misspells a switch, unless the flag is
+ * passed too. A warning would come too late: without `--dry-run`, `--if-empty` or `--exec`, a
+ * command deletes data. Only a node starts anyway, because its environment is often shared.
  *
  * @throws {UsageError} If such a variable is set.
  */
 export function rejectStrayVariables(
   stray: readonly string[],
-  { name: command, flags }: ArgumentSpec<Flags>,
+  { name: command, flags, settings }: ArgumentSpec<Flags>,
   given: ReadonlyMap<string, ExplicitValue>,
   environment: (name: string) => string | undefined,
 ): void {
-  for (const [key, { kind }] of Object.entries(flags)) {
-    const name = variableName(key);
-    if (!stray.includes(name) || given.has(key)) continue;
+  for (const name of settings === undefined ? stray : []) {
+    const key = meantKey(name, flags)!;
+    const { kind = "switch", variable } = flags[key] ?? {};
     const text = environment(name) ?? "";
-    if (text === "" || (kind === "switch" && isFalseWord(text))) continue;
-    throw new UsageError(
-      `${name} is set, but does not apply to flowmq ${command}: pass ${
-        flagName(key)
-      }, or unset ${name}`,
-    );
+    if (given.has(key) || variable !== undefined || text === "") continue;
+    if (kind === "switch" ? isFalseWord(text) : name !== variableName(key)) continue;
+    const fix = key in flags ? `pass ${flagName(key)}, or unset` : "it has no dry run, so unset";
+    throw new UsageError(`${name} is set, but does not apply to flowmq ${command}: ${fix} ${name}`);
   }
 }
 

@@ -54,6 +54,25 @@ Deno.test("a variable that is named after any other flag stops the command", () 
     assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
   }));
 
+Deno.test("FLOWMQ_DRY_RUN, and a misspelled switch, stop a command before it deletes", () =>
+  withNode(async (call) => {
+    const run = (line: string, name: string) =>
+      call(line, new MemoryTerminal({ variables: { [name]: "1" } }));
+    await call("pub jobs a");
+    for (const name of ["FLOWMQ_DRY_RUN", "FLOWMQ_DRYRUN", "FLOWMQ_DRY_RUM"]) {
+      for (const line of ["queue purge jobs", "queue rm jobs"]) {
+        const { code, stderr } = await run(line, name);
+        assertEquals(code, ExitCode.usage);
+        assertStringIncludes(stderr.join(), `it has no dry run, so unset ${name}`);
+      }
+    }
+    assertEquals((await run("queue rm jobs", "FLOWMQ_IF_EMPTI")).code, ExitCode.usage);
+    const { code, stderr } = await run("pub jobs b", "FLOWMQ_DELAYY");
+    assertEquals(code, ExitCode.ok);
+    assertStringIncludes(stderr.join(), "unknown variable FLOWMQ_DELAYY: did you mean --delay?");
+    assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
+  }));
+
 Deno.test("config check warns of unexpanded variables, as serve does", () =>
   withDirectory(async (directory) => {
     const path = `${directory}/flowmq.toml`;

@@ -51,7 +51,8 @@ export function upgradeProblems(
     ];
   }
   const problems: string[] = [];
-  if (level < BASE_LEVEL) {
+  // A node of this version is below that level only while it rejects its peers, or catches up.
+  if (level < BASE_LEVEL && nodesOf.keys().some((other) => other !== version)) {
     problems.push(
       `the upgrade to ${LEVEL_VERSIONS[BASE_LEVEL]} is not finalized (feature level ${level}): ` +
         "run flowmq cluster upgrade finish",

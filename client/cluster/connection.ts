@@ -134,7 +134,7 @@ function checkVersion(version: string, addressText: string): void {
   if (!/^0\.[0-6]\./.test(version)) return;
   throw new FlowMQError(
     `The node at ${addressText} runs FlowMQ ${version}, but this client needs 0.7.0 or later. ` +
-      "Upgrade the cluster, or use the client that the node serves at /client.js",
+      "Upgrade the cluster, or use the client or the flowmq command of its own version",
     { code: ErrorCode.unsupportedProtocol },
   );
 }

@@ -15,6 +15,7 @@ export type OptionNames<T> = readonly (keyof T & string)[];
 
 /** Option names from other queue systems, with hints to the FlowMQ equivalent. */
 const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
+  tz: "use `timeZone` for a schedule's time zone",
   checkpoint: "save it first, with `saveCheckpoint()`",
   runAt: "use `at` to schedule a message",
   startAfter: "use `at` to schedule a message, or `delayMs` to delay it",

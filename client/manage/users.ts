@@ -222,7 +222,7 @@ export class Users {
   async removeToken(name: string, id: string, options: WaitOptions = {}): Promise<void> {
     if (typeof id !== "string") {
       throw argumentTypeError(
-        `Cannot revoke a token of user ${name}: its hash must be a string, but is ${id}`,
+        `Cannot revoke a token of user ${name}: its id must be a string, but is ${id}`,
       );
     }
     const hash = tokenHashOf(id);

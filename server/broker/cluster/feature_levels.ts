@@ -48,7 +48,8 @@ export function whyTooOld(
   const supported = supportedLevelOf(announced);
   if (supported < baseLevel) {
     return `Node ${node} runs a version older than FlowMQ ${LEVEL_VERSIONS[baseLevel]}, which ` +
-      "has no rolling upgrade to this version: stop all nodes, upgrade them, and start them";
+      "has no rolling upgrade to this version: stop all nodes, upgrade them, and start them, " +
+      "or start the upgraded node with its previous version";
   }
   if (supported < reached) {
     return `Node ${node} runs a version that is too old for the cluster's data: upgrade it to ` +

@@ -55,7 +55,7 @@ function clientNotFound(): Response {
     "unknownRequest",
     `Client module not found. This node serves only its own version, ${version}. Download ` +
       "/client.js and /client.d.ts into your project, and import that copy, or import /client.js. " +
-      "Then remove the entries of the old URL from deno.lock",
+      "Then remove the entries of the old URL from deno.lock, and run Deno once with --reload",
   );
 }
 
