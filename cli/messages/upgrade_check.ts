@@ -51,8 +51,8 @@ export function upgradeProblems(
     ];
   }
   const problems: string[] = [];
-  // A node of this version is below that level only while it rejects its peers, or catches up.
-  if (level < BASE_LEVEL && nodesOf.keys().some((other) => other !== version)) {
+  // Without a leader, the level may be that of a node which rejects its peers.
+  if (level < BASE_LEVEL && leaderless.length === 0) {
     problems.push(
       `the upgrade to ${LEVEL_VERSIONS[BASE_LEVEL]} is not finalized (feature level ${level}): ` +
         "run flowmq cluster upgrade finish",

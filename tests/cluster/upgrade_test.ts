@@ -129,7 +129,8 @@ Deno.test("a node below the base level is rejected, and both nodes log the fix",
   );
   old.start(runtime.listen(peerAddress), membersOf(3, 1), () => [first.peerAddress]);
   const why = `Node 3 runs a version older than FlowMQ ${LEVEL_VERSIONS[BASE_LEVEL]}, which has ` +
-    "no rolling upgrade to this version: stop all nodes, upgrade them, and start them";
+    "no rolling upgrade to this version: stop all nodes, upgrade them, and start them, " +
+    "or start the upgraded node with its previous version";
   await until("it is told why", () => reasons.includes(why));
   await old.close();
   assertEquals(first.status().peers!.find(({ nodeId }) => nodeId === 3)!.obstacle, why);
