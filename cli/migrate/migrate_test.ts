@@ -10,6 +10,7 @@ import { formatAddress } from "../../lib/runtime/address.ts";
 import { denoClientRuntime } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../lib/runtime/runtime.ts";
 import { AmqpCluster, type AmqpMessage } from "../../tests/cluster/amqp_cluster.ts";
+import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
 import { flowmq } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -22,7 +23,8 @@ import { selectQueues } from "./selection.ts";
 
 /** The shard count gives each side its own cluster id. */
 async function side(shards: number) {
-  const amqp = await AmqpCluster.start(1, { shards });
+  // Real sockets deliver the bytes that were written before a cut.
+  const amqp = await AmqpCluster.start(1, { shards }, {}, TestCluster.startOnSockets);
   const [channel, client] = [await amqp.channel(), await amqp.cluster.connect()];
   return {
     channel,

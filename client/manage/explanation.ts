@@ -50,6 +50,7 @@ import { describeName } from "../../format/topic.ts";
  * - `diskFull`: publishes wait, because the disks are nearly full;
  * - `queueFull`: publishes wait, because the queue has reached a size limit;
  * - `limitReached`: publishes wait for another resource, which `verdict` names;
+ * - `jobRecordsFull`: reserved, and never reported;
  * - `jobRecordsNearlyFull`: a warning about the memory for job records, which delays nothing yet;
  * - `corrupt`: a log file is corrupt, and no reachable node has an intact copy;
  * - `quarantined`: a partition is out of service after a bug;
@@ -81,6 +82,7 @@ export type ExplanationReason =
   | "diskFull"
   | "queueFull"
   | "limitReached"
+  | "jobRecordsFull"
   | "jobRecordsNearlyFull"
   | "noSubscription"
   | "copiesBlocked"

@@ -46,6 +46,7 @@ const SUGGESTED_FIXES: {
   diskFull: seeNodes,
   queueFull: changeSettings,
   limitReached: () => null,
+  jobRecordsFull: () => null,
   jobRecordsNearlyFull: () => null,
   delayed: () => null,
   underWay: () => null,
