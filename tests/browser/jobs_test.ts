@@ -41,7 +41,7 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await videos.publish("intro.mp4");
     await videos.settle([{ leaseId: await lease(), operation: "nack", reason: "<b>codec</b>" }]);
     const leaseId = await lease();
-    await open("videos/messages");
+    await open("videos/waiting");
     await page.getByLabel("Job id").fill("0/0");
     await button("Find job").click();
     await shows("running");
