@@ -57,9 +57,12 @@ export function strayVariables(names: readonly string[], flags: Flags): string[]
   );
 }
 
-/** The flag that a variable is named after or misspells. Any command can be meant to run dry. */
+/** These can be meant to restrict a command that has no such flag, such as a purge. */
+const RESTRICTIONS = ["dryRun", "limit", "reason"];
+
+/** The flag that a variable is named after or misspells. */
 function meantKey(name: string, flags: Flags): string | undefined {
-  const keys = [...Object.keys(flags), "dryRun"];
+  const keys = [...Object.keys(flags), ...RESTRICTIONS];
   const meant = nearest(name, keys.map(variableName));
   return keys.find((key) => variableName(key) === meant);
 }
@@ -74,9 +77,9 @@ export function misspelledVariableWarnings(stray: readonly string[], flags: Flag
 }
 
 /**
- * Rejects a stray variable that is named after a flag, or misspells a switch, unless the flag is
- * passed too. A warning would come too late: without `--dry-run`, `--if-empty` or `--exec`, a
- * command deletes data. Only a node starts anyway, because its environment is often shared.
+ * Rejects a stray variable for a flag that has none, unless the flag is passed too. A warning would
+ * come too late: without `--dry-run`, `--if-empty` or `--exec`, a command deletes data. Only a node
+ * starts anyway, because its environment is often shared.
  *
  * @throws {UsageError} If such a variable is set.
  */
@@ -88,11 +91,13 @@ export function rejectStrayVariables(
 ): void {
   for (const name of settings === undefined ? stray : []) {
     const key = meantKey(name, flags)!;
-    const { kind = "switch", variable } = flags[key] ?? {};
+    const { kind, variable } = flags[key] ?? {};
     const text = environment(name) ?? "";
     if (given.has(key) || variable !== undefined || text === "") continue;
-    if (kind === "switch" ? isFalseWord(text) : name !== variableName(key)) continue;
-    const fix = key in flags ? `pass ${flagName(key)}, or unset` : "it has no dry run, so unset";
+    if ((kind === "switch" || key === "dryRun") && isFalseWord(text)) continue;
+    const fix = key in flags
+      ? `pass ${flagName(key)}, or unset`
+      : `it has no ${flagName(key)}, so unset`;
     throw new UsageError(`${name} is set, but does not apply to flowmq ${command}: ${fix} ${name}`);
   }
 }

@@ -54,7 +54,7 @@ Deno.test("a variable that is named after any other flag stops the command", () 
     assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
   }));
 
-Deno.test("FLOWMQ_DRY_RUN, and a misspelled switch, stop a command before it deletes", () =>
+Deno.test("a misspelled or restricting variable stops a command before it deletes", () =>
   withNode(async (call) => {
     const run = (line: string, name: string) =>
       call(line, new MemoryTerminal({ variables: { [name]: "1" } }));
@@ -63,14 +63,18 @@ Deno.test("FLOWMQ_DRY_RUN, and a misspelled switch, stop a command before it del
       for (const line of ["queue purge jobs", "queue rm jobs"]) {
         const { code, stderr } = await run(line, name);
         assertEquals(code, ExitCode.usage);
-        assertStringIncludes(stderr.join(), `it has no dry run, so unset ${name}`);
+        assertStringIncludes(stderr.join(), `it has no --dry-run, so unset ${name}`);
       }
     }
     assertEquals((await run("queue rm jobs", "FLOWMQ_IF_EMPTI")).code, ExitCode.usage);
-    const { code, stderr } = await run("pub jobs b", "FLOWMQ_DELAYY");
-    assertEquals(code, ExitCode.ok);
-    assertStringIncludes(stderr.join(), "unknown variable FLOWMQ_DELAYY: did you mean --delay?");
-    assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
+    for (const name of ["FLOWMQ_LIMIT", "FLOWMQ_REASON"]) {
+      assertEquals((await run("queue dlq purge jobs", name)).code, ExitCode.usage);
+    }
+    assertEquals((await run("restore all.backup --replace", "FLOWMQ_QUEUES")).code, ExitCode.usage);
+    const { code, stderr } = await run("sub jobs --no-wait", "FLOWMQ_CUONT");
+    assertEquals(code, ExitCode.usage);
+    assertStringIncludes(stderr.join(), "unknown variable FLOWMQ_CUONT: did you mean --count?");
+    assertEquals((await call("sub jobs --no-wait")).stdout, "a\n");
   }));
 
 Deno.test("config check warns of unexpanded variables, as serve does", () =>
