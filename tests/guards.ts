@@ -26,7 +26,8 @@ const DEFAULT_DATA = resolve("flowmq-data");
 /** Tests in these folders build or install programs first. */
 const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(Deno.mainModule);
 /** These compute for up to a minute, and get a small part of a core while other suites run. */
-const LONG_SEARCHES = /^tests\/(simulation\/simulation|random\/random)_test|\/model_test/;
+const LONG_SEARCHES =
+  /^tests\/(simulation\/simulation|random\/random)_test|\/(model|shard_store_crash)_test/;
 
 /** The timeout only has to end a hang. */
 function timeoutMsOf(file: string): number {

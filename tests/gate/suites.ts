@@ -133,10 +133,11 @@ export function ciSuites(commit: string): Suite[] {
       command: commandOf("tenants", "--seconds 5 --allow-failovers"),
       runs: "alone",
     }),
+    // A starved node postpones its collections, and then reaches this test's memory limit.
+    { name: "steady:short", command: commandOf("steady"), runs: "alone" },
     // The two longest start next, so that the run does not end with one of them alone.
     seeded({ name: "slow", command: "deno task test:slow --sample", uses: ["prometheus"] }),
     ...PROCESS_SUITES.map(seeded),
-    { name: "steady:short", command: commandOf("steady") },
     onExecutable({ name: "guide", command: `DENO_JOBS=3 ${commandOf("guide")}` }),
     { name: "standalone", command: commandOf("standalone"), needs: ["a runtime for deno compile"] },
     { name: "install", command: commandOf("install") },
