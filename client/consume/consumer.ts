@@ -396,21 +396,15 @@ export class Consumer<Value = unknown>
   setPrefetch(prefetch: number): void {
     checkPrefetch(prefetch, 0);
     this.#prefetch = prefetch;
-    this.allow(this.#prefetchOfEach(this.#partitions.length));
+    const share = {
+      prefetch: this.#prefetchOfEach(this.#partitions.length),
+      partitionCount: this.#watch.partitionCount,
+    };
+    for (const partition of this.#partitions) partition.setShare(share);
   }
 
   #prefetchOfEach(partitions: number): number {
     return this.#prefetch === 0 ? 0 : Math.max(1, Math.floor(this.#prefetch / partitions));
-  }
-
-  /**
-   * Sets the prefetch of each partition to this value.
-   *
-   * @ignore
-   */
-  allow(prefetch: number): void {
-    const share = { prefetch, partitionCount: this.#watch.partitionCount };
-    for (const partition of this.#partitions) partition.setShare(share);
   }
 
   /**
