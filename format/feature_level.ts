@@ -10,7 +10,16 @@
  */
 
 /** The version that introduced each level. Only the last can be unreleased: see CHANGELOG.md. */
-export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+export const LEVEL_VERSIONS = [
+  "0.1.0",
+  "0.2.0",
+  "0.3.0",
+  "0.4.0",
+  "0.5.0",
+  "0.6.0",
+  "0.7.0",
+  "0.8.0",
+];
 
 /** The highest level that this version understands. */
 export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
@@ -317,6 +326,9 @@ export const FEATURES = {
   keptQuarantines: 6,
   /** A job record has the key, the batch and the times of its message (`job_facts.ts`). */
   jobFacts: 6,
+
+  /** A new queue gets its defaults in the command that creates it. */
+  newQueueDefaults: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
