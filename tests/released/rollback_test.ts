@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { version as currentVersion } from "../../format/release/version.ts";
 import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
@@ -13,10 +13,10 @@ import { until } from "../waiting.ts";
 import { latestRelease } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
-const versions = new Versions();
+const versions = new Versions({ holdsUpgrade: true });
 
 processTest(
-  `an upgrade from ${latestRelease.version} has nothing to finalize, and all nodes can return afterward`,
+  `all nodes can return to ${latestRelease.version} before the upgrade is finalized, and none afterward`,
   { adapt: versions.adapt },
   async (test) => {
     const { cluster: { nodes }, shell } = test;
@@ -31,12 +31,11 @@ processTest(
         await jobs.publish(`${version} ${node.id}`);
       }
     };
-    /** The output is complete: it has no note on a blocked level or a downgrade. */
-    const untilCheckPrints = (running: string, verdict: string) =>
+    const untilCheckPrints = (running: string, verdict: string, level = FEATURE_LEVEL - 1) =>
       until(`the check reports ${running}`, async () => {
         const { code, stdout } = await shell.run("flowmq cluster upgrade check");
-        return code === 0 &&
-          stdout === `${running}, feature level ${FEATURE_LEVEL}\n${verdict}\n`;
+        return code === 0 && stdout.startsWith(`${running}, feature level ${level}\n`) &&
+          stdout.includes(`\n${verdict}\n`);
       });
     const ready = `ready to upgrade to ${currentVersion}`;
 
@@ -48,15 +47,29 @@ processTest(
     );
     await move("today", ...nodes.slice(1));
     await untilCheckPrints(`version ${currentVersion}`, `all nodes run ${currentVersion}`);
-    assertStringIncludes(
-      await shell.output("flowmq cluster upgrade finish"),
-      "nothing to finalize",
-    );
 
     await move("released", ...nodes);
     await untilCheckPrints(`version ${latestRelease.version}`, ready);
     assertEquals((await jobs.info()).ready, 2 * nodes.length);
     await shell.output("flowmq verify");
+
+    await move("today", ...nodes);
+    await shell.output("flowmq cluster upgrade finish");
+    await untilCheckPrints(
+      `version ${currentVersion}`,
+      `all nodes run ${currentVersion}`,
+      FEATURE_LEVEL,
+    );
+    const old = nodes.at(-1)!;
+    await nemesis.untilLevel(old);
+    await old.stop();
+    versions.set(old.id, "released");
+    assertMatch(
+      String(await assertRejects(() => old.start())),
+      new RegExp(`feature level ${FEATURE_LEVEL}`),
+    );
+    await move("today", old);
+    assertEquals((await jobs.info()).ready, 3 * nodes.length + 1);
   },
 );
 

@@ -29,7 +29,7 @@ function assertAllRun({ nodes }: LocalCluster): void {
   assertEquals(nodes.filter(({ running }) => !running).map(({ id }) => id), [], "nodes ended");
 }
 
-const versions = new Versions();
+const versions = new Versions({ holdsUpgrade: true });
 
 processTest(
   `a rolling upgrade from ${latestRelease.version} under load, and a rollback to it, lose nothing`,
@@ -79,8 +79,13 @@ processTest(
     const shards = (await operator.queues()).flatMap(({ partitions }) => partitions)
       .map(({ shard }) => shard);
     assertEquals([...new Set(shards)].sort(), [0, 1, 2]);
-    // The feature level is the same, so all nodes can return, with what the new version wrote.
+    // Until the upgrade is finalized, all nodes can return, with what the new version wrote.
     for (const node of test.cluster.nodes) await restart(node, "released");
+    for (const node of test.cluster.nodes) await restart(node, "today");
+    await operator.cluster.finishUpgrade();
+    await work.progressed(200);
+    await Promise.all(users.map((user, i) => useQueue(user, `finalized-user-${i}`)));
+    await assertSameState(users[0]!);
     await work.finish();
     console.log(work.history.summary());
     assertEquals(work.history.check(), []);

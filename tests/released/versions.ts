@@ -12,13 +12,23 @@ import { latestRelease } from "./released_version.ts";
 /** The version of each node. The default is the released one. */
 export class Versions {
   readonly #today = new Set<number>();
+  readonly #holdsUpgrade: boolean;
+
+  /** @param options With `holdsUpgrade`, the nodes of the current version defer finalization. */
+  constructor({ holdsUpgrade = false }: { readonly holdsUpgrade?: boolean } = {}) {
+    this.#holdsUpgrade = holdsUpgrade;
+  }
 
   /** For `LocalCluster`, which calls it at each start of a node. */
   readonly adapt = (settings: LocalNodeSettings): LocalNodeSettings => {
     const programOf = (): SelfCommand =>
       this.#today.has(settings.id) ? program : latestRelease.program;
+    const holds = (): boolean => this.#holdsUpgrade && this.#today.has(settings.id);
     return {
       ...settings,
+      get serveArguments() {
+        return [...settings.serveArguments, ...holds() ? ["--hold-upgrade"] : []];
+      },
       get program() {
         return programOf();
       },

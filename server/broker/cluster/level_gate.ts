@@ -24,7 +24,11 @@ import type { RunningShard } from "../common/running_shard.ts";
 const WARN_AFTER_MS = 10_000;
 
 type GatedShard = Pick<RunningShard, "id" | "machine" | "leader" | "status" | "proposeOwn">;
-type GateHost = Pick<ShardHost, "baseLevel" | "clock" | "log">;
+
+interface GateHost extends Pick<ShardHost, "baseLevel" | "clock" | "log"> {
+  readonly levels: Pick<ShardHost["levels"], "common">;
+  readonly upgradeGate: Pick<ShardHost["upgradeGate"], "check" | "highestLevel">;
+}
 
 /** The shard's `SnapshotManager`. */
 interface GateSnapshots {
@@ -86,7 +90,8 @@ export class LevelGate {
   raise(): void {
     if (this.#isRaising || !this.#isBelowLevel) return;
     const { id: shard, machine } = this.#shard;
-    const { baseLevel: level, log } = this.#host;
+    const { log } = this.#host;
+    const level = this.#firstLevel();
     if (this.#hasOldData) {
       log.info("Raising the feature level of stored data", { shard, from: machine.level, level });
     }
@@ -101,6 +106,18 @@ export class LevelGate {
         { shard, level, reason: outcome.reply.message },
       );
     });
+  }
+
+  /**
+   * A new shard starts at the level of its cluster, and a new cluster at the level that all nodes
+   * accept. Otherwise the first requests would get the rules and defaults of the base level.
+   */
+  #firstLevel(): number {
+    const { baseLevel, levels, upgradeGate } = this.#host;
+    if (this.#hasOldData || this.#shard.machine.level > 0) return baseLevel;
+    upgradeGate.check();
+    const reached = upgradeGate.highestLevel;
+    return reached >= baseLevel ? reached : Math.max(baseLevel, levels.common);
   }
 
   /** Call periodically on a follower. A leader stays below the base level only if it is older. */

@@ -28,7 +28,13 @@ function oldReplica() {
       status: () => ({ commitIndex: 1, appliedIndex: 1 }) as RaftStatus,
       proposeOwn: (_, done) => void proposals.push(done!),
     },
-    { baseLevel: BASE_LEVEL, clock, log: { ...silentLogger, warn: write, error: write } },
+    {
+      baseLevel: BASE_LEVEL,
+      clock,
+      log: { ...silentLogger, warn: write, error: write },
+      levels: { common: BASE_LEVEL + 1 },
+      upgradeGate: { check() {}, highestLevel: 0 },
+    },
     snapshots,
   );
   const apply = (command: Command): void => {
@@ -72,4 +78,34 @@ Deno.test("a follower whose leader stays below the base level warns once, with t
     await clock.advance(10_000);
   }
   assertMatch(logged[0]!, /flowmq cluster upgrade finish$/);
+});
+
+Deno.test("a new cluster starts at the level that all nodes accept, and a new shard at that of its cluster", () => {
+  const firstLevel = (common: number, highestLevel: number): number => {
+    const proposed: Command[] = [];
+    const gate = new LevelGate(
+      {
+        id: 0,
+        machine: new ShardMachine({ shard: 0 }),
+        leader: 1,
+        status: () => ({}) as RaftStatus,
+        proposeOwn: (command) => void proposed.push(command),
+      },
+      {
+        baseLevel: BASE_LEVEL,
+        clock: new ManualClock(),
+        log: silentLogger,
+        levels: { common },
+        upgradeGate: { check() {}, highestLevel },
+      },
+      { require() {}, isRequiredPending: false },
+    );
+    gate.raise();
+    return proposed[0]?.kind === "raiseLevel" ? proposed[0].level : 0;
+  };
+  assertEquals(firstLevel(BASE_LEVEL + 1, 0), BASE_LEVEL + 1);
+  assertEquals(firstLevel(0, 0), BASE_LEVEL);
+  assertEquals(firstLevel(0, BASE_LEVEL + 1), BASE_LEVEL + 1);
+  // Only the upgrade gate may finalize the upgrade of an existing cluster.
+  assertEquals(firstLevel(BASE_LEVEL + 1, BASE_LEVEL), BASE_LEVEL);
 });
