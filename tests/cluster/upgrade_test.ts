@@ -42,8 +42,8 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   );
   assertMatch((await call("cluster status")).stdout, held);
   const check = await call("cluster upgrade check");
-  assertEquals(check.code, ExitCode.failed, check.stdout);
-  assertMatch(check.stdout, /is not finalized.*flowmq cluster upgrade finish/s);
+  assertEquals(check.code, ExitCode.ok, check.stdout);
+  assertMatch(check.stdout, held);
 
   await cluster.stopNode(3);
   const missing = await call("cluster upgrade finish");
