@@ -329,6 +329,8 @@ export const FEATURES = {
 
   /** A new queue gets its defaults in the command that creates it. */
   newQueueDefaults: 7,
+  /** The cap on the retry delay is never below the first delay (`backoff.ts`). */
+  backoffFloor: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

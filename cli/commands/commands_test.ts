@@ -357,15 +357,6 @@ Deno.test("flowmq queue ls and info show delayed messages", async () => {
   });
 });
 
-Deno.test("flowmq queue add and edit warn of an initial backoff above the maximum", async () => {
-  await withNode(async (call) => {
-    const note = /backoff is capped at 1 min: .*--backoff-max/;
-    assertMatch((await call("queue add slow --backoff 5m")).stderr[0]!, note);
-    assertMatch((await call("queue edit slow --backoff 6m")).stderr[0]!, note);
-    assertEquals((await call("queue edit slow --backoff-max 1h")).stderr, []);
-  });
-});
-
 Deno.test("flowmq queue add and edit warn of more partitions than a rate limit can be split among", async () => {
   await withNode(async (call) => {
     const { stderr } = await call("queue add calls --rate 3 --partitions 4");

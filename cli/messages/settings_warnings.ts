@@ -14,7 +14,6 @@ import {
   TopicNotFoundError,
 } from "../../mod.ts";
 import { isDeadLetterQueue } from "../../format/queue_name.ts";
-import { formatMs } from "../terminal/format.ts";
 import {
   missingDeadLetterTopicMessage,
   routeTargetOf,
@@ -27,7 +26,6 @@ export async function settingsWarnings(
 ): Promise<string[]> {
   const { settings } = queue;
   return [
-    backoffWarning(settings),
     rateWarning(settings),
     deduplicationWarning(queue),
     await missingTargetsWarning(client, settings),
@@ -65,12 +63,6 @@ async function missingTopicWarning(
   const error = await client.topic(topic).info().then(() => undefined, (error) => error);
   if (!(error instanceof TopicNotFoundError)) return undefined;
   return missingDeadLetterTopicMessage(topic);
-}
-
-function backoffWarning({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {
-  if (backoffFirstMs <= backoffMaxMs) return undefined;
-  return `the retry backoff is capped at ${formatMs(backoffMaxMs)}: raise the cap with ` +
-    "--backoff-max";
 }
 
 /**

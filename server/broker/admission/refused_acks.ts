@@ -112,7 +112,7 @@ export class RefusedAcks {
     const settings = this.#shard.machine.identity(partitionId)?.settings;
     if (!settings || !keysOf(nack).every((key) => this.#byLease.has(key))) return encoded;
     const waitMs = nack.delayMs ??
-      backoffMs(settings, partitionId, offsets[0]!, deliveryCounts[0]!);
+      backoffMs(settings, partitionId, offsets[0]!, deliveryCounts[0]!, this.#shard.machine.level);
     const delayMs = Math.min(messageTimeMsMax, Math.max(DELAY_MS_MIN, waitMs));
     return encodeSettle({ ...nack, operation: SettleOperation.return, delayMs });
   }

@@ -107,7 +107,7 @@ export class OutcomesModel {
     const isLast = settings.maxDeliveries > 0 && failures >= settings.maxDeliveries &&
       !this.#isDeadLetterQueue && !isSpared;
     if (!isLast) {
-      this.#delay(message, delayMs ?? backoffMs(settings, id, offset, failures));
+      this.#delay(message, delayMs ?? backoffMs(settings, id, offset, failures, this.#shard.level));
     } else if (!this.#deadLetter(message, deliveryCount, "maxDeliveries", detail)) {
       this.#delay(message, 1_000);
     }

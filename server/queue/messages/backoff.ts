@@ -8,6 +8,7 @@
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { QueueSettings } from "../../../format/settings.ts";
 
 export type BackoffSettings = Pick<
@@ -25,7 +26,7 @@ export type BackoffSettings = Pick<
  * const settings = {
  *   backoffFirstMs: 100, backoffMaxMs: 1_000, backoffFactor: 2, backoffJitterPercent: 0,
  * };
- * const waits = [1, 2, 3, 4, 5, 6].map((failures) => backoffMs(settings, 1, 0, failures));
+ * const waits = [1, 2, 3, 4, 5, 6].map((failures) => backoffMs(settings, 1, 0, failures, 7));
  * assertEquals(waits, [100, 200, 400, 800, 1_000, 1_000]);
  * ```
  */
@@ -34,13 +35,17 @@ export function backoffMs(
   partitionId: number,
   offset: number,
   failures: number,
+  level: number,
 ): number {
   const { backoffFirstMs, backoffMaxMs, backoffFactor, backoffJitterPercent } = settings;
-  let waitMs = Math.min(backoffFirstMs, backoffMaxMs);
+  const capMs = hasFeature(level, "backoffFloor")
+    ? Math.max(backoffFirstMs, backoffMaxMs)
+    : backoffMaxMs;
+  let waitMs = Math.min(backoffFirstMs, capMs);
   if (waitMs === 0) return 0;
   if (backoffFactor > 1) {
-    for (let failure = 1; failure < failures && waitMs < backoffMaxMs; failure++) {
-      waitMs = Math.min(backoffMaxMs, waitMs * backoffFactor);
+    for (let failure = 1; failure < failures && waitMs < capMs; failure++) {
+      waitMs = Math.min(capMs, waitMs * backoffFactor);
     }
   }
   // In [-1, 1).

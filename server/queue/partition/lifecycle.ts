@@ -652,7 +652,7 @@ export class Lifecycle implements FeatureHost {
     this.#countFailure(offset, failures);
     if (this.ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);
     const { maxDeliveries } = settings;
-    let waitMs = delayMs ?? backoffMs(settings, id, offset, failures);
+    let waitMs = delayMs ?? backoffMs(settings, id, offset, failures, this.shard.level);
     const canDeadLetter = maxDeliveries > 0 && !this.#partition.isDeadLetterPartition;
     // With `maxDeliveries` of 1, there is no second delivery in which to isolate the message.
     const isCauseUnknown = isLost && canDeadLetter && maxDeliveries > 1 &&

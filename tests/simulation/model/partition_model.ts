@@ -659,7 +659,8 @@ export class ModelPartition {
     if (isTooOften && message.expiresAtMs > this.#host.nowMs) {
       return this.#die(message, "maxDeliveries", deliveryCount);
     }
-    this.#comeBack(message, delayMs ?? backoffMs(settings, this.id, offset, failures));
+    const waitMs = delayMs ?? backoffMs(settings, this.id, offset, failures, this.#host.level);
+    this.#comeBack(message, waitMs);
   }
 
   /**
