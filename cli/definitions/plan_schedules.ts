@@ -30,16 +30,16 @@ export function scheduleStep(
   if (entry === undefined) return reject("queue", missingTargetMessage(queue));
   if (current && !current.message) return reject("id", unreadableScheduleMessage(current));
   const before = current ? fieldsOf(current.timing, current.message!) : {};
-  // The stored form of an old expression may no longer be valid input.
+  // A stored schedule needs no future due time to be repeated.
   if (fieldChanges(before, fieldsOf(definition.timing, message)).length === 0) return undefined;
   let timing: ScheduleTiming;
   try {
-    timing = storedTiming(definition.timing, planner.state.nowMs);
+    timing = storedTiming(definition.timing, current, planner.state.nowMs);
     checkHeaders(message.headers);
   } catch (error) {
     if (isArgumentError(error)) return reject("headers", (error as Error).message);
     if (!(error instanceof ScheduleError)) throw error;
-    const key = error.message.startsWith("Unknown time zone") ? "timeZone" : "cron";
+    const key = /^\w+ time zone/.test(error.message) ? "timeZone" : "cron";
     return reject("cron" in definition.timing ? key : "everyMs", error.message);
   }
   // Bodies and headers often contain credentials.
@@ -64,10 +64,14 @@ export function scheduleStep(
 }
 
 /** Validates a timing and normalizes it, as the leader does. */
-function storedTiming(given: ScheduleTiming, nowMs: number): ScheduleTiming {
+function storedTiming(
+  given: ScheduleTiming,
+  current: StoredSchedule | undefined,
+  nowMs: number,
+): ScheduleTiming {
   const problem = scheduleTimingProblem(given);
   if (problem !== undefined) throw new ScheduleError(problem);
-  const timing = readTiming(given);
+  const timing = readTiming(given, current && [current.timing]);
   if (new ScheduleTimes(timing).after(nowMs) > 0) return timing;
   throw new ScheduleError("The schedule has no future due time: correct it, or remove it");
 }

@@ -27,9 +27,9 @@ import { withJobId } from "../common/job_id.ts";
 /** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
 export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions {
   /**
-   * The schedule's id within its queue. With an id, adding the same schedule again does not create
-   * a duplicate.
-   * @default {eight random letters and digits}
+   * The schedule's id within its queue. Two schedules with the same timing and message need
+   * different ids.
+   * @default {that of an identical schedule, or else a generated one}
    */
   readonly id?: string | undefined;
   /**
@@ -38,7 +38,10 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
    * and systemd expressions.
    */
   readonly cron?: string | undefined;
-  /** The time zone of `cron`, such as `Europe/Berlin`. @default {"UTC"} */
+  /**
+   * The time zone of `cron`: a name such as `Europe/Berlin`, or an offset such as `+01:00`.
+   * @default {"UTC"}
+   */
   readonly timeZone?: string | undefined;
   /**
    * The interval in milliseconds, at least 1,000. The first message is published after one
@@ -131,6 +134,12 @@ export function checkSchedule(
   uniqueTimeOf({ unique, uniqueUntil });
   if ((cron === undefined) === (everyMs === undefined)) {
     throw argumentTypeError("Cannot create a schedule: specify exactly one of cron and everyMs");
+  }
+  if (cron === undefined && timeZone !== "UTC") {
+    throw argumentTypeError(
+      "Cannot create a schedule with everyMs and timeZone, because an interval has no time zone: " +
+        "remove timeZone, or use cron",
+    );
   }
   const { priority = 0 } = options;
   const ttlMs = wholeMs(options.ttlMs);

@@ -29,8 +29,6 @@ export interface AddedSchedule {
   readonly schedule: ScheduleInfo;
   /** Whether this call created the schedule. */
   readonly created: boolean;
-  /** The id of an identical schedule, if one exists. Both then publish their message. */
-  readonly sameAs?: string;
 }
 
 /** Options for `Schedules.ensure()`. */
@@ -59,7 +57,7 @@ export class Schedules<Body = string | Uint8Array> {
 
   /**
    * Adds a schedule, which publishes its message once at each due time. Adding the same schedule
-   * again does nothing. The queue must exist. To declare schedules at startup, prefer
+   * again returns the existing one. The queue must exist. To change a schedule, use
    * {@linkcode ensure}.
    *
    * Each message has two headers: `flowmq-schedule` is the schedule id, and
@@ -81,8 +79,7 @@ export class Schedules<Body = string | Uint8Array> {
    */
   async add(options: ScheduleOptions<Body>): Promise<AddedSchedule> {
     const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
-    const id = options.id ?? randomId(this.#core.runtime.random);
-    return this.#add(id, checked, false, options);
+    return this.#add(options.id ?? undefined, checked, false, options);
   }
 
   /**
@@ -105,7 +102,7 @@ export class Schedules<Body = string | Uint8Array> {
    * ```
    */
   async ensure(id: string, schedule: EnsureScheduleOptions<Body>): Promise<AddedSchedule> {
-    if (typeof schedule !== "object" || schedule === null) {
+    if (typeof id !== "string" || typeof schedule !== "object" || schedule === null) {
       throw argumentTypeError(
         "Cannot create a schedule: pass an id and then the options, " +
           'as in ensure("daily", { cron: "0 6 * * *" })',
@@ -127,6 +124,12 @@ export class Schedules<Body = string | Uint8Array> {
   /** Validates and encodes the body, if the queue has a schema. */
   async #encode(options: ScheduleOptions<Body>): Promise<ScheduleOptions<MessageBody>> {
     if (this.#schema === undefined) return options as ScheduleOptions<MessageBody>;
+    if (options.body === undefined) {
+      throw argumentTypeError(
+        `Cannot create a schedule without a body, because queue ${JSON.stringify(this.#queue)} ` +
+          "has a schema: pass a body that matches it",
+      );
+    }
     return {
       ...options,
       body: await this.#schema.encode(options.body, "the messages of a schedule"),
@@ -134,7 +137,7 @@ export class Schedules<Body = string | Uint8Array> {
   }
 
   async #add(
-    id: string,
+    name: string | undefined,
     { timing, message }: CheckedSchedule,
     replace: boolean,
     options: WaitOptions,
@@ -142,18 +145,22 @@ export class Schedules<Body = string | Uint8Array> {
     if (isForTopic(this.#queue, message)) {
       await findDestination(this.#core, this.#queue, message, false, waitOf(options));
     }
-    const { schedule, created, sameAs } = await this.#request(
-      `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,
+    // During a rolling upgrade, the leader may ignore `isUnnamed`, and then needs an id.
+    const id = name ?? randomId(this.#core.runtime.random);
+    const { schedule, created } = await this.#request(
+      name === undefined
+        ? "add a schedule"
+        : `${replace ? "declare" : "add"} schedule ${JSON.stringify(name)}`,
       (partitionId) => {
         const wanted = { partitionId, id, timing, message };
         return replace
           ? { kind: "ensureSchedule", ...wanted, replace }
-          : { kind: "addSchedule", ...wanted };
+          : { kind: "addSchedule", ...wanted, isUnnamed: name === undefined };
       },
       waitOf(options),
       "publish",
     );
-    return { schedule, created, ...(sameAs === undefined ? {} : { sameAs }) };
+    return { schedule, created };
   }
 
   /**

@@ -38,6 +38,29 @@ Deno.test("declaring a schedule at every startup is idempotent, and a changed de
   assertEquals((await schedules.ensure("x", { ...cron, headers })).created, true);
 });
 
+Deno.test("adding a schedule without an id returns an identical one, also for concurrent calls", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("billing");
+  const { schedules } = client.queue("billing");
+  const monthly = { cron: "0 9 1 * *", body: "bill" };
+  const starts = await Promise.all([1, 2, 3].map(() => schedules.add(monthly)));
+  assertEquals(starts.map(({ created }) => created), [true, false, false]);
+  const { id } = starts[0]!.schedule;
+  assertEquals((await schedules.list()).map((one) => one.id), [id]);
+  assertEquals((await schedules.add({ ...monthly, cron: "0 9 1 * ?" })).schedule.id, id);
+
+  assertEquals((await schedules.add({ ...monthly, id: "second" })).created, true);
+  await schedules.ensure(id, { ...monthly, body: "other" });
+  assertEquals((await schedules.add(monthly)).schedule.id, "second");
+  await schedules.remove("second");
+  assertEquals((await schedules.add(monthly)).created, true);
+  assertEquals((await schedules.list()).length, 2);
+
+  const zoned = { everyMs: 1_000, timeZone: "Asia/Tokyo" };
+  await assertRejects(() => schedules.add(zoned), TypeError, "an interval has no time zone");
+});
+
 Deno.test("ensureQueue() keeps the partitions that an operator has added, and applies other settings", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();

@@ -136,7 +136,7 @@ Deno.test("scheduled messages are validated too", async () => {
     await assertRejects(
       () => queue.schedules.add({ everyMs: 1_000 }),
       TypeError,
-      "its type is undefined",
+      'without a body, because queue "reports" has a schema',
     );
     await queue.schedules.ensure("daily", { everyMs: 1_000, body: { of: "sales" } });
     const { value } = await queue.consume().next();

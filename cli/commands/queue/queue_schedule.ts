@@ -59,8 +59,8 @@ const queueScheduleAdd = clusterCommand({
     "supported, and so is Quartz, AWS and systemd syntax: 0 0 12 ? * MON-FRI, cron(0 12 ? * " +
     "MON-FRI *), rate(5 minutes), Mon..Fri 12:00. An expression that means something " +
     "different in those systems is rejected.",
-    "Pass --id to make the command idempotent: an identical schedule with the same id is " +
-    "left unchanged. With --replace, a different schedule with that id is updated. It stays " +
+    "The command is idempotent: an identical schedule is left unchanged, unless it has " +
+    "another --id. With --replace, a different schedule with that id is updated. It stays " +
     "paused if it was, and keeps its next due time if only the message changes.",
   ],
   positionals: [{ name: "QUEUE", help: "The queue or topic:NAME; it must exist." }],
@@ -117,6 +117,7 @@ const queueScheduleAdd = clusterCommand({
     if ((cron === undefined) === (every === undefined)) {
       throw new UsageError("a schedule needs either --cron EXPRESSION or --every DURATION");
     }
+    if (cron === undefined && tz !== "UTC") throw new UsageError("--tz needs --cron");
     if (replace && id === undefined) throw new UsageError("--replace needs --id");
     if (uniqueUntil !== undefined && unique === undefined) {
       throw new UsageError("--unique-until needs --unique");
@@ -129,23 +130,20 @@ const queueScheduleAdd = clusterCommand({
       headers: collectHeaders(flags.header, terminal),
       body: file === undefined ? body ?? "" : await readBody(file),
     };
-    const [{ schedule, created, sameAs }, owner] = await withSchedules(
+    const [{ schedule, created }, owner] = await withSchedules(
       withCluster,
       name!,
       (all) =>
         replace ? all.ensure(id!, { ...options, create: false }) : all.add({ id, ...options }),
     );
-    const duplicateNote = `schedule ${sameAs} is identical, so it publishes the same messages. ` +
-      `Remove it with flowmq queue schedule rm ${name} ${sameAs}, and use --id to avoid ` +
-      "duplicates";
     return {
-      json: { ...scheduleJson(name!, schedule), created, sameAs },
+      json: { ...scheduleJson(name!, schedule), created },
       text:
         `schedule ${schedule.id} of ${owner} ${
           created ? "created" : replace ? "is up to date" : "already exists"
         }: ` +
         `${formatTiming(schedule.timing)}, due ${dueTimes(schedule).join(", ")}`,
-      notes: [sameAs === undefined ? undefined : duplicateNote, questionMarkWarning(schedule)],
+      notes: [questionMarkWarning(schedule)],
     };
   },
 });

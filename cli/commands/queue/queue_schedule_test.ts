@@ -71,6 +71,8 @@ Deno.test("flowmq queue schedule rejects invalid arguments with a reason", async
         /cannot read the cron expression "61 \* \* \* \*": "61" is not a valid minute/,
       ],
       [["--cron", "@daily", "--tz", "Mars"], /unknown time zone "Mars": expected a name/],
+      [["--cron", "@daily", "--tz", "BST"], /ambiguous time zone "BST": .*Europe\/London/],
+      [["--every", "1h", "--tz", "Asia/Tokyo"], /--tz needs --cron/],
       [["--cron", "0 0 30 2 *"], /the schedule has no future due time/],
       [["--every", "10ms"], /expected 1000ms or more/],
       [["--cron", "@daily", "--every", "1h"], /either --cron EXPRESSION or --every DURATION/],
@@ -110,20 +112,13 @@ Deno.test("flowmq queue schedule add accepts other schedulers' syntax, and print
   });
 });
 
-Deno.test("flowmq queue schedule add warns of an identical schedule", async () => {
+Deno.test("flowmq queue schedule add returns an identical schedule", async () => {
   await withNode(async (call) => {
     await call("queue add pings");
     const add = "queue schedule add pings --every 1h --body ping";
-    assertEquals((await call(add)).stderr, []);
-    const [first] = (await call("queue schedule ls pings --json")).stdout.trim().split("\n");
-    const { id } = JSON.parse(first!);
-    const again = await call(add);
-    assertMatch(
-      again.stderr.join(),
-      new RegExp(`^schedule ${id} is identical, so it publishes`),
-    );
-    assertEquals(JSON.parse((await call(`${add} --json`)).stdout).sameAs, id);
-    assertEquals((await call(`${add}s`)).stderr, []);
+    const { id } = JSON.parse((await call(`${add} --json`)).stdout);
+    assertMatch((await call(add)).stdout, RegExp(`^schedule ${id} of queue pings already exists`));
+    assertMatch((await call(`${add}s`)).stdout, / created: /);
   });
 });
 

@@ -61,9 +61,10 @@ export const scheduleInfo: Reader<ScheduleInfo> = record({
 const name = { partitionId: u32, id: text };
 
 export const scheduleRequests = {
+  /** With `isUnnamed`, the leader replaces `id`, so that identical schedules get the same one. */
   addSchedule: [
     60,
-    { ...name, timing: scheduleTiming, message: scheduledMessage },
+    { ...name, timing: scheduleTiming, message: scheduledMessage, "isUnnamed?": boolean },
     "scheduleReply",
   ],
   /**
@@ -88,12 +89,7 @@ export const scheduleRequests = {
 } as const;
 
 export const scheduleReplies = {
-  scheduleReply: [188, {
-    schedule: scheduleInfo,
-    created: boolean,
-    /** The id of an otherwise identical schedule. */
-    "sameAs?": text,
-  }],
+  scheduleReply: [188, { schedule: scheduleInfo, created: boolean }],
   scheduleList: [192, {
     schedules: [scheduleInfo],
     /**

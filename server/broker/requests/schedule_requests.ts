@@ -18,16 +18,18 @@ import { VERBS } from "../../../format/rules/permissions.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
 import { ROUTING_KEY_HEADER } from "../../../format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../../lib/wire/mod.ts";
+import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import type { scheduleRequests } from "../../../lib/wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
-import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** The most partitions in one `exportSchedules`, and the approximate size of its pages. */
 const EXPORT_PARTITIONS_MAX = 10_000;
 const EXPORT_PAGE_BYTES = 512 << 10;
+
+const GENERATED_ID_LENGTH = 12;
 
 export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> = {
   addSchedule: {
@@ -77,9 +79,46 @@ export function addSchedule(
   const problem = identity &&
     scheduleSizeProblem(identity.queueName, identity.settings, request.message);
   if (problem !== undefined) return call.reject("messageTooLarge", problem);
-  withNextMs(call, () => timingOf(call.shard, request), (nextMs, timing) => {
-    proposeSchedule(call, { ...request, kind: "addSchedule", timing, nextMs });
-  });
+  const { partitionId, message } = request;
+  const isUnnamed = "isUnnamed" in request && request.isUnnamed === true;
+  const add = (): void => {
+    const existing = call.shard.machine.schedules.list(partitionId);
+    const candidates = existing.filter((one) =>
+      isUnnamed ? isSameSchedule(one, { timing: one.timing, message }) : one.id === request.id
+    );
+    withNextMs(call, () => timingOf(request.timing, candidates), (nextMs, timing) => {
+      const id = isUnnamed ? idFor({ timing, message }, existing) : request.id;
+      proposeSchedule(call, { ...request, kind: "addSchedule", id, timing, nextMs });
+    });
+  };
+  // A new leader may not have applied the command that added an identical schedule.
+  if (isUnnamed) call.read(add);
+  else add();
+}
+
+/**
+ * The id of an unnamed schedule: that of an identical schedule, or else a hash of its content.
+ * Concurrent requests therefore propose the same id, and the state machine creates one schedule.
+ */
+function idFor(
+  wanted: Pick<Schedule, "timing" | "message">,
+  existing: readonly Schedule[],
+): string {
+  const identical = existing.find((one) => isSameSchedule(one, wanted));
+  if (identical !== undefined) return identical.id;
+  const { timing, message: { body, headers, ...options } } = wanted;
+  const content = JSON.stringify([
+    timing,
+    body.toBase64(),
+    Object.entries(headers).sort(),
+    options,
+  ]);
+  let id = "";
+  // A schedule keeps its id when it is updated, so the first hash may be taken.
+  do id = hashToken(id + content).slice(0, GENERATED_ID_LENGTH); while (
+    existing.some((one) => one.id === id)
+  );
+  return id;
 }
 
 /**
@@ -169,34 +208,20 @@ function proposeSchedule(
     const { reply } = done;
     if (reply.kind === "ok") return call.respondDone(done);
     if (reply.kind !== "schedule") return call.rejectWithReply(reply);
-    const { schedule, created } = reply;
-    const duplicate = created && command.kind === "addSchedule"
-      ? call.shard.machine.schedules.list(command.partitionId)
-        .find((one) => one.id !== command.id && isSameSchedule(one, command))
-      : undefined;
     call.respond({
       kind: "scheduleReply",
-      schedule: infoOf(schedule),
-      created,
-      ...(duplicate === undefined ? {} : { sameAs: duplicate.id }),
+      schedule: infoOf(reply.schedule),
+      created: reply.created,
     });
   });
 }
 
-/** Normalizes a new schedule's timing to a form that all nodes support. */
-function timingOf(
-  shard: Shard,
-  { partitionId, id, timing }: RequestOf<"addSchedule" | "ensureSchedule">,
-): ScheduleTiming {
+/** Normalizes a timing to a form that all nodes support, unless it repeats that of a candidate. */
+function timingOf(timing: ScheduleTiming, candidates: readonly Schedule[]): ScheduleTiming {
   // First reject a timing that is too long for the log or too expensive to evaluate.
   const problem = scheduleTimingProblem(timing);
   if (problem !== undefined) throw new ScheduleError(problem);
-  const existing = shard.machine.schedules.find(partitionId, id)?.timing;
-  const isUnchanged = existing !== undefined && "cron" in existing && "cron" in timing &&
-    existing.cron === timing.cron && existing.timeZone === timing.timeZone;
-  // An earlier version may have accepted an expression that is now invalid. It can still be
-  // redeclared unchanged.
-  return isUnchanged ? existing : readTiming(timing);
+  return readTiming(timing, candidates.map((one) => one.timing));
 }
 
 /** Calls `next` with the next future due time, or rejects the request if there is none. */

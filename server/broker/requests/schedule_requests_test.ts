@@ -18,7 +18,10 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
     pollGuard: { polled() {} },
     machine: {
       identity: () => undefined,
-      schedules: { find: () => there && { timing: there, message } },
+      schedules: {
+        find: () => undefined,
+        list: () => there ? [{ id: "weekly", timing: there, message }] : [],
+      },
     },
     admission: { admit: () => undefined, hold: () => () => {} },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),

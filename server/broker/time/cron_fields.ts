@@ -56,6 +56,9 @@ const WEEKDAY: Field = {
 };
 const YEAR: Field = { what: "year", least: 1970, most: 2199 };
 
+/** Matches the digits that are days in a weekday field, unlike those of a step or of `FRI#3`. */
+export const WEEKDAY_NUMBER = /(?<![\d/#])\d+/g;
+
 /** How weekdays are numbered. */
 type WeekdayNumbers = "sunday-is-0" | "sunday-is-1" | "unclear";
 
@@ -66,6 +69,10 @@ type WeekdayNumbers = "sunday-is-0" | "sunday-is-1" | "unclear";
  */
 export function readCronFields(expression: string, isAws = false): string {
   const given = expression.trim().split(/\s+/);
+  const last = given.at(-1)!;
+  if (/^(UTC$|[a-z]+\/[a-z])/i.test(last)) {
+    throw new CronFieldError(`${last} is a time zone: pass it separately, as timeZone or --tz`);
+  }
   if (given.length < 5 || given.length > 7 || (isAws && given.length !== 6)) {
     throw new CronFieldError(
       isAws
@@ -90,6 +97,17 @@ export function readCronFields(expression: string, isAws = false): string {
   const year = read.pop()!;
   if (year === "*") return read.join(" ");
   return [...(hasSeconds ? [] : ["0"]), ...read, year].join(" ");
+}
+
+/**
+ * Names the weekdays of a translated expression that has a year. With numbers, it would be rejected
+ * as ambiguous when it is copied from a listing or an export.
+ */
+export function withWeekdayNames(cron: string): string {
+  const fields = cron.split(" ");
+  if (fields.length < 7) return cron;
+  const nameOf = (day: string): string => WEEKDAY.names![Number(day) % 7]!.slice(0, 3);
+  return fields.with(5, fields[5]!.replace(WEEKDAY_NUMBER, nameOf).toUpperCase()).join(" ");
 }
 
 /**
@@ -193,7 +211,7 @@ function checkStep(step: number, item: string, { what, least, most, unit }: Fiel
   if (step >= 1 && step <= count) return step;
   const advice = unit === undefined || step === 0 ? "" : `: use @every ${step}${unit}`;
   throw new CronFieldError(
-    `the step in ${JSON.stringify(item)} must be between 1 and ${count} ${what}s${advice}`,
+    `the step of the ${what} in ${JSON.stringify(item)} must be 1 to ${count}${advice}`,
   );
 }
 

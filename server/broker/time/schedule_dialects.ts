@@ -8,8 +8,9 @@
  */
 
 import { parseDuration } from "../../../lib/text/times.ts";
-import type { ScheduleTiming } from "../../queue/mod.ts";
-import { CronFieldError, readCronFields } from "./cron_fields.ts";
+import { isSameTiming, type ScheduleTiming } from "../../../format/schedule.ts";
+import { rejectAmbiguous } from "./ambiguous_timing.ts";
+import { CronFieldError, readCronFields, withWeekdayNames } from "./cron_fields.ts";
 import { CRON_ALIASES } from "./cron_times.ts";
 import { readOnCalendar } from "./on_calendar.ts";
 import { ScheduleError } from "./schedule_times.ts";
@@ -17,6 +18,8 @@ import { ScheduleError } from "./schedule_times.ts";
 /**
  * Normalizes a schedule's timing.
  *
+ * @param stored The timings of the schedules that this one may repeat. A repeated timing is returned
+ *   as it is stored, even if a new schedule could not have it.
  * @throws {ScheduleError} If it is invalid, or the dialects disagree on its meaning.
  *
  * @example
@@ -30,10 +33,17 @@ import { ScheduleError } from "./schedule_times.ts";
  * assertEquals(readTiming({ cron: "@every 1h30m", timeZone: "UTC" }), { everyMs: 5_400_000 });
  * ```
  */
-export function readTiming(timing: ScheduleTiming): ScheduleTiming {
-  if ("everyMs" in timing) return timing;
+export function readTiming(
+  timing: ScheduleTiming,
+  stored: readonly ScheduleTiming[] = [],
+): ScheduleTiming {
+  const isStored = (form: ScheduleTiming): boolean => stored.some((one) => isSameTiming(one, form));
+  if ("everyMs" in timing || isStored(timing)) return timing;
   try {
-    return readExpression(timing.cron.trim(), timing.timeZone);
+    const read = readExpression(timing.cron.trim(), timing.timeZone);
+    if (isStored(read)) return read;
+    rejectAmbiguous(timing, read);
+    return "cron" in read ? { ...read, cron: withWeekdayNames(read.cron) } : read;
   } catch (error) {
     if (!(error instanceof CronFieldError || error instanceof SyntaxError)) throw error;
     throw new ScheduleError(

@@ -82,7 +82,7 @@ Deno.test("AWS has the year last, and Sunday is its day 1", () => {
     "cron(0 10 * * ? *)": "0 10 * * *",
     "cron(0/15 8-17 ? * 2-6 *)": "*/15 8-17 * * 1-5",
     "0 10 ? * 1 *": "0 10 * * 0",
-    "0 9 ? * 2#1 2030": "0 0 9 * * 1#1 2030",
+    "0 9 ? * 2#1 2030": "0 0 9 * * MON#1 2030",
     "0 9 L * ? *": "0 9 L * *",
     "rate(5 minutes)": "every 300000",
     "rate(1 day)": "every 86400000",
@@ -98,7 +98,7 @@ Deno.test("Quartz has seconds first, and Sunday is day 1 if the expression is un
   assertReads({
     "0 0 12 * * ?": "0 0 12 * * *",
     "0 15 10 ? * MON-FRI": "0 15 10 * * MON-FRI",
-    "0 15 10 ? * 6L 2030-2032": "0 15 10 * * 5L 2030-2032",
+    "0 15 10 ? * 6L 2030-2032": "0 15 10 * * FRIL 2030-2032",
     "0 15 10 ? * FRI#3": "0 15 10 * * FRI#3",
     "0 15 10 LW * ?": "0 15 10 LW * *",
     "0 0/5 14,18 15W * ?": "0 */5 14,18 15W * *",
@@ -108,6 +108,58 @@ Deno.test("Quartz has seconds first, and Sunday is day 1 if the expression is un
     "0 15 10 ? * L": "use SAT or SUN",
     "0 15 10 L-3 * ?": "use L (the last day) or LW",
   });
+});
+
+Deno.test("a day field that starts with * beside another is rejected, with both readings", () => {
+  assertInvalid({
+    "0 9 */1 * 1-5": 'use "0 9 */1 * +1-5" for both, as in crontab, or "0 9 1-31/1 * 1-5" for',
+    "0 0 1-7 * */7": 'use "0 0 1-7 * +*/7" for both, as in crontab, or "0 0 1-7 * 0-6/7" for',
+    "0 0 9 *,5 * MON": "whether both day fields must match",
+  });
+  const daysOf = (cron: string): number[] => {
+    const times = new ScheduleTimes(readTiming({ cron, timeZone: "UTC" }));
+    let ms = Date.UTC(2027, 0, 1, 12);
+    return Array.from({ length: 3 }, () => new Date(ms = times.after(ms)).getUTCDate());
+  };
+  assertEquals(daysOf("0 9 */1 * +1-5"), [4, 5, 6]);
+  assertEquals(daysOf("0 0 1-7 * +*/7"), [3, 7, 7]);
+  assertEquals(daysOf("0 0 1-7 * 0-6/7"), [2, 3, 4]);
+  assertReads({ "0 9 */2 * *": "0 9 */2 * *", "0 0 12 1/1 * ? *": "0 0 12 */1 * *" });
+});
+
+Deno.test("seven fields without ? need weekday names, which their stored form has too", () => {
+  assertInvalid({ "0 0 9 * * 2 *": "use the day's name", "TZ=UTC 0 0 9 * * 1-5 2030": "day 0" });
+  for (const text of ["0 0 9 ? * 7-2 2030", "0 0 9 * * FRI#3 2030", "cron(0 9 ? * 2-6/2 2030)"]) {
+    assertEquals(read(read(text)), read(text));
+  }
+});
+
+Deno.test("a time zone abbreviation is rejected, and so is a zone that has no effect", () => {
+  for (const zone of ["BST", "ist", "PST", "EST", "CET"]) {
+    assertThrows(() => read("@daily", zone), ScheduleError, `Ambiguous time zone "${zone}": use`);
+  }
+  for (const zone of ["GMT", "+01:00", "Japan"]) {
+    assertEquals(read("@daily", zone), `@daily in ${zone}`);
+  }
+  assertThrows(() => read("@every 24h", "Nowhere/Land"), ScheduleError, "has no time zone");
+  assertInvalid({
+    "CRON_TZ=BST @daily": "Ambiguous time zone",
+    "CRON_TZ=Asia/Tokyo @every 1h": "has no time zone",
+    "0 9 * * * Europe/Berlin": "Europe/Berlin is a time zone: pass it separately",
+    "0 0 */40 * *": 'the step of the day of the month in "*/40" must be 1 to 31',
+  });
+});
+
+Deno.test("the text that created a stored timing still yields that timing", () => {
+  for (
+    const [cron, stored] of [
+      ["0 9 */1 * 1-5", { cron: "0 9 */1 * 1-5", timeZone: "UTC" }],
+      ["CRON_TZ=BST 0 9 * * monday", { cron: "0 9 * * 1", timeZone: "BST" }],
+      ["0 0 9 * * 2 *", { cron: "0 0 9 * * 2", timeZone: "UTC" }],
+      ["0 9 ? * 2#1 2030", { cron: "0 0 9 * * 1#1 2030", timeZone: "UTC" }],
+      ["TZ=Asia/Tokyo @every 1h", { everyMs: 3_600_000 }],
+    ] as const
+  ) assertEquals(readTiming({ cron, timeZone: "UTC" }, [stored]), stored);
 });
 
 Deno.test("systemd calendar events are parsed", () => {

@@ -210,10 +210,10 @@ function isNextMs(nextMs: number, lastMs: number): boolean {
   return nextMs === 0 || isIntegerIn(nextMs, lastMs + 1, Number.MAX_SAFE_INTEGER);
 }
 
-/** Whether a schedule matches the command, which makes the command a harmless retry. */
+/** Whether a schedule has this timing and message, so that adding them again changes nothing. */
 export function isSameSchedule(
   schedule: Schedule,
-  { timing, message }: CommandOf<"addSchedule">,
+  { timing, message }: Pick<Schedule, "timing" | "message">,
 ): boolean {
   return isSameTiming(schedule.timing, timing) && isSameMessage(schedule.message, message);
 }

@@ -172,7 +172,7 @@ Deno.test("a cluster frees space when a few acks release a lot and most of its s
   });
   const { schedules } = client.queue("queue");
   for (let i = 0; i < 8; i++) {
-    await stage.wait(schedules.add({ everyMs: 1e9, body: new Uint8Array(50_000) }));
+    await stage.wait(schedules.add({ id: `${i}`, everyMs: 1e9, body: new Uint8Array(50_000) }));
   }
   // The stored snapshot and the next one take 400 kB each.
   for (const node of stage.cluster.nodes) fill(node, 2_300_000);
@@ -321,7 +321,9 @@ async function startWithLargeState(seed: number, options?: ScenarioOptions) {
   });
   const { schedules } = started.client.queue("queue");
   for (let i = 0; i < 20; i++) {
-    await started.stage.wait(schedules.add({ everyMs: 1e9, body: new Uint8Array(50_000) }));
+    await started.stage.wait(
+      schedules.add({ id: `${i}`, everyMs: 1e9, body: new Uint8Array(50_000) }),
+    );
   }
   return started;
 }

@@ -77,11 +77,14 @@ export const scheduleOperations = [
     tag,
     summary: "Add a schedule that publishes on a cron expression or at an interval",
     json: jsonBody({
-      "id?": annotate(text, "The name of the schedule. Makes the request idempotent."),
+      "id?": annotate(
+        text,
+        "The name of the schedule. Default: that of an identical schedule, or else a generated one.",
+      ),
       ...fields,
     }),
     answers: {
-      200: jsonResponseSpec("The schedule already existed", shapes.schedule),
+      200: jsonResponseSpec("An identical schedule already existed", shapes.schedule),
       201: jsonResponseSpec("The schedule was created", shapes.schedule),
     },
     async handle({ client, path, body, wait, warn }) {
