@@ -11,7 +11,7 @@ import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 import type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 import { jobTarget } from "./common/job_id.ts";
 import type { MessagePlace } from "./common/message_id.ts";
-import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
+import { checkNoOptions, checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import type { WaitOptions } from "./common/options.ts";
 import {
   type JobOptions,
@@ -320,6 +320,7 @@ export class Client implements AsyncDisposable {
         `Cannot use a topic name that is not a string: current type is ${typeof name}`,
       );
     }
+    checkNoOptions("use a topic", arguments[1]);
     return new Topic(name, this.#queues);
   }
 

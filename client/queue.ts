@@ -16,7 +16,8 @@ import {
 } from "./manage/dead_letters.ts";
 import { incomingMessages, type IncomingOptions, type IncomingReport } from "./manage/incoming.ts";
 import type { RedriveInfo } from "../format/redrive.ts";
-import type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
+import { checkAckMessage } from "./consume/messages_with_ack.ts";
+import type { OutgoingMessage } from "./publish/message_properties.ts";
 import {
   cancelMove,
   type MovedPartition,
@@ -32,7 +33,11 @@ import type { ListedJob } from "../format/job_status.ts";
 import { type JobPage, jobPage, listJobs, type ListJobsOptions } from "./jobs/job_list.ts";
 import { type PeekedMessage, peekOptionNames, type PeekOptions, peekQueue } from "./manage/peek.ts";
 import { type PurgeOptions, purgeQueue } from "./manage/purge_queue.ts";
-import type { PublishMessageOptions, PublishOptions } from "./publish/publisher.ts";
+import {
+  type PublishMessageOptions,
+  publishNames,
+  type PublishOptions,
+} from "./publish/publisher.ts";
 import {
   type CooldownList,
   listCooldowns,
@@ -185,6 +190,7 @@ export class Queue<
    * @param properties Message properties such as key, headers and delay.
    * @returns The message, for `Delivery.ack()`.
    * @throws {MessageInvalidError} when the message does not match the schema.
+   * @throws {TypeError} when a property is unknown, or an ack does not support it.
    *
    * @example Usage
    * ```ts ignore
@@ -194,9 +200,14 @@ export class Queue<
    * }
    * ```
    */
-  async prepare(body: Body, properties: MessageProperties = {}): Promise<MessageToQueue> {
+  async prepare(
+    body: Body,
+    properties: Omit<MessageToQueue, "queue" | "body"> = {},
+  ): Promise<MessageToQueue> {
     const encoded = this.#schema === undefined ? encodeBody(body) : await this.#schema.encode(body);
-    return { ...properties, queue: this.name, body: encoded };
+    const message = { ...properties, queue: this.name, body: encoded };
+    checkAckMessage(this.#host.core, message);
+    return message;
   }
 
   /**
@@ -221,6 +232,7 @@ export class Queue<
    * ```
    */
   writable(options: PublishMessageOptions = {}): WritableStream<Body> {
+    checkOptionNames("publish a stream", options, publishNames);
     const encode = (body: Body) => this.#schema?.encode(body) ?? body as MessageBody;
     const publisher = () => this.#host.publisher(this.name);
     return messageWriter(encode, publisher, options, this.#host.core.tracing);
@@ -571,6 +583,7 @@ export class Queue<
    *
    * @param options The maximum number to return.
    * @returns The dead letters, oldest first.
+   * @throws {QueueNotFoundError} when neither the queue nor its dead-letter queue exists.
    * @throws {RangeError} when the limit is not a positive integer.
    *
    * @example Usage
@@ -595,6 +608,7 @@ export class Queue<
    * @param options Which dead letters, how many, and the target queue.
    * @returns The number of dead letters moved, and the ones that stayed, each with the reason.
    * @throws {TypeError} when one of `ids` is not a message id.
+   * @throws {QueueNotFoundError} when neither the queue nor its dead-letter queue exists.
    * @throws {RequestTimeoutError} when the request times out. Some dead letters may have been
    *   moved.
    *
@@ -658,7 +672,7 @@ export class Queue<
    * still be listed briefly after it has arrived.
    *
    * @param options The maximum number to list, timeout and abort signal.
-   * @returns The total count, a sample of the messages, and why they are blocked, if they are.
+   * @returns The total count, the messages, and why they are blocked, if they are.
    *
    * @example Usage
    * ```ts ignore

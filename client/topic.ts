@@ -111,6 +111,7 @@ export class Topic<Body = MessageBody> {
     if (!Array.isArray(messages)) {
       throw argumentTypeError("Cannot publish a batch that is not an array");
     }
+    checkOptionNames("publish a batch", options, waitOptionNames);
     const routed = (messages as readonly TopicMessage[]).map((one) => this.#withTopicHeader(one));
     try {
       const publisher = this.#host.topicPublisher(this.target);
@@ -172,6 +173,7 @@ export class Topic<Body = MessageBody> {
    * @throws {TopicNotFoundError} when the topic does not exist.
    */
   async route(messages: readonly MessageToRoute[], options: WaitOptions = {}): Promise<Routing> {
+    checkOptionNames("route messages", options, waitOptionNames);
     return await routeMessages(this.#host.core, this.name, messages, options);
   }
 
@@ -183,6 +185,7 @@ export class Topic<Body = MessageBody> {
    * @throws {TopicNotFoundError} when the topic does not exist.
    */
   async info(options: WaitOptions = {}): Promise<TopicInfo> {
+    checkOptionNames("look up a topic", options, waitOptionNames);
     const request = { kind: "findTopic", topic: this.name } as const;
     return (await topicRequest(this.#host.core, "look up", request, options)).topic;
   }

@@ -24,7 +24,7 @@ import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
 import { QueueTables } from "./queue_tables.ts";
 import type { ClientSettings } from "../common/options.ts";
-import { resumeInspection } from "../common/warnings.ts";
+import { FailureLog, resumeInspection } from "../common/warnings.ts";
 import { Tracing } from "../tracing/tracing.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
@@ -61,6 +61,7 @@ export class ClientCore {
   readonly sessions: SessionPool;
   readonly parts: Parts = new Parts();
   readonly tables: QueueTables = new QueueTables();
+  readonly failureLog: FailureLog = new FailureLog();
   /** Set only with the `telemetry` option. */
   readonly tracing: Tracing | undefined;
   /** Set only with the `onBlocked` option. */

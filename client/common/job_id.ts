@@ -13,7 +13,6 @@ import {
   withoutJobId,
 } from "../../lib/wire/mod.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "./message_id.ts";
-import { warnOnce } from "./warnings.ts";
 
 /** A job, by the id that its publisher has chosen. */
 export interface CustomJob {
@@ -76,7 +75,7 @@ export function withNewerThan(
 
 /**
  * The headers of a new job: without the ids of the job that they may be copied from, and with its
- * own `jobId`, if it has one.
+ * own `jobId`, if it has one. Throws a `TypeError` if that is invalid.
  */
 export function withJobId(
   headers: MessageHeaders | undefined,
@@ -104,10 +103,8 @@ function withoutQueue(jobId: string): string {
   return job !== undefined && "customId" in job ? job.customId : jobId;
 }
 
-/** An invalid `jobId` does not fail the publish, because the job can still run without it. */
-function validCustomId(jobId: string | number): string | undefined {
+function validCustomId(jobId: string | number): string {
   const problem = jobIdProblem(jobId);
-  if (problem === undefined) return withoutQueue(String(jobId));
-  warnOnce("invalid jobId", `publishes a message without its ${problem}`);
-  return undefined;
+  if (problem !== undefined) throw argumentTypeError(`Cannot publish with an ${problem}`);
+  return withoutQueue(String(jobId));
 }

@@ -8,8 +8,8 @@
  */
 
 import { argumentTypeError } from "../../lib/wire/mod.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import { editDistance } from "../../lib/text/edit_distance.ts";
-import { warnOnce } from "./warnings.ts";
 
 export type OptionNames<T> = readonly (keyof T & string)[];
 
@@ -17,6 +17,9 @@ export type OptionNames<T> = readonly (keyof T & string)[];
 const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
   tz: "use `timeZone` for a schedule's time zone",
   checkpoint: "save it first, with `saveCheckpoint()`",
+  result: "use `answer` for the result of a job",
+  caCerts: "use `tls: { caCerts }` to trust a certificate authority",
+  ssl: "use `tls` to encrypt the connection",
   runAt: "use `at` to schedule a message",
   startAfter: "use `at` to schedule a message, or `delayMs` to delay it",
   scheduledAt: "use `at` to schedule a message",
@@ -33,11 +36,18 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
   visibilityTimeout: "use `leaseMs` to set the visibility timeout",
 }));
 
+/** The options that are on or off. Their code tests for truth, so `"false"` would turn them on. */
+const switchNames: ReadonlySet<string> = new Set(
+  ("all create details drain end exclusive failWhenFull force ifEmpty ifUnused joinBatch leased " +
+    "shared skipCooldowns sqs unfinished").split(" "),
+);
+
 /**
  * Checks a call's options for unknown names.
  *
  * @param what The operation, as in "Cannot publish with option …".
- * @throws {TypeError} when an option is unknown, or `options` is not an object.
+ * @throws {TypeError} when an option is unknown, a switch is not a boolean, or `options` is not an
+ *   object.
  *
  * @example Usage
  * ```ts
@@ -53,62 +63,39 @@ export function checkOptionNames<T>(what: string, options: object, known: Option
     );
   }
   for (const name in options) {
-    if (isKnownOrAbsent(name, options, known)) continue;
-    const hint = hintFor(name, known) ?? `the options are ${known.join(", ")}`;
-    throw argumentTypeError(`Cannot ${what} with unknown option ${JSON.stringify(name)}: ${hint}`);
+    const value = (options as Record<string, unknown>)[name];
+    if (value === undefined) continue;
+    if (!(known as readonly string[]).includes(name)) {
+      if (value === null) continue;
+      const hint = hintFor(name, known);
+      throw argumentTypeError(
+        `Cannot ${what} with unknown option ${JSON.stringify(name)}: ${hint}`,
+      );
+    }
+    if (typeof value !== "boolean" && switchNames.has(name)) {
+      throw argumentTypeError(
+        `Cannot ${what}: ${name} must be true or false, but is ${showValue(value)}`,
+      );
+    }
   }
 }
 
-/**
- * Like `checkOptionNames`, for an object that may have unrelated fields, such as a database row.
- * Warns only about names that resemble an option or belong to another queue system. Never throws.
- */
-export function checkFieldNames<T>(what: string, object: object, known: OptionNames<T>): void {
-  for (const name in object) {
-    if (isKnownOrAbsent(name, object, known)) continue;
-    const hint = hintFor(name, known);
-    if (hint === undefined) continue;
-    warnOnce(
-      `${what} ${closestOption(name, known) ?? name}`,
-      `ignores unknown option ${JSON.stringify(name)} in a call to ${what}: ${hint}`,
-    );
-  }
+/** For a method without options, where a caller may expect those of a similar method. */
+export function checkNoOptions(what: string, argument: unknown): void {
+  if (argument !== undefined) checkOptionNames(what, argument as object, []);
 }
 
-function isKnownOrAbsent(name: string, options: object, known: readonly string[]): boolean {
-  if (known.includes(name)) return true;
-  const value = (options as Record<string, unknown>)[name];
-  return value === undefined || value === null;
-}
-
-function hintFor(name: string, known: readonly string[]): string | undefined {
-  const suggestion = closestOption(name, known);
-  return suggestion === undefined ? foreignOptionHints.get(name) : `did you mean ${suggestion}?`;
-}
-
-/** The maximum number of cached unknown names per option list. */
-const namesMax = 1_000;
-
-/** Caches `closestOption`, because thousands of rows usually have the same fields. */
-const suggestionCache = new WeakMap<readonly string[], Map<string, string | undefined>>();
-
-/** Returns the option that an unknown name is a misspelling of, if any. */
-function closestOption<Name extends string>(
-  name: string,
-  known: readonly Name[],
-): Name | undefined {
-  let found = suggestionCache.get(known);
-  if (found === undefined || found.size >= namesMax) suggestionCache.set(known, found = new Map());
-  if (!found.has(name)) found.set(name, known.find((one) => isSimilar(name, one)));
-  return found.get(name) as Name | undefined;
+function hintFor(name: string, known: readonly string[]): string {
+  if (known.length === 0) return "the method has no options";
+  const suggestion = known.find((one) => isSimilar(name, one));
+  if (suggestion !== undefined) return `did you mean ${suggestion}?`;
+  return foreignOptionHints.get(name) ?? `the options are ${known.join(", ")}`;
 }
 
 function isSimilar(name: string, option: string): boolean {
   const plain = withoutUnit(name);
   const real = withoutUnit(option);
   if (plain === real) return true;
-  // "created" is a common database column, not a misspelling of "create".
-  if (plain === `${real}d`) return false;
   const length = Math.min(plain.length, real.length);
   return length >= 5 && editDistance(plain, real) <= (length >= 8 ? 2 : 1);
 }

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { captureWarnings, startClient } from "../_testing.ts";
+import { startClient } from "../_testing.ts";
 
 /** Bypasses the compiler, to pass options that a plain JavaScript caller could. */
 const loose = (options: unknown) => options as never;
@@ -51,21 +51,34 @@ Deno.test("any other unknown option throws, without its value, unless it is abse
   await client.close();
 });
 
-Deno.test("rows with unrelated fields are published, whatever the field names", async () => {
+Deno.test("an unknown field of a message fails its whole batch", async () => {
   const { server, client, queue } = await startClient();
-  const row = {
-    id: 7,
-    created: new Date(),
-    keys: 5,
-    header: "x",
-    delay: 5,
-    priorty: 5,
-    expires: 5,
-  };
-  const told = await captureWarnings(async () => {
-    await queue.publishBatch([loose({ ...row, body: "1" }), loose({ ...row, body: "2" })]);
-  });
-  assertEquals(server.publishes.flatMap(({ bodies }) => bodies), ["1", "2"]);
-  assertEquals(told.map((text) => text.split('"')[1]), ["header", "delay", "priorty", "expires"]);
+  for (const field of ["delay", "id", "offset"]) {
+    const messages = [{ body: "1" }, loose({ body: "2", [field]: 5 })];
+    await assertRejects(() => queue.publishBatch(messages), TypeError, `option "${field}"`);
+  }
+  assertEquals(server.publishes, []);
+  await client.close();
+});
+
+Deno.test("an invalid value of an option throws before anything is sent", async () => {
+  const { network, server, client, queue } = await startClient();
+  const leaseId = "100.0.1";
+  const cases: [() => unknown, string][] = [
+    [() => queue.publish("x", { jobId: "acme/invoice-1" }), "invalid job id"],
+    [() => queue.publish("x", loose({ create: "false" })), "create must be true or false"],
+    [() => network.connect(loose({ tls: { ca: "PEM" } })), 'unknown option "ca"'],
+    [() => queue.prepare("x", loose({ unique: "u", uniqueForMs: 5 })), "using uniqueForMs"],
+    [() => queue.prepare("x", loose({ unique: "u", debounceMs: 5 })), "using debounceMs"],
+    [() => queue.settle([loose({ leaseId, operation: "ack", checkpoint: 1 })]), "saveCheckpoint"],
+    [() => queue.settle([{ leaseId, operation: "ack", reason: "done" }]), "with a reason"],
+    [() => queue.jobPage(loose({ state: "waiting", to: null })), "Cannot use to"],
+    [() => queue.jobPage(loose({ state: "waiting", to: "" })), "Cannot use to"],
+    [() => queue.jobPage({ state: "waiting", to: 1_800_000_000 }), "looks like seconds"],
+    [() => queue.peek({ from: 1_800_000_000 }).next(), "looks like seconds"],
+    [() => queue.replay({ since: 1_800_000_000 }), "looks like seconds"],
+  ];
+  for (const [call, text] of cases) await assertRejects(async () => await call(), Error, text);
+  assertEquals([server.publishes, server.settles], [[], []]);
   await client.close();
 });

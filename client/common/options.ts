@@ -5,7 +5,7 @@
  */
 
 import { argumentRangeError, argumentTypeError, COMMAND_BOUNDS } from "../../lib/wire/mod.ts";
-import { showValue } from "../../lib/runtime/realms.ts";
+import { isDate, showValue } from "../../lib/runtime/realms.ts";
 import type { ClientRuntime, TlsSettings } from "../../lib/runtime/runtime.ts";
 import { checkOptionNames, type OptionNames } from "./option_names.ts";
 import { checkTelemetry, type Telemetry } from "./telemetry.ts";
@@ -192,8 +192,9 @@ export const clientLimits = {
  * @throws {RangeError} when an option is out of range.
  */
 export function resolveOptions(options: ConnectOptions): ClientSettings {
-  // Misspelling `tls` or `token` throws, because ignoring it could expose the client's data.
   checkOptionNames("connect", options, connectOptionNames);
+  const { tls = false } = options;
+  if (typeof tls !== "boolean") checkOptionNames("use TLS", tls, ["caCerts", "cert", "key"]);
   const name = options.name ?? "flowmq-client";
   if (typeof name !== "string") {
     throw argumentTypeError(
@@ -257,6 +258,20 @@ export function positiveMs(name: string, value: number): number {
 /** Rounds up to whole milliseconds. Remaining time and jittered delays are often fractional. */
 export function wholeMs<T extends number | undefined>(ms: T): T {
   return typeof ms === "number" ? Math.ceil(ms) as T : ms;
+}
+
+/** The times from 2001 to 5138 in seconds. As milliseconds, they are before 1974. */
+const EPOCH_SECONDS = { min: 1e9, max: 1e11 } as const;
+
+/** Validates a time that bounds a range, and returns it in whole milliseconds since the epoch. */
+export function epochMsOf(name: string, time: Date | number): number {
+  const ms = isDate(time) ? time.getTime() : time;
+  const problem = `Cannot use ${name}: it must be a Date or milliseconds since the epoch, but`;
+  if (!Number.isFinite(ms)) throw argumentTypeError(`${problem} is ${showValue(time)}`);
+  if (!isDate(time) && ms >= EPOCH_SECONDS.min && ms < EPOCH_SECONDS.max) {
+    throw argumentRangeError(`${problem} ${ms} looks like seconds`);
+  }
+  return Math.max(0, Math.ceil(ms));
 }
 
 function inRange(name: string, value: number, min: number, max: number): number {

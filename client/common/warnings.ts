@@ -1,5 +1,6 @@
 /**
- * Console warnings for application developers, about input that the client ignores.
+ * Console output for application developers: warnings, and failures that the program does not
+ * handle.
  *
  * @module
  */
@@ -22,7 +23,32 @@ export function warnOnce(kind: string, text: string): void {
 
 /** For simulations, whose random programs provoke warnings on purpose. */
 export function muteWarnings(): void {
-  isMuted = true;
+  isMuted = areFailuresMuted = true;
+}
+
+let areFailuresMuted = false;
+
+/** For tests, whose jobs fail on purpose. */
+export function muteFailures(isOn: boolean): void {
+  areFailuresMuted = isOn;
+}
+
+const FAILURE_INTERVAL_MS = 1_000;
+
+/** Logs at most one failure per second. Each line counts the failures that were skipped. */
+export class FailureLog {
+  #loggedAtMs = -Infinity;
+  #skipped = 0;
+
+  /** `describe` is called only if the failure is logged. Its text is prefixed with "FlowMQ". */
+  add(nowMs: number, describe: () => string): void {
+    if (areFailuresMuted) return;
+    if (nowMs - this.#loggedAtMs < FAILURE_INTERVAL_MS) return void this.#skipped++;
+    const skipped = this.#skipped === 0 ? "" : ` (and ${this.#skipped} more since the last line)`;
+    this.#loggedAtMs = nowMs;
+    this.#skipped = 0;
+    console.warn(`FlowMQ ${describe()}${skipped}`);
+  }
 }
 
 /** Allows every warning again. For tests, which share a process. */

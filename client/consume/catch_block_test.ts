@@ -1,7 +1,6 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { messageTimeMsMax, SettleOperation } from "../../lib/wire/mod.ts";
 import { startConsumer } from "./_consumer_testing.ts";
-import { captureWarnings } from "../_testing.ts";
 import type { Delivery } from "./delivery.ts";
 import { reasonOf } from "./failure_reason.ts";
 
@@ -14,20 +13,29 @@ async function heard(settle: (delivery: Delivery) => Promise<unknown>) {
   return server.settles.map(({ command }) => [command.delayMs, command.reason])[0];
 }
 
-Deno.test("nack() accepts any delay without throwing or losing the message", async () => {
+Deno.test("nack() accepts fractional and negative delays", async () => {
   const nackIn = (delayMs: unknown) => heard((one) => one.nack({ delayMs: delayMs as number }));
-  const told = await captureWarnings(async () => {
-    assertEquals(await nackIn(1_000 * 0.7003), [701, undefined]);
-    assertEquals(await nackIn(-0.5), [0, undefined]);
-    assertEquals(await nackIn(-Infinity), [0, undefined]);
-    assertEquals(await nackIn(messageTimeMsMax), [messageTimeMsMax, undefined]);
-    // These fall back to the queue's backoff.
-    for (const ms of [NaN, Infinity, messageTimeMsMax + 1, "5m", 5n, Symbol("x"), {}, null]) {
-      assertEquals(await nackIn(ms), [undefined, undefined]);
-    }
-  });
-  assertEquals(told.length, 1);
-  assertMatch(told[0]!, /^FlowMQ uses the queue's backoff .* delayMs of a nack/);
+  assertEquals(await nackIn(1_000 * 0.7003), [701, undefined]);
+  assertEquals(await nackIn(-0.5), [0, undefined]);
+  assertEquals(await nackIn(-Infinity), [0, undefined]);
+  assertEquals(await nackIn(messageTimeMsMax), [messageTimeMsMax, undefined]);
+  assertEquals(await nackIn(null), [undefined, undefined]);
+});
+
+Deno.test("a settle with an invalid option throws, and leaves the message leased", async () => {
+  const { server, client, consumer, ids } = await startConsumer();
+  server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
+  const batch = (await consumer.batches(1).next()).value!;
+  const delivery = batch.deliveries[0]!;
+  for (const delayMs of [NaN, Infinity, messageTimeMsMax + 1, "5m", 5n, Symbol("x"), {}]) {
+    assertThrows(() => delivery.nack({ delayMs } as never), RangeError, "delayMs");
+  }
+  assertThrows(() => delivery.nack({ delay: 5 } as never), TypeError, "did you mean delayMs?");
+  const publish = [{ queue: "orders", body: "x", delay: 5 }];
+  await assertRejects(() => batch.release({ checkpoint: 1 } as never), TypeError, "checkpoint");
+  await assertRejects(() => delivery.ack({ publish }), TypeError, "did you mean delayMs?");
+  assertEquals([server.settles, delivery.isHeld], [[], true]);
+  await client.close();
 });
 
 Deno.test("nack() and reject() accept any thrown value as the reason", async () => {
@@ -40,12 +48,6 @@ Deno.test("nack() and reject() accept any thrown value as the reason", async () 
   assertEquals(await heard((one) => one.nack(loose(null))), [undefined, undefined]);
   assertEquals(await heard((one) => one.reject(error)), [undefined, text]);
   assertEquals(await heard((one) => one.reject(null)), [undefined, undefined]);
-  const misspelt = await captureWarnings(async () => {
-    assertEquals(await heard((one) => one.nack(loose({ delay: 5 }))), [undefined, undefined]);
-  });
-  assertEquals(misspelt, [
-    'FlowMQ ignores unknown option "delay" in a call to nack: did you mean delayMs?',
-  ]);
 });
 
 Deno.test("batches accept the same delays and reasons", async () => {

@@ -7,6 +7,7 @@
 import { SettleOperation } from "../../lib/wire/mod.ts";
 import { Delivery, type NackOptions, type ReleaseOptions } from "./delivery.ts";
 import { FlowMQError } from "../common/errors.ts";
+import { checkNoOptions } from "../common/option_names.ts";
 import { plainSettle, readSettleOptions, type SettleOptions, withReason } from "./settle_batch.ts";
 
 /** Some messages of a batch could not be settled. */
@@ -84,12 +85,13 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
    *   others are acked.
    */
   async ack(): Promise<void> {
+    checkNoOptions("ack a batch", arguments[0]);
     this.#throwFor(await this.#settle(SettleOperation.ack, plainSettle));
   }
 
   /**
-   * Nacks the messages; see `Delivery.nack()`. Never throws: if a lease is lost or the cluster does
-   * not respond, the message is redelivered anyway, and {@linkcode notReturned} lists it.
+   * Nacks the messages; see `Delivery.nack()`. If a lease is lost or the cluster does not respond,
+   * the message is redelivered anyway, and {@linkcode notReturned} lists it.
    *
    * @param options The retry delay and the reason.
    * @returns Resolves when each nack is committed or has failed.
@@ -102,13 +104,13 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
   }
 
   /**
-   * Requeues the messages without counting a failure; see `Delivery.release()`. Never throws:
+   * Requeues the messages without counting a failure; see `Delivery.release()`.
    * {@linkcode notReturned} lists the messages that could not be released.
    *
    * @param options The redelivery delay and the reason.
    * @returns Resolves when each release is committed or has failed.
    */
-  async release(options: ReleaseOptions = {}): Promise<void> {
+  async release(options: Omit<ReleaseOptions, "checkpoint"> = {}): Promise<void> {
     this.#requeueErrors = await this.#settle(
       SettleOperation.return,
       readSettleOptions("release", options),

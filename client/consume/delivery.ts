@@ -5,6 +5,7 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
+import { checkNoOptions, checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { emptyBytes, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
@@ -16,6 +17,7 @@ import { ReceivedMessage } from "./received_message.ts";
 import {
   type AckResult,
   readSettleOptions,
+  reasonIn,
   type SettleOptions,
   type SettleOutcome,
   withReason,
@@ -51,8 +53,15 @@ export interface ReleaseOptions {
   readonly checkpoint?: unknown;
 }
 
-/** A message that is published atomically with an ack. */
-export interface MessageToQueue<Body = string | Uint8Array> extends OutgoingMessage<Body> {
+/**
+ * A message that is published atomically with an ack. It has no deduplication window and no
+ * debouncing, and joins a job batch with `joinBatch`.
+ */
+export interface MessageToQueue<Body = string | Uint8Array> extends
+  Omit<
+    OutgoingMessage<Body>,
+    `unique${"ForMs" | "Until" | "Digest"}` | `debounce${string}` | "batchTicket"
+  > {
   /** The queue to publish to. */
   readonly queue: string;
   /** Creates the queue with the default settings if it does not exist. @default {true} */
@@ -75,6 +84,9 @@ export interface AckOptions {
    */
   readonly answer?: unknown;
 }
+
+const releaseOptionNames: OptionNames<ReleaseOptions> = ["delayMs", "reason", "checkpoint"];
+const ackOptionNames: OptionNames<AckOptions> = ["publish", "answer"];
 
 /** The log position of a nack or a release, or the reason that it failed. */
 export interface NackResult extends AckResult {
@@ -154,6 +166,8 @@ export interface SettleObserver {
   readonly shutdown?: AbortController;
   /** @param hasReply Whether the call was an ack with an `answer`. */
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
+  /** Called for a nack or a reject, with the reason as the application gave it. */
+  failing(reason: unknown): void;
 }
 
 /** How often a worker repeats an ack while the memory for job records is full. */
@@ -334,8 +348,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @param options The messages to publish with the ack, and the reply to a request.
    * @returns The log position of the ack.
-   * @throws {TypeError} when `publish` is not an array, one of its messages has a field of the
-   *   wrong type, or the reply is not JSON-serializable.
+   * @throws {TypeError} when an option or a field of a message is unknown or has the wrong type,
+   *   or the reply is not JSON-serializable.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered, and nothing
    *   was published.
    * @throws {JobCanceledError} when the message was canceled. Nothing was published.
@@ -363,6 +377,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   #ack(options: AckOptions): Promise<AckResult> {
     let { publish = [] } = options;
     try {
+      checkOptionNames("ack", options, ackOptionNames);
       checkPublishOption(publish);
       const reply = "answer" in options ? buildReply(this, options.answer) : undefined;
       if (reply !== undefined) publish = [...publish, reply];
@@ -438,9 +453,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * backoff, which grows with each failure. After `maxDeliveries` failed attempts, it is
    * dead-lettered.
    *
-   * This never throws, so it is safe in a `catch` block. If the lease has expired or the cluster
-   * does not respond, the message is redelivered anyway. An invalid delay falls back to the queue's
-   * backoff.
+   * It throws only for invalid options, so it is safe in a `catch` block. If the lease has expired
+   * or the cluster does not respond, the message is redelivered anyway.
    *
    * @param options The retry delay and the reason.
    * @returns The log position of the nack, or its `failure`.
@@ -456,7 +470,9 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   nack(options: NackOptions = {}): Promise<NackResult> {
-    return this.#observed(SettleOperation.nack, this.#requeue("nack", options));
+    const checked = readSettleOptions("nack", options);
+    this.#observer?.failing(reasonIn(options));
+    return this.#observed(SettleOperation.nack, this.#requeue(SettleOperation.nack, checked));
   }
 
   /**
@@ -466,7 +482,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * still increases and the TTL keeps running. In a queue with `order: "key"`, the other messages
    * with the same key also wait.
    *
-   * It throws only for an invalid `checkpoint`. If the lease has expired, the attempt has already
+   * It throws only for invalid options. If the lease has expired, the attempt has already
    * failed: the delay is ignored, the message is retried as after any expired lease, and the result
    * has a `failure`.
    *
@@ -479,10 +495,12 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   release(options: ReleaseOptions = {}): Promise<NackResult> {
+    const checked = readSettleOptions("release", options, releaseOptionNames);
     const saved = options?.checkpoint === undefined
       ? undefined
       : this.saveCheckpoint(options.checkpoint);
-    return this.#observed(SettleOperation.return, this.#requeue("release", options, saved));
+    const released = this.#requeue(SettleOperation.return, checked, saved);
+    return this.#observed(SettleOperation.return, released);
   }
 
   /**
@@ -509,7 +527,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     this.#recordOperation(SettleOperation.return);
     const released = coolDownFor(core, this, key, forMs).then(async (untilMs) => {
       const delayMs = untilMs === undefined ? forMs : 0;
-      return { ...await this.#requeue("release", { delayMs, reason: options.reason }), untilMs };
+      const checked = readSettleOptions("release", { delayMs, reason: options.reason });
+      return { ...await this.#requeue(SettleOperation.return, checked), untilMs };
     });
     return this.#observed(SettleOperation.return, released);
   }
@@ -520,12 +539,10 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   async #requeue(
-    verb: "nack" | "release",
-    given: NackOptions,
+    operation: SettleOperation,
+    options: SettleOptions,
     after?: Promise<void>,
   ): Promise<NackResult> {
-    const operation = verb === "nack" ? SettleOperation.nack : SettleOperation.return;
-    const options = readSettleOptions(verb, given);
     this.#recordOperation(operation);
     try {
       if (after !== undefined) await after;
@@ -548,6 +565,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @throws {RequestTimeoutError} when the request times out.
    */
   reject(reason?: unknown): Promise<AckResult> {
+    this.#observer?.failing(reason);
     return this.#observed(SettleOperation.reject, this.#reject(reason));
   }
 
@@ -571,6 +589,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @throws {RequestTimeoutError} when the request times out.
    */
   extendLease(): Promise<AckResult> {
+    checkNoOptions("extend a lease", arguments[0]);
     return this.#source.settle(SettleOperation.extend, this, this.#incarnation);
   }
 

@@ -21,12 +21,16 @@ import {
   type CheckedMessage,
   checkMessage,
   fitted,
+  uniqueRefusal,
 } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
-import { propertyNames } from "../publish/message_properties.ts";
-import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
+import {
+  checkMessageFields,
+  type MessageProperties,
+  propertyNames,
+} from "../publish/message_properties.ts";
 import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -34,13 +38,7 @@ import { childMembership } from "../publish/batch_membership.ts";
 import { warnOfSettings } from "../publish/setting_warnings.ts";
 import { findDestination } from "../topics/routing_key.ts";
 
-const messageNames: OptionNames<MessageToQueue> = [
-  "queue",
-  "create",
-  "joinBatch",
-  "body",
-  ...propertyNames,
-];
+const messageNames: readonly string[] = ["queue", "create", "joinBatch", "body", ...propertyNames];
 
 /** The maximum age of a cached partition list. */
 const cacheAgeMsMax = 1_000;
@@ -65,17 +63,7 @@ export async function prepareMessages(
         `current count is ${outgoing.length}`,
     );
   }
-  const checked = outgoing.map((message) => {
-    checkFieldNames("publish a message with an ack", message, messageNames);
-    if (message.batchTicket !== undefined) {
-      throw argumentTypeError(
-        "Cannot publish with an ack using batchTicket: set joinBatch instead",
-      );
-    }
-    const membership = message.joinBatch ? childMembership(parent.headers) : undefined;
-    const one = checkMessage(core, message.body, message, undefined, membership);
-    return assertNoDedupWindow(one, "with an ack");
-  });
+  const checked = outgoing.map((message) => checkAckMessage(core, message, parent));
   if (core.tracing !== undefined) {
     for (const [i, message] of outgoing.entries()) {
       if (isReplyQueue(message.queue)) continue;
@@ -103,6 +91,8 @@ export async function prepareMessages(
       continue;
     }
     const { partitions, settings: { messageBytesMax } } = await findTarget(core, message);
+    const refusal = uniqueRefusal(core, queue, checked[i]!);
+    if (refusal !== undefined) throw refusal;
     const bytes = messages.contentBytesAt(i);
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
@@ -115,6 +105,21 @@ export async function prepareMessages(
     targets.push({ queue, partition });
   }
   return { targets, messages };
+}
+
+/** Validates one message. `Queue.prepare()` does not know the `parent` that is acked. */
+export function checkAckMessage(
+  core: ClientCore,
+  message: MessageToQueue<MessageBody> & MessageProperties,
+  parent?: { readonly headers: MessageHeaders },
+): CheckedMessage {
+  checkMessageFields("publish a message with an ack", message, messageNames);
+  if (message.batchTicket !== undefined) {
+    throw argumentTypeError("Cannot publish with an ack using batchTicket: set joinBatch instead");
+  }
+  const membership = message.joinBatch && parent ? childMembership(parent.headers) : undefined;
+  const checked = checkMessage(core, message.body, message, undefined, membership);
+  return assertNoDedupWindow(checked, "with an ack");
 }
 
 function batchOf(checked: readonly CheckedMessage[]): PublishBatch {

@@ -1,6 +1,5 @@
-import { assertEquals, assertInstanceOf } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertThrows } from "@std/assert";
 import { SettleOperation } from "../../lib/wire/mod.ts";
-import { captureWarnings } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";
 
@@ -17,7 +16,7 @@ function wordsOf(settles: readonly { readonly command: object }[]) {
   });
 }
 
-Deno.test("release() requeues a message with a delay and a reason, and never throws", async () => {
+Deno.test("release() requeues a message with a delay and a reason, and throws only for invalid options", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [0, 1, 2, 3].map((offset) => ({ offset, body: "x" })));
   const [a, b, c, d] = [
@@ -33,13 +32,11 @@ Deno.test("release() requeues a message with a delay and a reason, and never thr
   ]);
   assertEquals(results.map(({ offset, index }) => [offset, index]), [[0, 9], [1, 0]]);
   assertInstanceOf(results[1]!.failure, LeaseExpiredError);
-  const told = await captureWarnings(() => c.release({ delayMs: NaN }).then(() => {}));
-  assertEquals(told.length, 1);
+  assertThrows(() => c.release({ delayMs: NaN }), RangeError, "delayMs NaN");
   const release = SettleOperation.return;
   assertEquals(wordsOf(server.settles), [
     [release, [0], 5_000, "too many requests"],
     [release, [1], undefined, undefined],
-    [release, [2], 1_000, undefined],
   ]);
   d.nackOnLoopExit();
   await client.close();

@@ -8,6 +8,7 @@ import { isDeadLetterQueue } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageInvalidError, type MessageSchema } from "../typed/message_schema.ts";
 import type { Delivery } from "./delivery.ts";
+import { logFailure } from "./failure_log.ts";
 import type { ReceivedMessage } from "./received_message.ts";
 
 /** How to settle a message that failed validation, and why. */
@@ -30,6 +31,7 @@ export async function validateDelivery<Value>(
   const failure = await validationFailureOf(core, delivery, schema);
   if (failure === undefined) return true;
   const { operation, reason } = failure;
+  logFailure(core, delivery, reason);
   const settling = operation === "nack" ? delivery.nack({ reason }) : delivery.reject(reason);
   // If settling fails, the message is redelivered and validated again.
   settling.catch(() => {});

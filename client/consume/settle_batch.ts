@@ -5,6 +5,7 @@
  */
 
 import {
+  argumentRangeError,
   messageTimeMsMax,
   reasonBytesMax,
   type SettleCommand,
@@ -18,36 +19,49 @@ import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
-import { checkFieldNames } from "../common/option_names.ts";
+import { checkOptionNames } from "../common/option_names.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
-import { warnOnce } from "../common/warnings.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import { SettleList } from "./settle_list.ts";
 
 /** The optional fields of a nack, release or rejection. */
 export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
 
 const settleOptionNames: readonly string[] = ["delayMs", "reason"];
-const releaseOptionNames: readonly string[] = [...settleOptionNames, "checkpoint"];
 
 /** For acks, extensions, and nacks without options. */
 export const plainSettle: SettleOptions = {};
 
-/**
- * Parses the options of a nack or a release. Never throws: it runs during error handling, where an
- * exception would leave the message unsettled and crash the worker.
- */
-export function readSettleOptions(what: "nack" | "release", given: unknown): SettleOptions {
-  if (given === undefined || given === null) return plainSettle;
-  // The caller passed a reason instead of options, as in `nack(error)`.
-  if (typeof given !== "object" || hasMessage(given)) return withReason(given);
-  checkFieldNames<Record<string, unknown>>(
-    what,
-    given,
-    what === "nack" ? settleOptionNames : releaseOptionNames,
-  );
-  const { delayMs, reason } = given as { readonly delayMs?: unknown; readonly reason?: unknown };
-  const waitMs = delayMs === undefined || delayMs === null ? undefined : usableDelay(what, delayMs);
-  return waitMs === undefined ? withReason(reason) : { delayMs: waitMs, ...withReason(reason) };
+/** Whether the caller passed a reason instead of options, as in `nack(error)`. */
+function isBareReason(given: unknown): boolean {
+  return typeof given !== "object" || given === null || hasMessage(given);
+}
+
+/** The reason in the argument of a nack or a release. */
+export function reasonIn(given: unknown): unknown {
+  return isBareReason(given) ? given : (given as { readonly reason?: unknown }).reason;
+}
+
+/** Validates the options of a nack or a release. */
+export function readSettleOptions(
+  what: "nack" | "release",
+  given: unknown,
+  known = settleOptionNames,
+): SettleOptions {
+  if (isBareReason(given)) return withReason(given);
+  const options = given as Record<string, unknown>;
+  checkOptionNames<typeof options>(what, options, known);
+  const { delayMs, reason } = options;
+  if (delayMs === undefined || delayMs === null) return withReason(reason);
+  if (typeof delayMs !== "number" || !(delayMs <= messageTimeMsMax)) {
+    throw argumentRangeError(
+      `Cannot ${what} with delayMs ${
+        showValue(delayMs)
+      }: it must be a number up to ${messageTimeMsMax}`,
+    );
+  }
+  // The time left until a moment that has just passed is negative.
+  return { delayMs: Math.max(0, Math.ceil(delayMs)), ...withReason(reason) };
 }
 
 /** The options of a rejection, or a nack or a release without a delay. */
@@ -56,26 +70,6 @@ export function withReason(value: unknown): SettleOptions {
   if (reason === undefined) return plainSettle;
   const stack = stackOf(value, reasonBytesMax - utf8Length(reason));
   return stack === undefined ? { reason } : { reason, stack };
-}
-
-/**
- * The delay for a release whose `delayMs` is invalid. Falling back to 0 would cause a busy
- * redelivery loop.
- */
-const fallbackReleaseMs = 1_000;
-
-/** Rounds a delay up. A negative delay becomes 0, and an invalid one falls back to a default. */
-function usableDelay(what: "nack" | "release", delayMs: unknown): number | undefined {
-  const wholeMs = typeof delayMs === "number" ? Math.max(0, Math.ceil(delayMs)) : NaN;
-  if (wholeMs <= messageTimeMsMax) return wholeMs;
-  const instead = what === "nack"
-    ? "uses the queue's backoff instead of an invalid delay"
-    : "uses one second instead of an invalid delay";
-  warnOnce(
-    `delay of a ${what}`,
-    `${instead}: the delayMs of a ${what} must be a number up to ${messageTimeMsMax}`,
-  );
-  return what === "nack" ? undefined : fallbackReleaseMs;
 }
 
 /** The log position at which an ack, nack, rejection, extension or release was committed. */

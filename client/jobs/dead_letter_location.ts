@@ -52,6 +52,7 @@ export async function inEachLocation<T>(
  * Locates a queue's dead letters. For a dead-letter queue, they are all of its messages.
  *
  * @param settingsOf Fetches the settings of a queue.
+ * @throws {QueueNotFoundError} when neither the queue nor `NAME.dead` exists.
  */
 export async function deadLetterLocation(
   name: string,
@@ -59,13 +60,14 @@ export async function deadLetterLocation(
 ): Promise<DeadLetterLocation> {
   // A missing or forbidden queue is not an error: dead letters can outlive their queue, and a user
   // may have permission only for the dead-letter queue.
+  const missing: QueueNotFoundError[] = [];
   const find = async (queue: string) => {
     try {
       return await settingsOf(queue);
     } catch (error) {
-      const isHidden = hasCode(error, ErrorCode.permissionDenied);
-      if (error instanceof QueueNotFoundError || isHidden) return undefined;
-      throw error;
+      if (error instanceof QueueNotFoundError) missing.push(error);
+      else if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+      return undefined;
     }
   };
   const settings = await find(name);
@@ -77,6 +79,7 @@ export async function deadLetterLocation(
   });
   const ownName = deadLetterQueueOf(name);
   const ownSettings = await find(ownName);
+  if (missing.length === 2) throw missing[0];
   // `NAME.dead` needs a filter only if it has `forDeadLetters`, which lets other queues share it.
   const own = locationIn(ownName, ownSettings?.forDeadLetters === true);
   const queue = deadLetterQueueOf(name, settings);

@@ -24,7 +24,13 @@ import { FlowMQError, ifQueueExists } from "../common/errors.ts";
 import { jobTarget } from "../common/job_id.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import {
+  epochMsOf,
+  positive,
+  waitOf,
+  waitOptionNames,
+  type WaitOptions,
+} from "../common/options.ts";
 import { inEachLocation, locateDeadLetters } from "./dead_letter_location.ts";
 import { placeOfJob } from "./job_lookup.ts";
 
@@ -152,14 +158,16 @@ export async function jobPage(
   }))).flat();
 
   const jobs: ListedJob[] = [];
-  const count = Math.min(pageSize, Math.ceil(2 * pageSize / lanes.length));
+  const countMax = Math.min(pageSize, Math.ceil(2 * pageSize / lanes.length));
   const direction = query.isNewestFirst ? -1 : 1;
   const rankOf = ({ jobs }: Lane): number =>
     direction * (jobs.at(-1)!.finishedAtMs ?? jobs.at(-1)!.publishedAtMs ?? 0);
-  while (jobs.length < pageSize) {
+  // A full page still fetches, unless it has a job left over, so that the last page has no cursor.
+  while (jobs.length < pageSize || lanes.every((lane) => lane.jobs.length === 0)) {
     const empty = lanes.filter((lane) =>
       lane.jobs.length === 0 && !isDone(lane) && !isAtScanLimit(lane)
     );
+    const count = jobs.length < pageSize ? countMax : 1;
     await Promise.all(empty.map(async (lane) => {
       const { last, after } = lane;
       lane.reply = await request(lane, { count, last, ...after !== undefined && { after } });
@@ -167,7 +175,7 @@ export async function jobPage(
       if (lane.jobs.length === 0) lane.after = lane.reply.after;
     }));
     const filled = lanes.filter((lane) => lane.jobs.length > 0);
-    if (filled.length === 0) break;
+    if (filled.length === 0 || jobs.length === pageSize) break;
     const next = filled.reduce((best, lane) => rankOf(lane) < rankOf(best) ? lane : best);
     const { progress, ...job } = next.jobs.pop()!;
     jobs.push(progress === undefined ? job : { ...job, progress: parse(progress) });
@@ -217,16 +225,9 @@ async function queryOf(
     ...key !== undefined && { key },
     ...job && { customId: job.customId },
     ...batch && { batchId: formatMessageId(batch) },
-    ...from !== undefined && { fromMs: timeOf("from", from) },
-    ...to !== undefined && { toMs: timeOf("to", to) },
+    ...from !== undefined && { fromMs: epochMsOf("from", from) },
+    ...to !== undefined && { toMs: epochMsOf("to", to) },
   };
-}
-
-function timeOf(name: string, time: Date | number): number {
-  if (Number.isFinite(Number(time))) return Math.max(0, Math.ceil(Number(time)));
-  throw argumentTypeError(
-    `Cannot list jobs: ${name} is ${showValue(time)}. Pass a Date, or milliseconds since 1970`,
-  );
 }
 
 function checkChoice(name: string, value: string, choices: readonly string[]): void {

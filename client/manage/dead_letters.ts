@@ -85,7 +85,7 @@ class ListedDeadLetter implements DeadLetter {
 
 /** Options for `Queue.deadLetters()`. */
 export interface DeadLettersOptions {
-  /** The maximum number of dead letters to return, oldest first. @default {100} */
+  /** The maximum number of dead letters to return, oldest first. @default {all} */
   readonly limit?: number | undefined;
 }
 
@@ -99,8 +99,8 @@ export async function listDeadLetters(
   options: DeadLettersOptions,
 ): Promise<DeadLetter[]> {
   checkOptionNames<DeadLettersOptions>("list dead letters", options, ["limit"]);
-  const { limit = 100 } = options;
-  positive("limit", limit);
+  const { limit = Infinity } = options;
+  if (limit !== Infinity) positive("limit", limit);
   const deadLetters: DeadLetter[] = [];
   for await (const message of peekDeadLetters(core, await locateDeadLetters(core, queue), {})) {
     deadLetters.push(new ListedDeadLetter(message));

@@ -53,7 +53,7 @@ export interface IncomingReport {
 
 /** Options for `Queue.incoming()`. */
 export interface IncomingOptions extends WaitOptions {
-  /** The maximum number of messages to return. With 0, they are only counted. @default {100} */
+  /** The maximum number of messages to return. With 0, they are only counted. @default {all} */
   readonly limit?: number | undefined;
   /** Only dead letters from this source queue. @default {all messages} */
   readonly diedIn?: string | undefined;
@@ -71,7 +71,7 @@ export async function incomingMessages(
   given: IncomingOptions,
 ): Promise<IncomingReport> {
   checkOptionNames("list incoming messages", given, incomingOptionNames);
-  const { limit = 100, diedIn, ...options } = given;
+  const { limit = Number.MAX_SAFE_INTEGER, diedIn, ...options } = given;
   const which = { queue, ...(diedIn === undefined ? {} : { diedIn }) };
   const from = (shard: number) => incomingFrom(core, which, shard, limit, briefly(core, options));
   const found = [await from(0)];

@@ -16,7 +16,7 @@ import type {
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import type { OptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { epochMsOf, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { ReceivedMessage } from "../consume/received_message.ts";
 
@@ -182,8 +182,8 @@ async function* peekPartition(
     count: pageSize,
     ...(state === undefined ? {} : { state }),
     ...(key === undefined ? {} : { key }),
-    ...(from === undefined ? {} : { fromMs: Number(from) }),
-    ...(to === undefined ? {} : { toMs: Number(to) }),
+    ...(from === undefined ? {} : { fromMs: epochMsOf("from", from) }),
+    ...(to === undefined ? {} : { toMs: epochMsOf("to", to) }),
     ...(onCorrupt && { skipsCorrupt: true }),
   } as const;
   const keep = pageKeeper(hold);

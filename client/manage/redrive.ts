@@ -323,6 +323,8 @@ export async function startQueueRedrive(
   queue: string,
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
+  checkSelection(options);
+  checkOptionNames("start a redrive", options, startOptionNames);
   const location = await locateSource(core, queue, options);
   const hasDeadLetters = async (one: DeadLetterLocation): Promise<boolean> =>
     !(await peekDeadLetters(core, one, waitOf(options)).next()).done;
@@ -330,7 +332,6 @@ export async function startQueueRedrive(
   const isFormer = former !== undefined && !await hasDeadLetters(current) &&
     await hasDeadLetters(location);
   const source = isFormer ? former : current;
-  checkSelection(options);
   if (options.ids === undefined) return await startRedrive(core, source, options);
   const { ids } = await resolveCustomIds(core, source, options.ids, waitOf(options));
   return await startRedrive(core, source, { ...options, ids: [...ids.keys()] });
@@ -342,6 +343,7 @@ export async function listQueueRedrives(
   queue: string,
   options: WaitOptions,
 ): Promise<readonly RedriveInfo[]> {
+  checkOptionNames("list redrives", options, waitOptionNames);
   const location = await locateDeadLetters(core, queue, waitOf(options));
   const lists = await inEachLocation(location, (one) => listRedrives(core, one, options));
   return lists.flat().sort((a, b) => a.startedAtMs - b.startedAtMs);
@@ -354,6 +356,7 @@ export async function cancelQueueRedrive(
   id: string,
   options: WaitOptions,
 ): Promise<RedriveInfo> {
+  checkOptionNames("cancel a redrive", options, waitOptionNames);
   const location = await locateDeadLetters(core, queue, waitOf(options));
   try {
     return await cancelRedrive(core, location, id, options);

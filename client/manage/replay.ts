@@ -4,11 +4,9 @@
  * @module
  */
 
-import { argumentTypeError } from "../../lib/wire/mod.ts";
-import { isDate, showValue } from "../../lib/runtime/realms.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { epochMsOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 
 /** Options for `Queue.replay()`. */
@@ -43,13 +41,7 @@ export async function replayQueue(
   { since, ...options }: ReplayOptions,
 ): Promise<ReplayReport> {
   checkOptionNames("replay", { since, ...options }, replayOptionNames);
-  const requestedMs = isDate(since) ? since.getTime() : since;
-  if (!Number.isFinite(requestedMs)) {
-    throw argumentTypeError(
-      `Cannot replay messages: since must be a Date or a number, but is ${showValue(since)}`,
-    );
-  }
-  const sinceMs = Math.max(0, Math.ceil(requestedMs));
+  const sinceMs = epochMsOf("since", since);
   const what = `replay queue ${JSON.stringify(name)}`;
   const queue = await core.queues.refresh(name, options, "manage");
   const reports = await requestEachShard(queue, async (shard, partitions) => {

@@ -48,7 +48,7 @@ Deno.test("replay() propagates rejections, and accepts only valid times", async 
   const queue = client.queue("orders");
   const refused = await assertRejects(() => queue.replay({ since: 0 }), FlowMQError);
   assertEquals(refused.code, ErrorCode.noHistory);
-  await assertRejects(() => queue.replay({ since: NaN }), TypeError, "since must be a Date");
+  await assertRejects(() => queue.replay({ since: NaN }), TypeError, "since: it must be a Date");
   await assertRejects(() => client.queue("mails").replay({ since: 0 }), QueueNotFoundError);
   await client.close();
 });

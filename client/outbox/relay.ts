@@ -19,6 +19,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
+import { FailureLog } from "../common/warnings.ts";
 import type { Publisher } from "../publish/publisher.ts";
 import { OutboxRound, type RoundHost } from "./outbox_round.ts";
 import {
@@ -93,7 +94,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   /** Set while a statement waits for a locked database. */
   #endBusyWait: (() => void) | undefined;
   #lastStatement: Promise<unknown> = Promise.resolve();
-  #warnedAtMs = -Infinity;
+  readonly #log = new FailureLog();
   readonly #stopping = new AbortController();
   readonly #abandoned = new AbortController();
   readonly #done = Promise.withResolvers<void>();
@@ -431,9 +432,8 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   }
 
   #warn(error: unknown, row?: OutboxFailure): void {
-    if (this.core.nowMs - this.#warnedAtMs < 1_000) return;
-    this.#warnedAtMs = this.core.nowMs;
     const where = row === undefined ? "" : `, row ${row.token}`;
-    console.warn(`FlowMQ relay of table ${this.options.table}${where}: ${messageOf(error)}`);
+    const { table } = this.options;
+    this.#log.add(this.core.nowMs, () => `relay of table ${table}${where}: ${messageOf(error)}`);
   }
 }

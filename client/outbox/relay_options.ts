@@ -140,8 +140,6 @@ export function checkRelayOptions(options: RelayOptions) {
     typeof table === "string" && TABLE_NAME.test(table),
     "TABLE or SCHEMA.TABLE, each of up to 63 letters, digits and underscores",
   );
-  checkType("create", create, typeof create === "boolean", "true or false");
-  checkType("drain", drain, typeof drain === "boolean", "true or false");
   checkType("onError", onError, ["undefined", "function"].includes(typeof onError), "a function");
   const leaseMs = integer("leaseMs", options.leaseMs ?? 10_000, 1, DAY_MS);
   const timeoutMs = integer("timeoutMs", options.timeoutMs ?? 5_000, 1, DAY_MS);

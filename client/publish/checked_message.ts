@@ -14,6 +14,7 @@ import {
   keyBytesMax,
   measureMessage,
   type MessageHeaders,
+  type QueueInfo,
   type ReplyAddress,
   RequestHeader,
   utf8Length,
@@ -146,6 +147,33 @@ function encodeShared(headers: MessageHeaders): Uint8Array {
 function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHeaders {
   const { replyTo, id } = RequestHeader;
   return { ...headers, [replyTo]: note.replyTo, [id]: note.id };
+}
+
+/** Whether a topic or a `feedsOnly` queue passes each message on, and keeps no copy. */
+export function keepsNoMessages({ topic, settings }: QueueInfo): boolean {
+  return topic !== undefined || settings.feedsOnly && settings.feeds.length > 0;
+}
+
+/** How often a refused `unique` looks up its queue again, whose `feedsOnly` may be turned off. */
+const REFUSAL_REFRESH_MS = 1_000;
+
+/**
+ * The error for a message whose `unique` would be compared with waiting messages, if the queue has
+ * been looked up and keeps none. The cluster itself refuses to debounce there.
+ */
+export function uniqueRefusal(
+  { queues }: ClientCore,
+  queue: string,
+  { isUnique, time }: Pick<CheckedMessage, "isUnique" | "time">,
+): Error | undefined {
+  const info = isUnique && time?.debounceMs === undefined ? queues.cached(queue) : undefined;
+  if (info === undefined || !keepsNoMessages(info)) return undefined;
+  queues.refreshIfOlder(queue, REFUSAL_REFRESH_MS);
+  const kind = info.topic === undefined ? "a queue with feedsOnly" : "a topic";
+  return argumentTypeError(
+    `Cannot publish to ${JSON.stringify(queue)} with unique alone: ${kind} keeps no messages to ` +
+      "compare. Call publish() with unique and uniqueForMs, or remove unique",
+  );
 }
 
 /**

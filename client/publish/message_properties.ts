@@ -17,7 +17,7 @@ import {
 } from "../../lib/wire/mod.ts";
 import { isDate, showValue } from "../../lib/runtime/realms.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
-import type { OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
 import { debounceOptionsOf } from "./debounce_options.ts";
 
@@ -148,7 +148,8 @@ export function encodeProperties(
   if (delayMs !== undefined && at !== undefined) {
     throw argumentTypeError("Cannot publish with both delayMs and at: specify only one");
   }
-  const dueMs = at === undefined ? atMs : timeOf(at, clock.now());
+  const due = at === undefined ? atMs : at;
+  const dueMs = due === undefined ? undefined : timeOf(due, clock.now());
   const options = encodeMessageOptions({
     ...(delayMs === undefined ? {} : { delayMs }),
     ...(dueMs === undefined || delayMs !== undefined ? {} : { atMs: dueMs }),
@@ -255,7 +256,20 @@ function timeOf(at: Date | number, nowMs: number): number {
   return Math.max(0, Math.ceil(ms));
 }
 
+/** Whether this is a received or listed message, which can be published again as it is. */
+function isStoredMessage(message: object): boolean {
+  return typeof (message as { text?: unknown }).text === "function";
+}
+
 /** The `jobId` of a publish. A stored message that is republished has only that of its old job. */
 export function ownJobId(properties: MessageProperties): string | number | undefined {
-  return "offset" in properties ? undefined : properties.jobId ?? undefined;
+  return isStoredMessage(properties) ? undefined : properties.jobId ?? undefined;
+}
+
+/** Throws a `TypeError` if a message to publish has a field that is not `known`. */
+export function checkMessageFields(what: string, message: object, known: readonly string[]): void {
+  if (isStoredMessage(message)) return;
+  // A dead letter is plain data, so that a caller can spread it and replace a field.
+  const names = "death" in Object(message) ? [...known, "id", "offset", "death"] : known;
+  checkOptionNames<Record<string, unknown>>(what, message, names);
 }

@@ -17,6 +17,7 @@ import {
   type CheckedMessage,
   checkMessage,
   fitted,
+  uniqueRefusal,
 } from "./checked_message.ts";
 import { warnOfSettings } from "./setting_warnings.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
@@ -204,6 +205,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       }
       const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
+      const refusal = uniqueRefusal(this.#core, this.#partition.queue, message);
+      if (refusal !== undefined) throw refusal;
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
       warnOfSettings(this.#core, this.#partition.queue, properties);
       this.#core.keepAlive.acquire();

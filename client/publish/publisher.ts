@@ -27,7 +27,13 @@ import {
 } from "../../lib/wire/mod.ts";
 import { Backoff, sleep } from "../../lib/runtime/waiting.ts";
 import { Batch } from "./batch.ts";
-import { type CheckedMessage, checkMessage, fitted } from "./checked_message.ts";
+import {
+  type CheckedMessage,
+  checkMessage,
+  fitted,
+  keepsNoMessages,
+  uniqueRefusal,
+} from "./checked_message.ts";
 import {
   AbortableCompletion,
   type Completion,
@@ -43,13 +49,13 @@ import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/er
 import { dependsOnSettings, withSettingWarnings } from "./setting_warnings.ts";
 import { GrowthBuffer } from "./growth_buffer.ts";
 import {
+  checkMessageFields,
   type MessageProperties,
   type OutgoingMessage,
   propertyNames,
 } from "./message_properties.ts";
-import { checkFieldNames, checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs } from "../common/options.ts";
-import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import { unsentTimeout } from "./send_backoff.ts";
@@ -87,7 +93,7 @@ const publishOptionNames: OptionNames<PublishOptions> = [
   "create",
   "failWhenFull",
 ];
-const publishNames: OptionNames<PublishMessageOptions> = [
+export const publishNames: OptionNames<PublishMessageOptions> = [
   ...publishOptionNames,
   ...propertyNames,
 ];
@@ -234,9 +240,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (!Array.isArray(messages)) {
       return Promise.reject(argumentTypeError("Cannot publish a batch that is not an array"));
     }
-    if (messages.length === 0) return Promise.resolve([]);
     const { tracing } = this.#core;
-    if (tracing === undefined) return this.#publishBatch(options, messages);
+    if (tracing === undefined || messages.length === 0) {
+      return this.#publishBatch(options, messages);
+    }
     return tracing.publishBatch(this.#queue, messages, this.#publishBatch.bind(this, options));
   }
 
@@ -251,14 +258,15 @@ export class Publisher implements ProducerEvents, ClientPart {
     messages: readonly OutgoingMessage<MessageBody>[],
   ): Promise<Receipt[]> {
     return new Promise((resolve, reject) => {
-      this.#checkCall(options);
       checkOptionNames("publish a batch", options, publishOptionNames);
+      if (messages.length === 0) return resolve([]);
+      this.#checkCall(options);
       const timeoutMs = this.#timeoutOf(options);
       const checked: CheckedMessage[] = [];
       let needsSettings = false;
       let needsTopic = false;
       for (const message of messages) {
-        checkFieldNames("publish a message", message, messageNames);
+        checkMessageFields("publish a message", message, messageNames);
         checked.push(checkMessage(this.#core, message.body, message));
         needsSettings ||= dependsOnSettings(message);
         needsTopic ||= isForTopic(this.#queue, message);
@@ -506,26 +514,18 @@ export class Publisher implements ProducerEvents, ClientPart {
     return this.isTopic ? COMMAND_BOUNDS.topicBatchCountMax : COMMAND_BOUNDS.batchCountMax;
   }
 
-  #warnOfUnique(): void {
-    if (this.isTopic) {
-      return warnOnce(
-        "unique with a topic",
-        `cannot deduplicate messages of ${JSON.stringify(this.#queue)} by unique alone, because ` +
-          "a topic keeps no messages. Add uniqueForMs",
-      );
-    }
-    warnOnce(
-      "unique with feedsOnly",
-      `cannot deduplicate fanned-out messages of queue ${JSON.stringify(this.#queue)} by unique ` +
-        "alone, because feedsOnly removes them at once. Add uniqueForMs",
-    );
+  /** Fails the whole call if the queue cannot deduplicate one of its messages. */
+  #refusesUnique(message: CheckedMessage, call: Completion): boolean {
+    const refusal = uniqueRefusal(this.#core, this.#queue, message);
+    if (refusal !== undefined) call.failed(refusal);
+    return refusal !== undefined;
   }
 
   /** Adds one message to the open batch of its partition. */
   #put(message: CheckedMessage, call: Completion, leftMs = call.timeoutMs): void {
     message = fitted(message, this.#messageBytesMax);
     const { body, place } = message;
-    if (this.feedsOnly && message.isUnique) this.#warnOfUnique();
+    if (this.feedsOnly && this.#refusesUnique(message, call)) return;
     const partition = place === undefined
       ? this.#nextPartition
       : partitionOfKey(place, this.#producers.length);
@@ -543,7 +543,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#core.tracing !== undefined) {
       messages = messages.map((one) => fitted(one, this.#messageBytesMax));
     }
-    if (this.feedsOnly && messages.some(({ isUnique }) => isUnique)) this.#warnOfUnique();
+    if (this.feedsOnly && messages.some((one) => this.#refusesUnique(one, call))) return;
     const buffer = this.#growthBuffer;
     if (buffer !== undefined && messages.some((one) => buffer.concerns(one))) {
       return this.#distributeCall(messages, call, leftMs);
@@ -677,10 +677,11 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#notifyIdle();
   }
 
-  #bind({ partitions, growingFrom, settings, topic }: QueueInfo): void {
+  #bind(info: QueueInfo): void {
+    const { partitions, growingFrom, settings, topic } = info;
     this.#messageBytesMax = settings.messageBytesMax;
     this.isTopic = topic !== undefined;
-    this.feedsOnly = this.isTopic || settings.feedsOnly && settings.feeds.length > 0;
+    this.feedsOnly = keepsNoMessages(info);
     this.#growthBuffer = growingFrom === undefined
       ? undefined
       : new GrowthBuffer(growingFrom, this.#core.nowMs);

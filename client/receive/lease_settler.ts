@@ -22,12 +22,11 @@ import {
   SHARED_CONSUMER_ID,
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
-import { warnOnce } from "../common/warnings.ts";
 import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { checkOptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { type AckResult, withReason } from "../consume/settle_batch.ts";
@@ -372,13 +371,21 @@ export function checkLeaseId(leaseId: string): LeaseIdParts {
   return place;
 }
 
+const settleNames: OptionNames<LeaseSettle> = [
+  "leaseId",
+  "operation",
+  "delayMs",
+  "reason",
+  "leaseMs",
+  "answer",
+  "publish",
+];
+
 /** Validates a settle. Nothing is sent if any settle of the call is invalid. */
 function checkSettle(settle: LeaseSettle): CheckedSettle {
   const { leaseId, operation: name, delayMs, leaseMs, reason, answer, publish } = settle ?? {};
   const lease = checkLeaseId(leaseId);
-  if (Object.hasOwn(settle, "checkpoint")) {
-    warnOnce("settle checkpoint", "ignores `checkpoint` in settle(): call saveCheckpoint() first");
-  }
+  checkOptionNames("settle a message", settle, settleNames);
   const operation = operations.get(name);
   if (operation === undefined) {
     throw argumentTypeError(
@@ -395,6 +402,9 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
   }
   checkPublishOption(publish);
   const requeues = operation === nack || operation === release;
+  if (reason !== undefined && reason !== null && !requeues && operation !== reject) {
+    throw argumentTypeError(`Cannot ${name} a message with a reason: it would not be stored`);
+  }
   const options = {
     ...checkDuration("delayMs", delayMs, name, requeues, 0, messageTimeMsMax),
     ...checkDuration(
@@ -405,7 +415,7 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
       1,
       COMMAND_BOUNDS.looseLeaseMsMax,
     ),
-    ...(requeues || operation === reject ? withReason(reason) : {}),
+    ...withReason(reason),
   };
   return { leaseId, lease, operation, options, answer, publish };
 }

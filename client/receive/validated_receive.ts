@@ -5,6 +5,7 @@
  */
 
 import type { ClientCore } from "../cluster/core.ts";
+import { logFailure } from "../consume/failure_log.ts";
 import { validationFailureOf } from "../consume/schema_validation.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import type { LeaseSettler } from "./lease_settler.ts";
@@ -38,6 +39,7 @@ export async function receiveValid<Value>(
       failures[at] === undefined ? [] : [{ leaseId, ...failures[at] }]
     );
     if (settles.length === 0) return messages as LeasedMessage<Value>[];
+    failures.forEach((failure, at) => failure && logFailure(core, messages[at]!, failure.reason));
     // If this fails, they are redelivered when their leases expire.
     await settler.settle(settles, {}).catch(() => {});
     const valid = messages.filter((_message, at) => failures[at] === undefined);

@@ -80,6 +80,8 @@ export class Job implements SettleObserver {
    * reject.
    */
   #attempts: Promise<SettleAttempt>[] | undefined;
+  /** The reason of the handler's first `nack()` or `reject()`. */
+  #reason: unknown;
 
   constructor(
     host: JobHost,
@@ -126,6 +128,10 @@ export class Job implements SettleObserver {
     const attempt = (failure: unknown) => ({ operation, hasReply, failure });
     const resolved = (receipt: NackResult) => ({ ...attempt(receipt.failure), receipt });
     (this.#attempts ??= []).push(result.then(resolved, attempt));
+  }
+
+  failing(reason: unknown): void {
+    this.#reason ??= reason;
   }
 
   /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
@@ -255,7 +261,10 @@ export class Job implements SettleObserver {
             "Pass the result to the ack: job.ack({ answer }).",
         );
       }
-      return { count: countOf(operation), ...thrown };
+      const count = countOf(operation);
+      if (count !== "nacked" && count !== "rejected") return { count, ...thrown };
+      const error = this.#reason ?? new Error(`The handler ${count} the job without a reason`);
+      return { count, error, ...thrown };
     }
     if (operation !== SettleOperation.ack) {
       delivery.releaseOnDetach();

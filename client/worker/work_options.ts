@@ -75,9 +75,10 @@ export interface WorkOptions<Value = unknown> {
    */
   readonly create?: boolean | undefined;
   /**
-   * Called for each job that throws, times out, loses its lease or fails the queue's schema, for
-   * logging. It may be async. If `error` comes from the schema, `job.value` is the unvalidated
-   * value.
+   * Called for each failed attempt: the handler throws, calls `nack()` or `reject()`, times out or
+   * loses its lease, or the message fails the queue's schema. It may be async. If `error` comes
+   * from the schema, `job.value` is the unvalidated value.
+   * @default {logs at most one line per second}
    */
   readonly onFailure?: ((error: unknown, job: Delivery<Value>) => unknown) | undefined;
 }
@@ -159,12 +160,6 @@ export function checkWorkOptions(options: WorkOptions) {
     throw argumentRangeError(
       `Cannot start a worker: leaseMs must be an integer from ${min} to ${max}, ` +
         `but is ${showValue(options.leaseMs)}`,
-    );
-  }
-  for (const [name, value] of Object.entries({ drain, create })) {
-    if (typeof value === "boolean") continue;
-    throw argumentTypeError(
-      `Cannot start a worker: ${name} must be true or false, but is ${showValue(value)}`,
     );
   }
   if (onFailure !== undefined && typeof onFailure !== "function") {

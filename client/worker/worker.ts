@@ -28,8 +28,8 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
-import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
+import { logFailure } from "../consume/failure_log.ts";
 import { validationFailureOf } from "../consume/schema_validation.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { Job, type JobHost, type JobResult, unwindMs } from "./job.ts";
@@ -347,7 +347,10 @@ class Worker implements ClientPart, JobHost {
     else this.#counts[result.count]++;
     this.#source.ended(partition);
     if (this.#isStopping && this.#jobs.size === 0) this.#idle.resolve();
-    if (!("error" in result) || this.#options.onFailure === undefined) return;
+    if (!("error" in result)) return;
+    if (this.#options.onFailure === undefined) {
+      return logFailure(this.#core, delivery, result.error);
+    }
     this.#reporting++;
     const report = () => void this.#report(result.error, delivery);
     this.#context.run(inSpan === undefined ? report : () => inSpan(report));
@@ -356,8 +359,8 @@ class Worker implements ClientPart, JobHost {
   async #report(error: unknown, delivery: Delivery): Promise<void> {
     try {
       await this.#options.onFailure!(error, delivery);
-    } catch {
-      warnOnce("onFailure", "ignores an error thrown by the onFailure callback of a worker");
+    } catch (thrown) {
+      logFailure(this.#core, delivery, error, { thrown });
     }
     if (--this.#reporting === 0) this.#onReported?.();
   }

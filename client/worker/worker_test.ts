@@ -5,6 +5,7 @@ import { outcomeOf, runMicrotasks } from "../../lib/runtime/_testing.ts";
 import { type Behavior, errorReply } from "../_server_testing.ts";
 import { captureWarnings, FakeNetwork, startClient } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";
+import { muteFailures } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { UnrecoverableError } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./work_options.ts";
@@ -551,6 +552,51 @@ Deno.test("a second close() with a timeout shortens the first", async () => {
   assertEquals(clock.timerCount, 0);
 });
 
+async function failuresLogged(work: () => Promise<void>): Promise<string[]> {
+  muteFailures(false);
+  return await captureWarnings(work).finally(() => muteFailures(true));
+}
+
+Deno.test("without onFailure, failed attempts are logged, at most once per second", async () => {
+  const { clock, client, deliver } = await startWorker((job) => {
+    if (job.offset === 3) return job.nack({ reason: "busy" });
+    throw new TypeError("no such user");
+  }, { concurrency: 5 });
+  const lines = await failuresLogged(async () => {
+    await deliver(0, 1, 2);
+    await clock.advance(1_000);
+    await deliver(3);
+  });
+  assertEquals(lines, [
+    "FlowMQ job orders/0/0 failed: no such user",
+    "FlowMQ job orders/0/3 failed: busy (and 2 more since the last line)",
+  ]);
+  await client.close();
+});
+
+Deno.test("onFailure sees nack() and reject(), and replaces the log", async () => {
+  const down = new Error("the API is down");
+  const settles: ((job: Delivery) => unknown)[] = [
+    (job) => job.nack({ reason: down, delayMs: 5 }),
+    (job) => job.reject("invalid"),
+    (job) => job.nack(),
+    (job) => job.release({ reason: "not yet" }),
+    (job) => job.nack({ delayMs: NaN }),
+  ];
+  const errors: unknown[] = [];
+  const { client, deliver, settled } = await startWorker((job) => settles[job.offset]!(job), {
+    onFailure: (error) => errors.push(error),
+  });
+  const lines = await failuresLogged(async () => {
+    for (const offset of settles.keys()) await deliver(offset);
+  });
+  assertEquals([lines, errors.length, errors[0], errors[1]], [[], 4, down, "invalid"]);
+  assertMatch(String(errors[2]), /nacked the job without a reason/);
+  assertMatch(String(errors[3]), /RangeError: Cannot nack with delayMs NaN/);
+  assertEquals(settled().at(-1)!.slice(0, 2), [SettleOperation.nack, [4]]);
+  await client.close();
+});
+
 Deno.test("an async onFailure may fail, and the worker waits for it", async () => {
   const logged = Promise.withResolvers<void>();
   const { client, deliver, end, outcome } = await startWorker(() => Promise.reject("failed"), {
@@ -558,11 +604,11 @@ Deno.test("an async onFailure may fail, and the worker waits for it", async () =
   });
   await deliver(0);
   assertEquals(await end(), undefined);
-  const warnings = await captureWarnings(async () => {
+  const warnings = await failuresLogged(async () => {
     logged.reject(new Error("the log is down"));
     await runMicrotasks();
   });
-  assertMatch(warnings.join(), /onFailure/);
+  assertMatch(warnings.join(), /failed: failed. onFailure threw: the log is down/);
   assertEquals(outcome.value, { ...nothing, nacked: 1 });
   await client.close();
 });

@@ -8,7 +8,6 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
-import { captureWarnings } from "../../client/_testing.ts";
 import type { Client, Queue } from "../../mod.ts";
 import { partitionOfKey } from "../../lib/wire/mod.ts";
 import { until } from "../waiting.ts";
@@ -374,9 +373,8 @@ Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no rep
   await client.createQueue("orders", { feeds: [{ queue: "mails" }], feedsOnly: true });
   const orders = client.queue("orders");
   const timed = { unique: "a", uniqueForMs: 60_000 };
-  assertEquals(await captureWarnings(() => orders.publish("", timed)), []);
-  const warnings = await captureWarnings(() => orders.publish("", { unique: "b" }));
-  assertMatch(warnings.join(), /"orders" .* Add uniqueForMs/);
+  await orders.publish("", timed);
+  await assertRejects(() => orders.publish("", { unique: "b" }), TypeError, "with unique alone");
   const request = orders.request("", { timeoutMs: 1_500 });
   await assertRejects(() => request, Error, "has feedsOnly");
 });

@@ -10,7 +10,6 @@ import {
 } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
-import { captureWarnings } from "../../client/_testing.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const settings = { resultTtlMs: 3_600_000, partitions: 3, maxDeliveries: 1 };
@@ -98,10 +97,7 @@ Deno.test("custom ids need job records and a valid value", () =>
     for (const jobId of ["a/b", "..", "x".repeat(129)]) {
       assertEquals((await call(`pub mail x --job-id ${jobId}`)).code, ExitCode.usage);
     }
-    const warnings = await captureWarnings(async () =>
-      void await queue.publish("x", { jobId: "a/b" })
-    );
-    assertMatch(String(warnings), /without its invalid job id "a\/b"/);
+    await assertRejects(() => queue.publish("x", { jobId: "a/b" }), TypeError, 'job id "a/b"');
     await call("pub mail x --job-id a");
     assertEquals(
       (await call("job cancel mail/jobs/a")).stdout,

@@ -29,9 +29,9 @@ Deno.test("a message's options can be reused by every publish method", async () 
     { key: "k", headers: { a: "b" }, priority: 9, ttlMs: 60_000, unique: "u" },
     { delayMs: 20, priority: 1 },
     { at, ttlMs: 60_000 },
-    // A timestamp in seconds instead of milliseconds, which must not be read as a date in 1970.
-    { atMs: Math.floor(at / 1_000) },
+    { atMs: at },
   ];
+  await assertRejects(() => source.publish("x", { atMs: at / 1_000 }), RangeError, "like seconds");
   const told = await captureWarnings(async () => {
     for (const way of ways) {
       await source.publish("x", way);

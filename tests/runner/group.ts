@@ -36,6 +36,7 @@ export interface GroupResult {
 export const PRELOADS: readonly string[] = [
   "--preload=tests/guards.ts",
   "--preload=tests/fixed_seed.ts",
+  "--preload=tests/quiet_failures.ts",
 ];
 
 const TEST_ARGUMENTS = [

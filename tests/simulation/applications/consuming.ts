@@ -215,7 +215,7 @@ async function forward(
   const { random, workload } = application;
   const { settings, cluster: { queueChecker } } = workload;
   const publish = Array.from({ length: random.integer(1, 3) }, (_, i) => {
-    const target = random.pick(settings.queues).name;
+    const { name: target, settings: { feedsOnly } } = random.pick(settings.queues);
     // Another application may forward the same message, so the id includes the consumer and the
     // delivery count.
     const id = queueChecker.newId(
@@ -223,10 +223,13 @@ async function forward(
     );
     const joinBatch = delivery.batchId !== undefined && random.chance(0.8);
     const options = drawPublishOptions(application);
-    return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options };
+    // The client refuses a deduplication key for a queue that keeps no messages.
+    const unique = feedsOnly ? undefined : options.unique;
+    return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options, unique };
   });
   try {
-    await delivery.ack({ publish, ...resultOf(application, delivery) });
+    const messages = publish.map(({ id: _, ...message }) => message);
+    await delivery.ack({ publish: messages, ...resultOf(application, delivery) });
   } catch (error) {
     if (error instanceof FlowMQError && !error.maybeApplied) {
       for (const { id } of publish) queueChecker.notForwarded(id);
