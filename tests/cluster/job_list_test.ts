@@ -194,7 +194,7 @@ Deno.test("mistakes in a listing name their fix", async () => {
     "same state and order": { state: "waiting", order: "oldest", cursor },
     "Pass that of the previous page": { state: "waiting", cursor: cursor!.slice(0, -1) },
     "If the queue was recreated": { state: "waiting", cursor: `9${cursor}` },
-    "Pass a Date": { state: "waiting", from: "yesterday" },
+    "must be a Date": { state: "waiting", from: "yesterday" },
     "Pass a custom id": { state: "waiting", jobId: "q/0/1" },
     "batchId": { state: "waiting", batchid: "a/0/1" },
   };

@@ -215,7 +215,7 @@ async function forward(
   const { random, workload } = application;
   const { settings, cluster: { queueChecker } } = workload;
   const publish = Array.from({ length: random.integer(1, 3) }, (_, i) => {
-    const { name: target, settings: { feedsOnly } } = random.pick(settings.queues);
+    const { name: target, feedsOnly } = random.pick(settings.queues);
     // Another application may forward the same message, so the id includes the consumer and the
     // delivery count.
     const id = queueChecker.newId(
