@@ -17,7 +17,6 @@ import {
 import { createTemporaryQueue } from "./cluster/temporary_queues.ts";
 import { hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
-import { warnOnce } from "./common/warnings.ts";
 import { awaitIncomingDropped } from "./manage/incoming.ts";
 import type { QueueHost } from "./queue_host.ts";
 import { checkBareTopicName } from "./topics/topic_requests.ts";
@@ -93,16 +92,7 @@ export async function ensureQueue(
       if (!hasCode(error, ErrorCode.queueExists)) throw error;
     }
     try {
-      const info = await editQueue(core, name, await withoutShrinking(core, name, options));
-      if (info.settings.forDeadLetters && !options.forDeadLetters && options.maxDeliveries) {
-        warnOnce(
-          `maxDeliveries of ${name}`,
-          `ignores maxDeliveries of queue ${JSON.stringify(name)} and drops its rejected ` +
-            "messages, because it is a dead-letter queue (forDeadLetters). " +
-            "Set its deadLetterQueue to make it a work queue.",
-        );
-      }
-      return info;
+      return await editQueue(core, name, await withoutShrinking(core, name, options));
     } catch (error) {
       // If the queue was deleted between the create and the edit, loop to create it again.
       if (!(error instanceof QueueNotFoundError)) throw error;

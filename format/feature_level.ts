@@ -329,6 +329,12 @@ export const FEATURES = {
 
   /** A new queue gets its defaults in the command that creates it. */
   newQueueDefaults: 7,
+  /** The TTL of a delayed message starts when it is due (`messages.ts`). */
+  ttlFromDueTime: 7,
+  /** A reject in a dead-letter queue is a nack (`lifecycle.ts`). */
+  keptDeadLetters: 7,
+  /** The catalog stores what programs have declared for a queue or topic (`declared_settings.ts`). */
+  declaredSettings: 7,
   /** The cap on the retry delay is never below the first delay (`backoff.ts`). */
   backoffFloor: 7,
 } as const;

@@ -65,8 +65,8 @@ function isLowSurrogate(unit: number): boolean {
 const DEAD_LETTER_SUFFIX = ".dead";
 
 /**
- * Whether a queue is a dead-letter queue, by name or by setting. Messages rejected there are
- * dropped. The name does not count for a queue that routes or discards its own dead letters.
+ * Whether a queue is a dead-letter queue, by name or by setting. Messages that fail there are
+ * retried. The name does not count for a queue that routes or discards its own dead letters.
  */
 export function isDeadLetterQueue(
   name: string,

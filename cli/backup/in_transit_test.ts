@@ -98,8 +98,8 @@ Deno.test("backups and restores account for messages in transit", (t) =>
       await forBothKinds("replacing a source reports discarded copies", "b", async (f) => {
         await (await f.fill()).backup();
         const flags = `--queue ${f.source} --replace`;
-        const force = f.source.startsWith("topic:") ? " --force" : "";
-        for (const more of force ? ["", " --dry-run"] : []) {
+        const force = " --force";
+        for (const more of ["", " --dry-run"]) {
           const { code, notes } = await f.restore(flags + more);
           assertEquals(code, ExitCode.refused);
           assertMatch(notes, /would discard \d+ confirmed messages .* for queue ".*-b".*--force/);
@@ -112,7 +112,7 @@ Deno.test("backups and restores account for messages in transit", (t) =>
           assertEquals([skippedMessages, discardedMessages], [COUNT, done.discardedMessages]);
           assertMatch(
             notes,
-            /skipped 1,200 messages in transit[^]*--replace discards \d+ confirmed/,
+            /skipped 1,200 messages in transit[^]*--force discards \d+ confirmed/,
           );
         }
         assertMatch(
@@ -134,7 +134,8 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         const f = await fixture("topic", "d");
         await f.backup(f.target);
         await client.editQueue(f.target, { partitions: 2 });
-        const { discardedMessages, notes } = await (await f.fill()).restore("--replace");
+        assertEquals((await (await f.fill()).restore("--replace")).code, ExitCode.refused);
+        const { discardedMessages, notes } = await f.restore("--replace --force");
         assert(discardedMessages > 0);
         assertMatch(notes, /\d+ confirmed messages in transit to partitions that the backup lacks/);
       });
@@ -183,13 +184,11 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         assertEquals(await f.arrived(), all);
       });
 
-      await t.step("a restore warns of a missing dead-letter topic", async () => {
+      await t.step("a restore names a dead-letter topic that it does not restore", async () => {
         const f = await fixture("feeds", "g");
         await client.editQueue(f.target, { deadLetterTopic: "g" });
         await f.backup(f.target);
         const notes = async () => (await f.restore("--replace --dry-run")).notes;
-        assertMatch(await notes(), /dead-letter topic "g" not found: dead letters are dropped/);
-        await client.topics.create("g");
         assertMatch(await notes(), /sends dead letters to topic "g", which is not part/);
       });
 

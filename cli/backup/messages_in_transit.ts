@@ -24,7 +24,6 @@ export interface ReplacementEffects {
   readonly withoutSource: Counts;
   /** They are for a partition that the restored queue lacks. */
   readonly withoutPartition: Counts;
-  readonly replacesTopic: boolean;
   /** About the job batches that lose members. */
   readonly batchWarnings: readonly string[];
 }
@@ -41,7 +40,6 @@ export async function replacementEffects(
     arriving: counts(),
     withoutSource: counts(),
     withoutPartition: counts(),
-    replacesTopic: replaced.keys().some((name) => topicNameOf(name) !== undefined),
     batchWarnings: [],
   };
   const add = (effect: Map<string, number>, queue: string, count: number): void => {
@@ -65,12 +63,9 @@ export function discardedCount({ withoutSource, withoutPartition }: ReplacementE
   return total(withoutSource) + total(withoutPartition);
 }
 
-/**
- * Throws if replacing a topic would discard confirmed messages. Replacing only queues gets a
- * warning instead.
- */
+/** Throws if the replacement would discard confirmed messages. */
 export function rejectDiscarding(effects: ReplacementEffects): void {
-  if (discardedCount(effects) === 0 || !effects.replacesTopic) return;
+  if (discardedCount(effects) === 0) return;
   throw new CommandError(
     `--replace would discard ${describeDiscarded(effects)}. ` +
       "Free capacity in those queues so that the messages arrive, or discard them with --force",
@@ -88,7 +83,7 @@ export function replacementWarnings(effects: ReplacementEffects): string[] {
     ),
     ...discardedCount(effects) === 0
       ? []
-      : [`warning: --replace discards ${describeDiscarded(effects)}`],
+      : [`warning: --force discards ${describeDiscarded(effects)}`],
     ...effects.batchWarnings,
   ];
 }

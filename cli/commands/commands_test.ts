@@ -472,7 +472,6 @@ Deno.test("invalid message fields are usage errors, not bugs", async () => {
   await withNode(async (call) => {
     await call("pub mail.dead by-hand");
     const cases = [
-      ["pub mail a --ttl 5s --delay 10s", /a message that expires before it is due/],
       ["pub mail a --at 9999-01-01", /at most ten years from now/],
       [`pub mail a --key ${"k".repeat(65_536)}`, /a key over 65535 bytes/],
       [`pub mail a --unique ${"u".repeat(1_025)}`, /deduplication key must be 1 to 1024 bytes/],

@@ -43,21 +43,23 @@ export type ExportedMessage =
  * ```
  */
 export function exportedLine(message: ExportedMessage, nowMs: number): string | undefined {
-  const { key, headers, options: { priority, unique, ttlMs }, publishedAtMs } = message;
+  const { key, headers, options: { priority, unique, ttlMs, atMs = 0, delayMs = 0 } } = message;
   const { counts: isUnique = true, ...uniqueTime } = message.uniqueTime ?? {};
   // Prefer `expiresAtMs`, because a restore shifts the expiry but not the publish time. A message
   // that is read from the log has only the publish time.
-  const remainingTtlMs = ttlMs === undefined
-    ? undefined
-    : (message.expiresAtMs ?? publishedAtMs + ttlMs) - nowMs;
-  if (remainingTtlMs !== undefined && remainingTtlMs <= 0) return undefined;
+  const firstDueMs = Math.max(message.publishedAtMs + delayMs, atMs);
+  const expiresAtMs = ttlMs === undefined ? undefined : message.expiresAtMs ?? firstDueMs + ttlMs;
+  if (expiresAtMs !== undefined && expiresAtMs <= nowMs) return undefined;
+  // The TTL of the imported message starts after its remaining delay.
+  const remainingTtlMs = expiresAtMs &&
+    Math.max(1, expiresAtMs - Math.max(nowMs, message.dueAtMs ?? 0));
   const options: MessageProperties = {
     ...(priority === undefined ? {} : { priority }),
     ...(remainingTtlMs === undefined ? {} : { ttlMs: remainingTtlMs }),
     // If another message has taken over the deduplication key, omit it. Otherwise the import would
     // skip one of the two as a duplicate.
     ...(unique === undefined || !isUnique ? {} : { unique, ...uniqueTime }),
-    ...remainingDelay(message, nowMs, remainingTtlMs),
+    ...remainingDelay(message, nowMs),
   };
   return JSON.stringify({
     key,
@@ -71,11 +73,8 @@ export function exportedLine(message: ExportedMessage, nowMs: number): string | 
 function remainingDelay(
   { options: { atMs }, dueAtMs = 0 }: ExportedMessage,
   nowMs: number,
-  ttlMs = Infinity,
 ): Pick<MessageOptions, "delayMs" | "atMs"> {
   const delayMs = dueAtMs - nowMs;
   if (delayMs <= 0) return {};
-  // Also use a date if the message expires before it is due, because a publish with a delay longer
-  // than its TTL is rejected.
-  return dueAtMs === atMs || delayMs >= ttlMs ? { atMs: dueAtMs } : { delayMs };
+  return dueAtMs === atMs ? { atMs: dueAtMs } : { delayMs };
 }

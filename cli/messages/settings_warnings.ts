@@ -6,18 +6,9 @@
  */
 
 import { deduplicationWarning } from "../../server/ports/http/sqs/queues/fifo.ts";
-import {
-  type Client,
-  type QueueInfo,
-  QueueNotFoundError,
-  type QueueSettings,
-  TopicNotFoundError,
-} from "../../mod.ts";
+import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
 import { isDeadLetterQueue } from "../../format/queue_name.ts";
-import {
-  missingDeadLetterTopicMessage,
-  routeTargetOf,
-} from "../../format/rules/dead_letter_route.ts";
+import { routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(
@@ -29,7 +20,6 @@ export async function settingsWarnings(
     rateWarning(settings),
     deduplicationWarning(queue),
     await missingTargetsWarning(client, settings),
-    await missingTopicWarning(client, settings),
   ]
     .filter((note) => note !== undefined);
 }
@@ -48,21 +38,8 @@ export async function conversionWarning(
   if (info.settings.deadLetterQueue !== "" || routeTargetOf(info.settings) !== undefined) {
     return undefined;
   }
-  return `queue ${
-    JSON.stringify(target)
-  } is now a dead-letter queue: it drops rejected messages, and retries ` +
-    "failed ones without limit. If it is a work queue, give it its own: flowmq queue edit NAME --dead-letter-queue OTHER";
-}
-
-/** Warns of a dead-letter topic that does not exist, because dead letters are then dropped. */
-async function missingTopicWarning(
-  client: Client,
-  { deadLetterTopic: topic }: QueueSettings,
-): Promise<string | undefined> {
-  if (!topic) return undefined;
-  const error = await client.topic(topic).info().then(() => undefined, (error) => error);
-  if (!(error instanceof TopicNotFoundError)) return undefined;
-  return missingDeadLetterTopicMessage(topic);
+  return `queue ${JSON.stringify(target)} is now a dead-letter queue: it retries ` +
+    "failed messages without limit. If it is a work queue, give it its own: flowmq queue edit NAME --dead-letter-queue OTHER";
 }
 
 /**

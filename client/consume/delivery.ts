@@ -555,7 +555,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
 
   /**
    * Dead-letters the message immediately, without retries. Use it for permanent failures. In a
-   * dead-letter queue, a rejected message is dropped.
+   * dead-letter queue, it acts as a nack: ack a dead letter to discard it.
    *
    * @param reason A string or an error that explains the rejection. Truncated to 1,024 bytes of
    *   UTF-8.

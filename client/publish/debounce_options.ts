@@ -25,7 +25,7 @@ const CONFLICTING = [
 
 /** The message properties that debouncing depends on. */
 type DebounceProperties =
-  & { readonly [Name in "debounceMs" | "debounceMaxMs" | "ttlMs"]?: number | undefined }
+  & { readonly [Name in "debounceMs" | "debounceMaxMs"]?: number | undefined }
   & { readonly [Name in "unique" | (typeof CONFLICTING)[number]]?: unknown };
 
 /**
@@ -35,7 +35,7 @@ type DebounceProperties =
  * @throws {RangeError} when a value is out of range.
  */
 export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOptions {
-  const { unique, ttlMs = Infinity } = properties;
+  const { unique } = properties;
   if (properties.debounceMs === undefined) {
     throw argumentTypeError("Cannot publish with debounceMaxMs: it requires debounceMs");
   }
@@ -49,12 +49,6 @@ export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOp
     throw argumentTypeError(`Cannot publish with both debounceMs and ${other}: specify only one`);
   }
   const debounceMs = checkedMs("debounceMs", properties.debounceMs, 1);
-  if (ttlMs <= debounceMs) {
-    throw argumentRangeError(
-      `Cannot publish a message that expires before it is due: debounceMs is ${debounceMs}, ` +
-        `ttlMs is ${ttlMs}`,
-    );
-  }
   if (properties.debounceMaxMs === undefined) return { debounceMs };
   return {
     debounceMs,

@@ -51,7 +51,7 @@ export interface MessageProperties {
    */
   readonly atMs?: number | undefined;
   /**
-   * The TTL, up to ten years. The message expires this long after it was published, unless it is
+   * The TTL, up to ten years. The message expires this long after it first became due, unless it is
    * leased at that moment.
    */
   readonly ttlMs?: number | undefined;
@@ -150,20 +150,13 @@ export function encodeProperties(
   }
   const due = at === undefined ? atMs : at;
   const dueMs = due === undefined ? undefined : timeOf(due, clock.now());
-  const options = encodeMessageOptions({
+  return encodeMessageOptions({
     ...(delayMs === undefined ? {} : { delayMs }),
     ...(dueMs === undefined || delayMs !== undefined ? {} : { atMs: dueMs }),
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === undefined ? {} : { priority }),
     ...(unique === undefined ? {} : { unique }),
   });
-  if (delayMs !== undefined && ttlMs !== undefined && ttlMs <= delayMs) {
-    throw argumentRangeError(
-      `Cannot publish a message that expires before it is due: delayMs is ${delayMs}, ` +
-        `ttlMs is ${ttlMs}`,
-    );
-  }
-  return options;
 }
 
 /**

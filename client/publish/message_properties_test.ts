@@ -44,7 +44,6 @@ Deno.test("invalid properties are rejected immediately, and nothing is sent", as
     [{ at: new Date(NaN) }, "Cannot publish at an invalid time"],
     [{ at: now * 1_000 }, "at most ten years from now"],
     [{ ttlMs: 0 }, "ttlMs"],
-    [{ ttlMs: 1_000, delayMs: 1_000 }, "expires before it is due"],
     [{ priority: 16 }, "from 0 to 15"],
     [{ unique: "" }, "deduplication key"],
   ];

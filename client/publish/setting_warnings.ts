@@ -1,7 +1,7 @@
 /**
- * Warns of message options that the settings of the queue defeat: a TTL that ends before the delay
- * does, a job id in a queue without records, or a debounce that loses its key's order. They are not
- * rejected, because the queue's settings can change while a publisher runs.
+ * Warns of message options that the settings of the queue defeat: a job id in a queue without
+ * records, or a debounce that loses its key's order. They are not rejected, because
+ * the queue's settings can change while a publisher runs.
  *
  * @module
  */
@@ -10,10 +10,9 @@ import type { ClientCore } from "../cluster/core.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { type MessageProperties, ownJobId } from "./message_properties.ts";
 
-/** Whether a message has its own due time, TTL or job id. */
+/** Whether a message has a debounce or its own job id. */
 export function dependsOnSettings(message: MessageProperties): boolean {
-  const { delayMs, at, atMs, debounceMs, ttlMs } = message;
-  return (delayMs ?? at ?? atMs ?? debounceMs ?? ttlMs ?? ownJobId(message)) !== undefined;
+  return (message.debounceMs ?? ownJobId(message)) !== undefined;
 }
 
 /** Checks a valid message against the cached settings of its queue. */
@@ -40,18 +39,6 @@ export function warnOfSettings(
         "can overtake. Set the queue's orderedDebounce.",
     );
   }
-  const ttlMs = Math.min(message.ttlMs || Infinity, settings?.ttlMs || Infinity);
-  const at = message.at ?? message.atMs;
-  const dueInMs = message.debounceMs ?? message.delayMs ??
-    (at === undefined ? settings?.delayMs ?? 0 : Number(at) - core.runtime.clock.now());
-  if (dueInMs < ttlMs) return;
-  const owner = ttlMs === message.ttlMs ? "its" : "the queue's";
-  warnOnce(
-    "expires before it is due",
-    `publishes a message to ${JSON.stringify(queue)} that expires before it is due: it is due in ` +
-      `${Math.ceil(dueInMs)} ms, but ${owner} ttlMs is ${ttlMs}, counted from the publish. ` +
-      "Raise the TTL or shorten the delay.",
-  );
 }
 
 /**
@@ -65,8 +52,8 @@ export function withSettingWarnings<Result>(
 ): (result: Result) => void {
   // The caller may reuse its objects.
   const timings = messages.map((message) => {
-    const { delayMs, at, atMs, debounceMs, ttlMs, key } = message;
-    return { delayMs, at, atMs, debounceMs, ttlMs, key, jobId: ownJobId(message) };
+    const { debounceMs, key } = message;
+    return { debounceMs, key, jobId: ownJobId(message) };
   });
   return (result) => {
     for (const timing of timings) warnOfSettings(core, queue, timing);

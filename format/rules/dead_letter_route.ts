@@ -40,11 +40,6 @@ export function routeTargetOf(
   return deadLetterForward === "" ? undefined : deadLetterForward;
 }
 
-export function missingDeadLetterTopicMessage(topic: string): string {
-  return `dead-letter topic ${JSON.stringify(topic)} not found: dead letters are dropped until ` +
-    "you create it with flowmq topic add";
-}
-
 /** The name under which a queue's dead letters enter the outbox. */
 export function deadLetterTargetOf(queue: string, settings: QueueSettings): string {
   return routeTargetOf(settings) ?? deadLetterQueueOf(queue, settings);

@@ -25,6 +25,10 @@ Deno.test("dead letters are routed", async (t) => {
   await using client = await cluster.connect();
   const names = async () => (await client.queues()).map(({ name }) => name);
   const info = (queue: string) => client.queue(queue).info();
+  const takeUnrouted = async (queue: string) => {
+    await until("NAME.dead exists", async () => (await names()).includes(`${queue}.dead`));
+    return await take(client, `${queue}.dead`);
+  };
 
   await t.step("through a topic, in order, and a redrive restores the routing key", async () => {
     await client.topics.create("failed");
@@ -81,10 +85,11 @@ Deno.test("dead letters are routed", async (t) => {
       return (await client.queue("feeder").incoming()).count === 0;
     });
     assertEquals(stepsOf(await take(client, "audit")), ["spin expired 1"]);
+    assertEquals(stepsOf(await takeUnrouted("fed")), ["fed expired 2"]);
     assertEquals([(await info("spin")).published, (await info("feeder")).published], [1, 2]);
   });
 
-  await t.step("by routing key, also on overflow, without creating a queue", async () => {
+  await t.step("by routing key, also on overflow, without creating that queue", async () => {
     await client.createQueue("eu/a");
     await client.createQueue("small", {
       maxMessages: 1,
@@ -98,10 +103,8 @@ Deno.test("dead letters are routed", async (t) => {
     }));
     const message = await take(client, "eu/a");
     assertEquals([message.text(), stepsOf(message)], ["1", ["small overflow 1"]]);
-    await until("the other is dropped", async () => {
-      return (await client.queue("eu/missing").incoming()).count === 0;
-    });
-    assertEquals(await names(), before);
+    assertEquals((await takeUnrouted("small")).text(), "0");
+    assertEquals(await names(), [...before, "small.dead"].sort());
     assertEquals((await info("eu/a")).settings.forDeadLetters, false);
   });
 
@@ -115,12 +118,44 @@ Deno.test("dead letters are routed", async (t) => {
     assertEquals([message.text(), stepsOf(message)], ["rejected", ["strict overflow 1"]]);
   });
 
-  await t.step("or dropped without a topic, and the requester gets the failure", async () => {
-    await client.createQueue("rpc", { deadLetterTopic: "none" });
-    const failed = assertRejects(() => client.queue("rpc").request("x"), RequestFailedError, "no");
-    await reject(client, "rpc");
-    await failed;
-    assertEquals((await names()).filter((name) => /none|rpc\./.test(name)), []);
+  await t.step(
+    "or kept in NAME.dead without a topic, and the requester gets the failure",
+    async () => {
+      await client.createQueue("rpc", { deadLetterTopic: "none" });
+      const failed = assertRejects(
+        () => client.queue("rpc").request("x"),
+        RequestFailedError,
+        "no",
+      );
+      await reject(client, "rpc");
+      await failed;
+      assertEquals((await takeUnrouted("rpc")).text(), "x");
+    },
+  );
+
+  await t.step("or kept in NAME.dead if no subscription matches", async () => {
+    await client.topics.create("picky");
+    await client.createQueue("wanted");
+    await client.topic("picky").subscribe("wanted", { headers: { kind: "a" } });
+    await client.createQueue("sorted", { deadLetterTopic: "picky" });
+    for (const kind of ["a", "b"]) {
+      await client.queue("sorted").publish(kind, { headers: { kind } });
+      await reject(client, "sorted");
+    }
+    assertEquals((await take(client, "wanted")).text(), "a");
+    assertEquals((await takeUnrouted("sorted")).text(), "b");
+    assertEquals((await info("sorted.dead")).published, 1);
+  });
+
+  await t.step("or dropped without a target, if an AMQP client declared the queue", async () => {
+    const amqpDeclaration = { durable: "true" };
+    await client.createQueue("rabbit", { amqpDeclaration, deadLetterForward: "rabbit.dead" });
+    await client.queue("rabbit").publish("x");
+    await reject(client, "rabbit");
+    await until("it is dropped", async () => {
+      return (await client.queue("rabbit.dead").incoming()).count === 0;
+    });
+    assertEquals((await names()).includes("rabbit.dead"), false);
   });
 
   await t.step("or discarded, but never to two destinations", async () => {

@@ -33,7 +33,6 @@ Deno.test("unsupported uses of debounceMs are rejected, and other messages are s
     [{ ...HOUR, uniqueForMs: 5 }, "both debounceMs and uniqueForMs"],
     [{ ...HOUR, debounceMs: 0 }, "debounceMs must be from 1"],
     [{ ...HOUR, debounceMaxMs: 5 }, "debounceMaxMs must be from 3600000"],
-    [{ ...HOUR, ttlMs: 5 }, "expires before it is due"],
   ];
   for (const [options, message] of invalid) {
     await assertRejects(() => queue.publish("x", options), Error, message);

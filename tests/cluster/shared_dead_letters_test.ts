@@ -56,13 +56,15 @@ Deno.test("queues that share a dead-letter queue each list, redrive and purge th
     6,
   );
 
-  // A message is not dead-lettered twice: a reject here drops it.
-  for await (const delivery of client.queue("morgue").consume({ drain: true })) {
+  // A message is not dead-lettered twice: a reject here is retried, and an ack discards it.
+  for await (const delivery of client.queue("morgue").consume()) {
     if (delivery.text() !== "by hand") continue;
-    await delivery.reject();
-    break;
+    if (delivery.deliveryCount === 1) await delivery.reject();
+    else {
+      await delivery.ack();
+      break;
+    }
   }
-  await until("it is dropped", async () => (await client.queue("morgue").info()).dropped === 1);
 
   assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 2);
   await until("they are back", async () => (await client.queue("mail").info()).ready === 2);

@@ -214,7 +214,7 @@ export class Ledger {
       history.had("purge", startMs) || history.had("delete", message.lookupMs) ||
       mayExpire && may("deadLetterExpired", false) ||
       history.mayOverflow && may("deadLetterOverflow", false) ||
-      mayFail && this.mayBeForDeadLetters(queue) ||
+      (mayExpire || history.mayOverflow) && this.mayBeForDeadLetters(queue) ||
       history.values("feedsOnly").includes(true) &&
         history.values("feeds").flat().some((feed) => isFed(feed, properties));
     if (mayEnd) return undefined;
@@ -222,12 +222,13 @@ export class Ledger {
     const next = [...history.redriveTargets];
     if (queue.endsWith(".dead") || !mayFail && !history.had("consume", startMs)) return next;
     const forwards = history.values("deadLetterForward").filter((name) => name !== "");
+    // The ledger does not follow a dead letter through a topic.
     const mayBeDropped = history.values("discardDeadLetters").includes(true) ||
       history.values("deadLetterTopic").some((name) => name !== "") ||
-      forwards.some((name) => this.queue(name).mayBeMissing) ||
-      // A loop of expiries or overflows is cut.
-      forwards.length > 0 && (mayExpire || history.mayOverflow);
-    return mayBeDropped ? undefined : [...next, ...forwards, ...this.deadLetterQueuesOf(queue)];
+      // A dead letter without a route is kept only while its queue exists.
+      forwards.length > 0 && history.had("delete", 0);
+    if (mayBeDropped) return undefined;
+    return [...next, ...forwards, `${queue}.dead`, ...this.deadLetterQueuesOf(queue)];
   }
 }
 

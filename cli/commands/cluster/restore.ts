@@ -69,7 +69,7 @@ export const restore = clusterCommand({
     }),
     replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
     force: switchFlag({
-      help: "With --replace, replace a topic even if that discards messages in transit.",
+      help: "With --replace, replace even if that discards messages in transit.",
     }),
     users: switchFlag({ help: "Also restore missing users." }),
     usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),

@@ -1,6 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { connect, type IncomingMessage } from "../../../mod.ts";
-import { captureWarnings } from "../../../client/_testing.ts";
+import type { IncomingMessage } from "../../../mod.ts";
 import { DeadLetterHeader } from "../../../lib/wire/mod.ts";
 import { withNode } from "../../_testing.ts";
 import { stillInTransit } from "./queue_dlq.ts";
@@ -127,18 +126,6 @@ Deno.test("flowmq queue dlq redrive --background runs the redrive in the cluster
     assertEquals([queue, state, total], ["mail", "cancelled", 3]);
   });
 });
-
-Deno.test("turning a work queue into a dead-letter queue causes a warning", () =>
-  withNode(async (call, server) => {
-    await call("queue add jobs");
-    const { stderr } = await call("queue add wait --dead-letter-queue jobs");
-    assertMatch(stderr.join(), /"jobs" is now a dead-letter queue: it drops rejected messages/);
-    await using client = await connect(server);
-    const warnings = await captureWarnings(() => client.ensureQueue("jobs", { maxDeliveries: 1 }));
-    assertMatch(warnings.join(), /ignores maxDeliveries of queue "jobs"/);
-    assertEquals((await call("queue edit jobs --dead-letter-queue morgue")).stderr, []);
-    assertEquals((await call("queue add other --dead-letter-queue jobs")).stderr, []);
-  }));
 
 Deno.test("a redrive to the dead-letter queue itself warns, and explains how to recover", () =>
   withNode(async (call) => {

@@ -10,7 +10,7 @@ import { queueArgument } from "../../flags/common_arguments.ts";
 import { textsFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { describeSettings, editFlags, settingsFromFlags } from "../../messages/queue_settings.ts";
-import { conversionWarning, settingsWarnings } from "../../messages/settings_warnings.ts";
+import { settingsWarnings } from "../../messages/settings_warnings.ts";
 
 export const queueEdit = clusterCommand({
   name: "queue edit",
@@ -45,9 +45,8 @@ export const queueEdit = clusterCommand({
       throw new UsageError("nothing to change: pass a setting, such as --lease 1m");
     }
     const [{ settings, partitions }, notes] = await withCluster(async (client) => {
-      const converted = await conversionWarning(client, others);
       const queue = await client.editQueue(name!, given);
-      return [queue, [converted, ...await settingsWarnings(client, queue)]] as const;
+      return [queue, await settingsWarnings(client, queue)] as const;
     });
     return {
       json: { name, settings, partitions },

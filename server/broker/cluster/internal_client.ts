@@ -120,6 +120,9 @@ export type ClusterClient = Omit<InternalClient, keyof ClientLink | "setUser" | 
 /** The timeout of a request, after which the caller retries. */
 const TIMEOUT_MS = 5_000;
 
+/** The most messages in one `route` request. */
+const ROUTED_AT_ONCE = 128;
+
 export class InternalClient implements ClientLink {
   readonly name = "this node";
   readonly relayed = false;
@@ -227,6 +230,19 @@ export class InternalClient implements ClientLink {
         ? reply.message
         : `Unexpected response from the catalog: ${reply.kind}`,
     );
+  }
+
+  /** Returns the queues that a topic would copy each message to. */
+  async route(topic: string, all: RequestOf<"route">["messages"]): Promise<string[][]> {
+    const routes: string[][] = [];
+    // A reply may cover only the first messages.
+    while (routes.length < all.length) {
+      const messages = all.slice(routes.length, routes.length + ROUTED_AT_ONCE);
+      const reply = await this.#call(0, { kind: "route", topic, messages });
+      if (reply.kind !== "routeReply") throw new Error(`Topic "${topic}" is not available`);
+      routes.push(...reply.routes.map(({ queues }) => queues.map((at) => reply.queues[at]!.name)));
+    }
+    return routes;
   }
 
   /** Returns the policies that cover a queue. */

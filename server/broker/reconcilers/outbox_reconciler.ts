@@ -8,8 +8,9 @@
  * (`key_routing.ts`).
  *
  * A missing dead-letter queue is created. Any other missing queue was deleted after the messages
- * were published, so they are dropped. Dead letters for a topic or an ordinary queue create
- * nothing, and may be diverted first (`routed_dead_letters.ts`).
+ * were published, so they are dropped. Dead letters for a topic or an ordinary queue may be
+ * diverted first (`routed_dead_letters.ts`). Those that cannot take their route go to `NAME.dead`,
+ * unless an AMQP client has declared their queue.
  *
  * @module
  */
@@ -31,10 +32,14 @@ import {
   decodeMessage,
   encodeTransfer,
   type MessageBounds,
+  messageEnd,
+  messageStart,
   parseRequestHeaders,
   PublishArena,
   PublishBatch,
 } from "../../../lib/wire/mod.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../../format/topic.ts";
+import { cycleQueuesOf } from "../../queue/routing/death_history.ts";
 import { needsAnyOf } from "../../../format/transfer.ts";
 import { describeCorruptTransit } from "../../../lib/text/corruption_advice.ts";
 import { ackedWhenFull } from "../cluster/internal_client.ts";
@@ -46,7 +51,12 @@ import { CostlyFailure, Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { TimeShare, TimeShares } from "../common/slices.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
-import { type Diversion, diversionOf, mayBeDiverted } from "./routed_dead_letters.ts";
+import {
+  type Diversion,
+  diversionOf,
+  mayBeDiverted,
+  type RouteProblem,
+} from "./routed_dead_letters.ts";
 import { addTransferred, isReturn } from "./transferred_message.ts";
 
 interface PartitionLocation {
@@ -84,7 +94,7 @@ const RETRY_BYTES_PER_MS = 16 << 10;
 const BEHIND_MISROUTED =
   "Partitions were added to the queue; waiting for earlier messages to its older partitions";
 
-/** Dropped dead letters are logged as a warning at most this often. */
+/** Dead letters without a route are logged as a warning at most this often. */
 const DROP_WARNING_MS = 10_000;
 
 /**
@@ -302,8 +312,13 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const first = place === undefined
       ? transfers.values().take(BATCH_COUNT_MAX).filter(({ id }) => id <= knownId).toArray()
       : transfers.values().take(Math.min(this.#countMaxFor(lane), place.countMax)).toArray();
-    const diverted = this.#findDiverted(first, place !== undefined);
-    if (diverted.length > 0) return await this.#divert(target, diverted);
+    const found = this.#findDiverted(first, place !== undefined);
+    if (found.length > 0) {
+      const diverted = await this.#withFallbacks(found);
+      if (diverted.length > 0) return await this.#divert(target, diverted);
+      // The lane may have changed during the lookup.
+      if (term.aborted || !first.every(({ id }) => transfers.has(id))) return;
+    }
     if (place === undefined) {
       const ids = first.map(({ id }) => id);
       if (ids.length === 0) return;
@@ -325,6 +340,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { newestId } = this.shard.machine.outbox;
     const read = () => this.#read(batch, place);
     const { ids, replyQueues, command } = this.#timeShareOf(target)?.measure(read) ?? read();
+    const unmatched = await this.#findUnmatched(batch.slice(0, ids.length), command);
+    if (unmatched.length > 0) return await this.#divert(target, unmatched);
     const { length } = command;
     if (length >= LARGE_BYTES) this.#sent.set(target, { shard: place.shard, bytes: length });
     const { takenId, grownTo, capacity } = await client.transfer(place.shard, command).catch(
@@ -386,10 +403,60 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       const { headers } = decodeMessage(data, start, end);
       const diversion = diversionOf(transfer, headers, hasTarget);
       if (diversion === undefined) continue;
-      const replyQueue = diversion.dropped && parseRequestHeaders(headers)?.replyTo;
+      const replyQueue = diversion.problem && parseRequestHeaders(headers)?.replyTo;
       diverted.push({ transfer, ...diversion, replyQueue });
     }
     return diverted;
+  }
+
+  /** Finds the dead letters in a transfer to a topic that no queue would get. */
+  async #findUnmatched(transfers: readonly Transfer[], command: Uint8Array): Promise<Diverted[]> {
+    const topic = topicNameOf(transfers[0]!.target.queue);
+    if (topic === undefined) return [];
+    const keeping = await this.#keepingQueues(transfers);
+    const letters = transfers.flatMap((transfer, at) => {
+      if (!transfer.death?.route || !keeping.has(transfer.death.queue)) return [];
+      const { headers } = decodeMessage(
+        command,
+        messageStart(command, at),
+        messageEnd(command, at),
+      );
+      return { transfer, headers, routingKey: headers[ROUTING_KEY_HEADER] ?? "" };
+    });
+    const messages = letters.map(({ headers, routingKey }) => ({ headers, routingKey }));
+    const routes = await this.host.client.route(topic, messages);
+    // The topic skips the subscribers that would close a cycle.
+    return letters
+      .filter(({ headers }, at) =>
+        routes[at]!.every((one) => cycleQueuesOf(headers)?.includes(one))
+      )
+      .map(({ transfer }) => toOwnDeadLetterQueue(transfer, "no matching subscription"));
+  }
+
+  /** Sends dead letters to `NAME.dead` instead of dropping them, if their queue keeps them. */
+  async #withFallbacks(diverted: readonly Diverted[]): Promise<Diverted[]> {
+    const failed = diverted.filter(({ problem }) => problem).map(({ transfer }) => transfer);
+    const keeping = await this.#keepingQueues(failed);
+    return diverted.flatMap((one) => {
+      const { transfer, transfer: { death, target }, problem } = one;
+      if (problem === undefined || !death!.route || !keeping.has(death!.queue)) return one;
+      const fallback = toOwnDeadLetterQueue(transfer, problem);
+      return fallback.queue === target.queue ? [] : fallback;
+    });
+  }
+
+  /**
+   * The queues of these routed dead letters that keep those without a route. A queue that an AMQP
+   * client has declared drops them, as in RabbitMQ.
+   */
+  async #keepingQueues(transfers: readonly Transfer[]): Promise<ReadonlySet<string>> {
+    const names = new Set(transfers.flatMap(({ death }) => death?.route ? death.queue : []));
+    const queues = await Promise.all(names.values().map((one) => this.host.client.findQueue(one)));
+    return new Set(
+      queues.flatMap((one) =>
+        one && Object.keys(one.settings.amqpDeclaration).length === 0 ? one.name : []
+      ),
+    );
   }
 
   async #divert(target: TransferTarget, diverted: readonly Diverted[]): Promise<void> {
@@ -405,18 +472,23 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const lane = this.shard.machine.outbox.lane(target);
     const pending = diverted.findIndex(({ transfer }) => lane?.transfers.has(transfer.id));
     const done = pending < 0 ? diverted : diverted.slice(0, pending);
-    for (const [reason, letters] of Map.groupBy(done, ({ dropped }) => dropped)) {
+    for (const [reason, letters] of Map.groupBy(done, ({ problem }) => problem)) {
       if (reason === undefined) continue;
+      const { queue: movedTo } = letters[0]!;
       const nowMs = this.host.clock.now();
       const isDue = nowMs - this.#dropWarnedAtMs >= DROP_WARNING_MS;
       if (isDue) this.#dropWarnedAtMs = nowMs;
-      log[isDue ? "warn" : "debug"]("Dropping dead letters", {
-        shard,
-        reason,
-        queue: letters[0]!.transfer.death!.queue,
-        target: target.queue,
-        messages: letters.length,
-      });
+      log[isDue ? "warn" : "debug"](
+        movedTo ? "Cannot route dead letters" : "Dropping dead letters",
+        {
+          shard,
+          ...movedTo && { movedTo },
+          reason,
+          queue: letters[0]!.transfer.death!.queue,
+          target: target.queue,
+          messages: letters.length,
+        },
+      );
     }
     if (pending === 0) {
       throw new Error(`Too many dead letters are in transit to ${JSON.stringify(queues[0])}`);
@@ -584,13 +656,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const found = await client.findQueue(queue);
     if (found !== undefined) return found;
     // Check only the transfers that would be dropped now.
-    const transfers = this.shard.machine.outbox.lane(target)?.transfers.values();
-    const death = transfers?.take(BATCH_COUNT_MAX).find(({ death }) =>
-      death !== undefined && death.route === undefined
-    )?.death;
+    const transfers = this.shard.machine.outbox.lane(target)?.transfers.values()
+      .take(BATCH_COUNT_MAX).toArray() ?? [];
+    const [keeping] = await this.#keepingQueues(
+      transfers.filter(({ death }) => death && deadLetterQueueOf(death.queue) === queue),
+    );
+    const diedIn = keeping ?? transfers.find(({ death }) => death && !death.route)?.death!.queue;
     // A dead-lettered request goes to its reply queue. If that is gone, no client is waiting.
-    if (death === undefined || isReplyQueue(queue)) return undefined;
-    const creation = deadLetterQueueCreation(queue, death.queue, shardCount());
+    if (diedIn === undefined || isReplyQueue(queue)) return undefined;
+    const creation = deadLetterQueueCreation(queue, diedIn, shardCount());
     await client.submit(0, creation).catch((error) => this.#failSlowly(error, target, LARGE_BYTES));
     const newQueue = await client.findQueue(queue);
     if (newQueue === undefined) {
@@ -598,6 +672,11 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     }
     return newQueue;
   }
+}
+
+function toOwnDeadLetterQueue(transfer: Transfer, problem: RouteProblem): Diverted {
+  const queue = deadLetterQueueOf(transfer.death!.queue);
+  return { transfer, queue, problem, replyQueue: undefined };
 }
 
 function locationIn(

@@ -19,13 +19,19 @@ import type { MessageHeaders } from "../../../lib/wire/mod.ts";
 
 type Death = NonNullable<Transfer["death"]>;
 
-/** Why a dead letter is dropped in transit. */
-export type DropReason = "target not found" | "dead-letter cycle" | "routing key contains a slash";
+/** Why a dead letter cannot take its route. */
+export type RouteProblem =
+  | "target not found"
+  | "no matching subscription"
+  | "dead-letter cycle"
+  | "routing key contains a slash";
 
 /** What happens to a dead letter instead of a transfer to its current target. */
-export type Diversion =
-  | { readonly queue: string; readonly dropped?: undefined }
-  | { readonly queue?: undefined; readonly dropped: DropReason };
+export interface Diversion {
+  /** Absent if the dead letter is dropped. */
+  readonly queue?: string;
+  readonly problem?: RouteProblem;
+}
 
 /** Whether a transfer needs {@linkcode diversionOf}. A reply to a requester never does. */
 export function mayBeDiverted({ death, target }: Transfer): boolean {
@@ -34,7 +40,7 @@ export function mayBeDiverted({ death, target }: Transfer): boolean {
 }
 
 /**
- * Decides whether a dead letter is dropped, or goes to the queue that its routing key names. Apart
+ * Finds the problem of a dead letter's route, or the queue that its routing key names. Apart
  * from `hasTarget`, the result depends only on the log, so every leader reaches the same one.
  */
 export function diversionOf(
@@ -45,18 +51,18 @@ export function diversionOf(
   const routingKey = routingKeyOf(death!, headers);
   if (death!.route?.byKey) {
     if (isLocalForward(target.queue) && routingKey.includes("/")) {
-      return { dropped: "routing key contains a slash" };
+      return { problem: "routing key contains a slash" };
     }
     const queue = forwardPrefixOf(target.queue) + routingKey;
     const isOrdinary = queueNameProblem(queue) === undefined && !isReplyQueue(queue) &&
       topicNameOf(queue) === undefined;
-    return isOrdinary ? { queue } : { dropped: "target not found" };
+    return isOrdinary ? { queue } : { problem: "target not found" };
   }
-  if (!hasTarget) return { dropped: "target not found" };
+  if (!hasTarget) return { problem: "target not found" };
   const topic = death!.route && topicNameOf(target.queue);
   const to = topic === undefined ? { queue: target.queue } : { topic, routingKey };
   return isInCycle(deathHistoryOf(headers), entryOf(death!, headers), to)
-    ? { dropped: "dead-letter cycle" }
+    ? { problem: "dead-letter cycle" }
     : undefined;
 }
 

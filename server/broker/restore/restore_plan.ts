@@ -34,11 +34,7 @@ import {
   renamedBatchHeaders,
   restoredJobHeaders,
 } from "../../../lib/wire/mod.ts";
-import {
-  forwardPrefixOf,
-  missingDeadLetterTopicMessage,
-  routeTargetOf,
-} from "../../../format/rules/dead_letter_route.ts";
+import { forwardPrefixOf, routeTargetOf } from "../../../format/rules/dead_letter_route.ts";
 import { renamedDeathHistory } from "../../queue/routing/death_history.ts";
 
 /** The selection and options of a restore. */
@@ -165,7 +161,7 @@ export class RestorePlan {
             : "",
         ]
           .filter((target) => target !== "" && !restored.has(target) && !kept.includes(target))
-          .map((target) => outsideTargetWarning(queue, target, choice.current))
+          .map((target) => outsideTargetWarning(queue, target))
       ),
     ];
   }
@@ -336,16 +332,13 @@ function hasTopic(entries: readonly QueueInfo[], target: string): boolean {
 function outsideTargetWarning(
   { name, settings: { deadLetterTopic } }: PlannedQueue,
   target: string,
-  current: readonly QueueInfo[] | undefined,
 ): string {
   const queue = `queue ${JSON.stringify(name)}`;
   const outside = "which is not part of this restore";
   if (!deadLetterTopic || target !== topicTarget(deadLetterTopic)) {
     return `${queue} sends messages to queue ${JSON.stringify(target)}, ${outside}`;
   }
-  return current === undefined || hasTopic(current, target)
-    ? `${queue} sends dead letters to topic ${JSON.stringify(deadLetterTopic)}, ${outside}`
-    : `${queue}: ${missingDeadLetterTopicMessage(deadLetterTopic)}`;
+  return `${queue} sends dead letters to topic ${JSON.stringify(deadLetterTopic)}, ${outside}`;
 }
 
 /** One warning for all the queues, or none without queues. */

@@ -114,6 +114,8 @@ export class OutcomesModel {
   }
 
   reject(message: ModelMessage, detail?: string): void {
+    const isKept = this.#shard.level >= 7 && !this.#owner.settings.discardDeadLetters;
+    if (this.#isDeadLetterQueue && isKept) return this.fail(message, detail);
     this.takeOut(message);
     if (this.#isDeadLetterQueue) {
       message.state = "dropped";

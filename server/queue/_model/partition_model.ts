@@ -377,7 +377,10 @@ export class PartitionModel {
         ? this.#texts.remember(asked, place, scope)
         : { ...place, offset: alive.offset, index: alive.entryIndex, term: alive.term };
       const livesMs = Math.min(ttlMs, this.settings.ttlMs || Infinity);
-      const expiresAtMs = earlier === undefined ? nowMs + livesMs : Infinity;
+      const isRetention = this.settings.retroactiveTtl && ttlMs === Infinity &&
+        dueMs <= nowMs + 900_000;
+      const ttlFromMs = level >= 7 && !isRetention ? Math.max(nowMs, dueMs) : nowMs;
+      const expiresAtMs = earlier === undefined ? ttlFromMs + livesMs : Infinity;
       const offset = firstOffset + position;
       if (earlier !== undefined) repeats.push(earlier);
       else {

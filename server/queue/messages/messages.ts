@@ -109,6 +109,8 @@ export type MessagesSnapshot =
   | KeysPart
   | Extract<SnapshotPart, { kind: "passed" | "keyed" | "returned" | "delayed" | "dated" }>;
 
+const SQS_DELAY_MS_MAX = 900_000;
+
 const NO_DETAILS: MessageDetails = {};
 
 // Shared, because most of the many partitions never delay or requeue a message.
@@ -422,7 +424,7 @@ export class Messages {
   /**
    * Applies the delay, priority, TTL and key of each new message. `isDuplicate` returns whether
    * deduplication discards a message, `debounce` when a debounced message is due, and
-   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay. `keyed` is called
+   * `startsTtlWhenDue` whether an AMQP exchange has delayed a message. `keyed` is called
    * for each stored message whose key counts, before that message enters a state.
    */
   applyDetails(
@@ -453,14 +455,19 @@ export class Messages {
       const effectiveTtlMs = ttlMs > 0 && settings.ttlMs > 0
         ? Math.min(ttlMs, settings.ttlMs)
         : ttlMs || settings.ttlMs;
-      const ttlFromMs = effectiveTtlMs > 0 && options.delayMs && startsTtlWhenDue(offset)
-        ? nowMs + delayMs
-        : nowMs;
+      let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      if (debounceMs !== undefined) dueMs = debounce(offset, options);
+      let ttlFromMs = nowMs;
+      if (effectiveTtlMs > 0 && dueMs > nowMs) {
+        // The retention period of SQS counts from the send, for the delays that SQS allows.
+        const isRetention = settings.retroactiveTtl && ttlMs === 0 &&
+          dueMs - nowMs <= SQS_DELAY_MS_MAX;
+        if (!isRetention && hasFeature(level, "ttlFromDueTime")) ttlFromMs = dueMs;
+        else if (options.delayMs && startsTtlWhenDue(offset)) ttlFromMs = nowMs + delayMs;
+      }
       if (ttlMs > 0 && settings.retroactiveTtl) {
         this.#ranges.ownExpiries.append(offset, ttlFromMs + effectiveTtlMs, true);
       } else this.expireAfter(offset, effectiveTtlMs, ttlFromMs);
-      let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
-      if (debounceMs !== undefined) dueMs = debounce(offset, options);
       const hasKey = this.#usesKeys && key !== undefined;
       if (hasKey) {
         this.#table.setHash(offset, hashKey(key));

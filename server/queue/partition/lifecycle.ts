@@ -121,7 +121,6 @@ export const ENDINGS = {
   },
   overflowed: { ...DROPPED, discardedBy: '`overflow: "dropOldest"`' },
   discarded: { ...DROPPED, discardedBy: "Dead-lettering with `discardDeadLetters`" },
-  rejectedDeadLetter: { ...DROPPED, discardedBy: "A reject in a dead-letter queue" },
   unrouted: { ...DROPPED, discardedBy: "A topic without a matching subscription" },
 } as const satisfies Record<string, Ending>;
 
@@ -524,7 +523,6 @@ export class Lifecycle implements FeatureHost {
         return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);
       case SettleOperation.reject:
         this.#notifyFailed(offset, { event: "rejected", by, reason });
-        this.#countFailure(offset, 0);
         this.#reject(offset, nowMs, reason, stack);
         return this.#dropStart(offset);
       case SettleOperation.return:
@@ -670,7 +668,14 @@ export class Lifecycle implements FeatureHost {
   }
 
   #reject(offset: number, nowMs: number, detail?: string, stack?: string): void {
-    if (this.#partition.isDeadLetterPartition) return this.#end(offset, ENDINGS.rejectedDeadLetter);
+    const { isDeadLetterPartition } = this.#partition;
+    // A dead-letter queue has the last copy of a message, and no further queue to move it to.
+    if (
+      isDeadLetterPartition && !this.identity.settings.discardDeadLetters &&
+      hasFeature(this.shard.level, "keptDeadLetters")
+    ) return this.#retry(offset, nowMs, { detail, stack, delayMs: undefined });
+    this.#countFailure(offset, 0);
+    if (isDeadLetterPartition) return this.#end(offset, ENDINGS.discarded);
     const deliveryCount = this.messages.deliveryCountOf(offset);
     if (this.#deadLetter(offset, deliveryCount, "rejected", nowMs, detail, stack)) return;
     this.messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);

@@ -55,7 +55,7 @@ Deno.test("by default, a change of TTL or delay leaves existing messages alone",
   const rig = new Rig({ ttlMs: 1_000, delayMs: 500 });
   rig.publish(0);
   rig.edit(100, { ttlMs: 9_000, delayMs: 0 });
-  assertEquals([499, 500, 999, 1_000].map((ms) => rig.readyAt(ms)), [0, 1, 1, 0]);
+  assertEquals([499, 500, 1_499, 1_500].map((ms) => rig.readyAt(ms)), [0, 1, 1, 0]);
 });
 
 Deno.test("a longer retroactive TTL counts from each publish", () => {

@@ -615,10 +615,7 @@ async function publish(application: Application, client: Client): Promise<void> 
 export function drawPublishOptions({ random, workload, machine }: Application): MessageProperties {
   const { asks } = workload.settings;
   const delayMs = random.chance(asks.delay) ? Math.round(random.magnitude(1, asks.delayMsMax)) : 0;
-  // A message must not expire before it is due.
-  const ttlMs = random.chance(asks.ttl)
-    ? delayMs + Math.round(random.between(1, asks.ttlMsMax))
-    : 0;
+  const ttlMs = random.chance(asks.ttl) ? Math.round(random.between(1, asks.ttlMsMax)) : 0;
   const isDated = ttlMs === 0 && random.chance(0.3);
   return {
     ...(random.chance(asks.key) ? { key: `key-${random.below(5)}` } : {}),

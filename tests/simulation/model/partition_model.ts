@@ -357,8 +357,12 @@ export class ModelPartition {
     const first = this.texts.find(message, nowMs);
     const isRepeat = first !== undefined;
     const isDelayed = dueMs > nowMs;
+    const isRetention = this.settings.retroactiveTtl && !message.isPinned &&
+      dueMs <= nowMs + 900_000;
+    const ttlWaitsMs = this.#host.level >= 7 && isDelayed && !isRetention ? dueMs - nowMs : 0;
     const stored: ModelMessage = {
       ...message,
+      expiresAtMs: message.expiresAtMs + ttlWaitsMs,
       offset: this.nextOffset++,
       formerPlaces: [],
       state: isRepeat ? "repeated" : isDelayed ? "delayed" : "ready",
@@ -580,8 +584,10 @@ export class ModelPartition {
 
   reject(message: ModelMessage): void {
     this.#host.count("queue: messages rejected");
-    if (isDeadLetterQueue(this.queue, this.settings)) this.#become(message, "dropped");
-    else this.#die(message, "rejected", message.deliveryCount);
+    if (!isDeadLetterQueue(this.queue, this.settings)) {
+      this.#die(message, "rejected", message.deliveryCount);
+    } else if (this.#host.level >= 7 && !this.settings.discardDeadLetters) this.fail(message);
+    else this.#become(message, "dropped");
   }
 
   /** Releases a message without counting a failure, optionally with a delay. */
