@@ -44,7 +44,7 @@ export const configCheck = defineCommand({
   summary: "Validate a config file for flowmq serve",
   synonyms: ["config validate", "config test", "config verify", "config lint"],
   description: [
-    "Parses the file as a node would, and reports every error with its line and a fix. Does " +
+    "Parses the file as a node would, and reports the first syntax error, or else every invalid setting, with its line and a fix. Does " +
     "not start a node, and reads no environment variable except FLOWMQ_CONFIG.",
   ],
   positionals: [{ name: "FILE", help: "The config file. Defaults to --config.", optional: true }],

@@ -143,6 +143,7 @@ Deno.test("config files saved by editors and Windows are read correctly", async 
       clean.replaceAll(" = ", "="),
       clean.replace("true", "true# yes"),
       `# flowmq\n\n${clean}\n\n`,
+      clean.replace("no-wait", "\u00a0\u00a0no-wait"),
       utf16,
     ]
   ) {
@@ -153,12 +154,29 @@ Deno.test("config files saved by editors and Windows are read correctly", async 
   }
 });
 
+Deno.test("a config file that is not text is rejected with its name and the cause", async () => {
+  for (
+    const [text, cause] of [
+      ['data = "/srv/donn\xe9es"\r\n', "is not valid UTF-8"],
+      ["node = 1\r\nd\0a\0t\0a\0", "has NUL bytes, as in UTF-16 without a byte order mark"],
+    ] as const
+  ) {
+    await withFile(Uint8Array.from(text, (letter) => letter.charCodeAt(0)), async (path) => {
+      const { code, stderr } = await flowmq(["config", "check", path]);
+      assertEquals(
+        [code, stderr],
+        [ExitCode.usage, [`flowmq: ${path} ${cause}: save it as UTF-8`]],
+      );
+    });
+  }
+});
+
 Deno.test("every config error is reported with its line and a fix", async () => {
   const cases = [
     ['lable = "x"', "unknown setting lable; did you mean label?"],
     ["no_wait = true", "unknown setting no_wait; did you mean no-wait?"],
     ["zebra = 1", "unknown setting zebra (flowmq config print lists them all)"],
-    ["[ a b ] # c", "sections are not supported: remove [ a b ]"],
+    ["[ a.b ]", "sections are not supported: remove [ a.b ]"],
     ["[server]", "sections are not supported: remove [server]"],
     [
       "listen = 10.0.0.1:7400 # here",
@@ -189,11 +207,19 @@ Deno.test("every config error is reported with its line and a fix", async () => 
     ["token = secret", 'cannot read the value of token: write token = "…"'],
     ["token = 12345", 'cannot read the value of token: write token = "…"'],
   ] as const;
-  for (const [line, problem] of cases) assertEquals(await problemsOf(line), [`1: ${problem}`]);
-  assertEquals(await problemsOf('label = "a"\n\nlabel = "b"\nwait = 1\n'), [
+  for (const [line, problem] of cases) {
+    const problems = (await problemsOf(line)).map((one) => one.replace(/ \(invalid TOML: .*/, ""));
+    assertEquals(problems, [`1: ${problem}`]);
+  }
+  assertEquals(await problemsOf('label = "a"\n\nlabel = "b"\n'), [
     "3: label is already set on line 1: remove one of them",
-    '4: cannot use wait "1": it needs a unit, such as 1s or 1m',
   ]);
+  assertEquals(await problemsOf('parts = [\n  1,\n]\n"count" = 0\nwait = 1\n'), [
+    '4: cannot use count "0": expected an integer of 1 or more',
+    '5: cannot use wait "1": it needs a unit, such as 1s or 1m',
+  ]);
+  const [syntax] = await problemsOf('token = "secret"\n[ a b ]');
+  assertMatch(syntax!, /^2: invalid TOML: (?!.*secret).*$/);
   assertEquals((await problemsOf("count = 1 parts = 2")).length, 1);
   const [problem] = await problemsOf('directory = "~/data"');
   assertEquals(problem?.endsWith("~, which is not expanded: use an absolute path"), true, problem);

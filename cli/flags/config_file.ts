@@ -1,21 +1,17 @@
 /**
  * Reads the `--config` file: TOML settings with the same names and values as the flags.
  *
- * The file is parsed one setting at a time, so that one error does not hide another and each has a
- * line number. `@std/toml` parses only the values, because it reports no line numbers and silently
- * drops duplicate keys.
- *
  * @module
  */
 
-import { parseToml } from "../terminal/std.ts";
+import { parse, TomlError } from "npm:smol-toml@1.9.1";
+import { decodeText } from "../../lib/text/decode_text.ts";
 import { closestWord } from "../../lib/text/edit_distance.ts";
 import { type ExplicitValue, flagName, parseFlagValue } from "./arguments.ts";
 import { fileFailure } from "../terminal/describe_error.ts";
 import { UsageError } from "../terminal/failures.ts";
 import type { Flag, Flags } from "./flags.ts";
 import { dirname, resolve } from "../terminal/paths.ts";
-import { decodeText } from "../terminal/text_input.ts";
 
 /** An invalid setting. */
 export interface ConfigProblem {
@@ -52,30 +48,37 @@ export function loadSettings(path: string, flags: Flags): ConfigFile["settings"]
 }
 
 /**
- * Reads a config file, collecting all problems instead of throwing.
+ * Reads a config file, and collects the problems of all its settings. After a syntax error, that
+ * error is the only problem.
  *
  * @throws {UsageError} If the file cannot be read.
  */
 export function readConfig(path: string, flags: Flags): ConfigFile {
   const settings = new Map<string, ExplicitValue & { readonly line: number }>();
   const problems: ConfigProblem[] = [];
-  const lines = new Map<string, number>();
   const keys = new Map(Object.keys(flags).map((key) => [settingName(key), key]));
-  for (const { line, name, written, value } of parseEntries(readFile(path))) {
+  // TOML allows neither CR as a line end, nor the no-break spaces that indent a copied example.
+  const lines = decodeText(readBytes(path), path).split(/\r\n?|\n/).map((line) => line.trim());
+  let document: Record<string, unknown>;
+  try {
+    document = parse(lines.join("\n"));
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    return { settings, problems: [syntaxProblem(error, lines, (name) => flags[keys.get(name)!])] };
+  }
+  for (const [name, value] of Object.entries(document)) {
+    const line = lineOf(name, lines);
+    const text = lines[line - 1]!;
     try {
+      if (text.startsWith("[")) throw new UsageError(`sections are not supported: remove ${text}`);
       const key = keys.get(name);
       if (key === undefined) throw new UsageError(unknownSettingMessage(name, keys.keys()));
-      const earlier = lines.get(name);
-      if (earlier !== undefined) {
-        throw new UsageError(`${name} is already set on line ${earlier}: remove one of them`);
-      }
-      lines.set(name, line);
       const flag = flags[key]!;
-      if (value === undefined) throw new UsageError(invalidValueMessage(name, written, flag));
       const texts = toFlagTexts(value, name, flag, path);
       const read = parseFlagValue(flag, texts, name);
-      if (typeof read === "string" && typeof value !== "string") {
-        throw new UsageError(invalidValueMessage(name, String(value), flag));
+      // A control character is a mistake: TOML reads the `\f` in "C:\flowmq" as a form feed.
+      if (/\p{Cc}/u.test(texts.join("")) || typeof read === "string" && typeof value !== "string") {
+        throw new UsageError(invalidValueMessage(name, text.replace(NAME, ""), flag));
       }
       settings.set(key, { value: read, texts, from: "file", place: `${path}:${line}`, line });
     } catch (error) {
@@ -86,65 +89,40 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
   return { settings, problems };
 }
 
-function readFile(path: string): string {
+function readBytes(path: string): Uint8Array {
   try {
-    return decodeText(Deno.readFileSync(path));
+    return Deno.readFileSync(path);
   } catch (error) {
     throw new UsageError(`cannot read ${path}: ${fileFailure(error)}`);
   }
 }
 
-/** A raw setting from the file. */
-interface Entry {
-  readonly line: number;
-  readonly name: string;
-  /** The text after the equals sign. */
-  readonly written: string;
-  /** The parsed value, or `undefined` if the text is not valid TOML. */
-  readonly value: unknown;
+/** The name at the start of a line. It serves only to locate a setting in messages. */
+const NAME = /^\[*\s*["']?([\w-]+)["']?\s*[=:.\]\s]\s*/;
+
+function lineOf(name: string, lines: readonly string[]): number {
+  return Math.max(0, lines.findIndex((text) => NAME.exec(text)?.[1] === name)) + 1;
 }
 
-/**
- * Matches `NAME = VALUE` or `[SECTION]`. Tolerates a wrong or missing equals sign, so that the
- * error can still name the setting.
- */
-const entryPattern = /^(["']?)([^"'\s=:[]+|\[.*?\]+)\1\s*(=|:|\s|$)\s*(.*)$/s;
-
-function* parseEntries(text: string): Generator<Entry> {
-  const lines = text.split(/\r\n?|\n/);
-  for (let i = 0; i < lines.length; i++) {
-    const first = lines[i]!.trim();
-    if (first === "" || first.startsWith("#")) continue;
-    const line = i + 1;
-    const [, , name = first, sign, rest = ""] = entryPattern.exec(first) ?? [];
-    let written = rest;
-    let value = sign === "=" ? readToml(written) : undefined;
-    // An array may span several lines.
-    while (
-      value === undefined && written.startsWith("[") && i + 1 < lines.length &&
-      !/^\s*[\w-]+\s*=/.test(lines[i + 1]!)
-    ) {
-      written += `\n${lines[++i]!.trim()}`;
-      if (lines[i]!.includes("]")) value = readToml(written);
-    }
-    yield { line, name, written, value };
-  }
-}
-
-function readToml(written: string): unknown {
-  try {
-    const { value, ...others } = parseToml(`value = ${written}`);
-    // Reject control characters and U+FFFD. They are signs of a mistake: TOML reads the `\f` in
-    // "C:\flowmq" as a form feed, and U+FFFD replaces undecodable bytes.
-    const isText = !/[\p{Cc}\uFFFD]/u.test([value].flat().join(""));
-    return isText && Object.keys(others).length === 0 ? value : undefined;
-  } catch {
-    return undefined;
-  }
+function syntaxProblem(
+  { line, message }: TomlError,
+  lines: readonly string[],
+  flagOf: (name: string) => Flag | undefined,
+): ConfigProblem {
+  const text = lines[line - 1] ?? "";
+  const name = NAME.exec(text)?.[1] ?? "";
+  const flag = flagOf(name);
+  // The rest of the message quotes the file, which may contain secrets.
+  const reason = message.split("\n")[0]!.replace("Invalid TOML document", "invalid TOML");
+  if (flag === undefined) return { line, name, problem: reason };
+  const first = lineOf(name, lines);
+  const problem = first < line
+    ? `${name} is already set on line ${first}: remove one of them`
+    : `${invalidValueMessage(name, text.replace(NAME, ""), flag)} (${reason})`;
+  return { line, name, problem };
 }
 
 function unknownSettingMessage(name: string, names: Iterable<string>): string {
-  if (name.startsWith("[")) return `sections are not supported: remove ${name}`;
   const suggestion = closestWord(name, names);
   return `unknown setting ${name}` +
     (suggestion === undefined

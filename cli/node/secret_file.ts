@@ -4,20 +4,26 @@
  * @module
  */
 
+import { decodeText } from "../../lib/text/decode_text.ts";
 import { fileFailure } from "../terminal/describe_error.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { mountOf } from "./mounts.ts";
 import { dirname, exists } from "../terminal/paths.ts";
-import { decodeText } from "../terminal/text_input.ts";
 
 /**
- * Reads a file that the user has named.
+ * Reads a text file that the user has named.
  *
  * @throws {UsageError} If it cannot be read.
+ * @throws {InvalidTextError} If it is not text.
  */
 export function readFile(path: string): string {
+  return decodeText(readBytes(path), path);
+}
+
+/** Reads a file that the user has named, without decoding it. */
+export function readBytes(path: string): Uint8Array {
   try {
-    return decodeText(Deno.readFileSync(path));
+    return Deno.readFileSync(path);
   } catch (error) {
     const note = error instanceof Deno.errors.PermissionDenied ? ownerNote(path) : "";
     throw new UsageError(`cannot read ${path}: ${fileFailure(error)}${note}`);

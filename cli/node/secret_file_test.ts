@@ -1,4 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { withDirectory } from "../_testing.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { readSecret, writeSecret } from "./secret_file.ts";
@@ -18,6 +19,13 @@ function seen(as: Partial<Deno.FileInfo>, mounts = ""): Disposable {
     readTextFileSync: (path) => path === "/proc/self/mountinfo" ? mounts : readTextFileSync(path),
   });
 }
+
+Deno.test("a secret that is not UTF-8 is rejected instead of changed", () =>
+  withDirectory(async (directory) => {
+    const path = `${directory}/password`;
+    await Deno.writeFile(path, Uint8Array.of(0x47, 0x72, 0xfc, 0xdf, 0x65), { mode: 0o600 });
+    assertThrows(() => readSecret(path), InvalidTextError, `${path} is not valid UTF-8`);
+  }));
 
 Deno.test("secrets are accepted with the file modes of containers, Windows and system users", () =>
   withDirectory(async (directory) => {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { ErrorCode, isArgumentError } from "../../lib/wire/mod.ts";
 import {
   asTopicError,
@@ -289,6 +290,7 @@ function describe(error: unknown): ErrorDescription {
   // Report the original error. An error during cleanup is only a consequence of it.
   if (error instanceof SuppressedError) return describe(error.suppressed);
   if (error instanceof CommandError) return { line: error.message, exitCode: error.exitCode };
+  if (error instanceof InvalidTextError) return { line: error.message, exitCode: ExitCode.usage };
   if (error instanceof FlowMQError) return describeClientError(error);
   if (error instanceof Error) {
     // Matched by name, because an error from another thread arrives as a plain `Error`.

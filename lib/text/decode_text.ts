@@ -9,8 +9,8 @@
 export class InvalidTextError extends Error {
   override readonly name = "InvalidTextError";
 
-  constructor(source: string, cause: string) {
-    super(`${source} ${cause}: save it as UTF-8`);
+  constructor(source: string, cause: string, fix = "save it as UTF-8") {
+    super(`${source} ${cause}: ${fix}`);
   }
 }
 
@@ -41,6 +41,11 @@ export async function* decodeTextStream(
     yield decode(chunk, true);
   }
   yield decode === undefined ? decodeText(head, source) : decode(new Uint8Array(), false);
+}
+
+/** Whether the bytes start with a BOM, which declares them to be text. */
+export function hasByteOrderMark(bytes: Uint8Array): boolean {
+  return /^(efbbbf|fffe|feff)/.test(bytes.subarray(0, 3).toHex());
 }
 
 type Decode = (bytes: Uint8Array, hasMore: boolean) => string;
