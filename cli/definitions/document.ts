@@ -43,6 +43,9 @@ const NO_COMMENTS = "JSON has no // comments: remove it, or start it with #";
 
 const NO_BREAK_SPACE = "The line has a no-break space (U+00A0): replace it with a normal space";
 
+/** A name that is copied with such a character looks the same, but names another queue. */
+const INVISIBLE_EDGE = /^[\p{Zs}\p{Cf}]|[\p{Zs}\p{Cf}]$/u;
+
 /** Explains a syntax error in a text that was written for another format. */
 const FOREIGN_SYNTAX = [
   [/^\s*\[\[[\w.]+\]\]\s*$|^\s*\w+ = /m, "The file looks like TOML: write YAML or JSON"],
@@ -50,7 +53,9 @@ const FOREIGN_SYNTAX = [
   [/^[ -]*\u00a0|^[^#\n]*(:\u00a0|\u00a0:)/m, NO_BREAK_SPACE],
 ] as const;
 
-export function parseText(text: string): ParsedDocument {
+export function parseText(saved: string): ParsedDocument {
+  // YAML allows CR as a line end, but the library does not.
+  const text = saved.replaceAll(/\r\n?/g, "\n");
   const lineCounter = new LineCounter();
   // Pretty errors would quote the file, which may contain secrets. The library's own check for
   // duplicate keys takes quadratic time, and does not name the key.
@@ -82,11 +87,6 @@ export function parseText(text: string): ParsedDocument {
       problems.push({ line: lineOf(node), message });
     }
     if (isNode(node) && !isAlias(node) && node.anchor) anchors.add(node.anchor);
-    // A comment is not a node, so its encoding does not matter.
-    if (isScalar(node) && text.slice(node.range![0], node.range![1]).includes("\ufffd")) {
-      const message = "The file is not valid UTF-8: convert it, as with iconv -f latin1 -t utf-8";
-      problems.push({ line: lineOf(node), message });
-    }
     const key = role === "value" ? String((ancestors.at(-1) as Pair).key) : undefined;
     const mistake = isScalar(node) && node.type === "PLAIN" && plainValueProblem(node.source!, key);
     if (mistake && mistake !== foreign?.[1]) {
@@ -137,6 +137,12 @@ export function parseText(text: string): ParsedDocument {
  */
 function plainValueProblem(text: string, key?: string): string | undefined {
   if (key === undefined && /^(-?|\w+:)\u00a0|^\w+\u00a0$/.test(text)) return NO_BREAK_SPACE;
+  const [invisible] = INVISIBLE_EDGE.exec(text) ?? [];
+  if (invisible !== undefined) {
+    const code = invisible.codePointAt(0)!.toString(16).toUpperCase().padStart(4, "0");
+    return `The value starts or ends with an invisible character (U+${code}): remove it, or put ` +
+      "the value in quotes";
+  }
   if (/^[“”‘’„]/.test(text)) return 'The value starts with a typographic quote: use "';
   if (text.startsWith("//")) return NO_COMMENTS;
   // A duration or a limit that is a thousand times too small would delete messages.

@@ -71,7 +71,7 @@ export function decode(schema: Schema, given: unknown, path: Path, problems: Fin
   let value = given;
   if (typeof given === "string" && types[0] !== "string" && types.includes("string")) {
     try {
-      value = unitOf(String(path.at(-1)))?.parse(given) ?? given;
+      value = parseWithUnit(String(path.at(-1)), given);
     } catch (error) {
       return reject(`cannot be ${JSON.stringify(given)}: ${(error as Error).message}`);
     }
@@ -94,6 +94,21 @@ export function decode(schema: Schema, given: unknown, path: Path, problems: Fin
     return value.map((item, at) => decode(schema.items!, item, [...path, at], problems));
   }
   return isMapping(value) ? decodeFields(schema, value, path, problems) : value;
+}
+
+function parseWithUnit(key: string, text: string): unknown {
+  const unit = unitOf(key);
+  if (unit === undefined) return text;
+  if (key.endsWith("Ms") && /^[1-9]\d*$/.test(text)) {
+    throw new SyntaxError(`remove the quotes, or write ${text}ms`);
+  }
+  // A duration or a limit that is a thousand times too small would delete messages.
+  const [number] = /(?<![\d.])[1-9]\d{0,2}\.\d{3}(?!\d)/.exec(text) ?? [];
+  if (number === undefined) return unit.parse(text);
+  throw new SyntaxError(
+    `the point is ambiguous: write ${number.replace(".", "")} for thousands, or ${number}0 for a ` +
+      "fraction",
+  );
 }
 
 function decodeFields(schema: Schema, value: Mapping, path: Path, problems: Finding[]): Mapping {
@@ -136,7 +151,11 @@ const TYPES: Readonly<Record<string, { name: string; matches(value: unknown): bo
 function typeProblem([type]: readonly string[], value: unknown): string {
   const expected = `must be ${TYPES[type!]!.name}`;
   if (value === null) return `${expected}, but is empty: add a value, or remove the key`;
-  if (typeof value === "string") return `${expected}, not a string`;
+  if (typeof value === "string") {
+    return `${expected}, not a string${
+      /^([\d.]+|true|false)$/.test(value) ? ": remove the quotes" : ""
+    }`;
+  }
   if (typeof value === "object") {
     return `${expected}, not ${Array.isArray(value) ? "a list" : "a map"}`;
   }

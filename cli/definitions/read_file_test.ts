@@ -47,9 +47,13 @@ const INVALID: Readonly<Record<string, RegExp>> = {
   "queues:\n- name: a\n order: key": /^3: Invalid YAML or JSON/,
   '{ "queues": [\n{ "name": "a" }': /^2: Invalid YAML or JSON/,
   "queues:\n- name: a\n  ttlMs: 60.000": /^3: 60.000 is read as 60/,
-  "queues:\n- name: caf\ufffd": /^2: The file is not valid UTF-8/,
+  "queues:\n- name: orders\u00a0\n": /^2: .*invisible character \(U\+00A0\)/,
+  "queues:\n- name: orders\u200b\n": /^2: .*invisible character \(U\+200B\)/,
+  'queues:\n- name: a\n  ttlMs: "60000"': /^3: .*remove the quotes, or write 60000ms$/,
+  "queues:\n- name: a\n  ttlMs: 3.600s": /^3: .*write 3600 for thousands, or 3.6000 for a/,
+  "queues:\n- name: a\n  maxBytes: 1.000MB": /^3: .*the point is ambiguous/,
+  "# Queues\rqueues:\r- name: a\r  order: lifo\r": /^4: .*must be fifo or key/,
   "queues:\n- name: a\n  maxReady: 5.000": /^3: 5.000 is read as 5/,
-  'queues:\n- name: "caf\ufffd"': /^2: The file is not valid UTF-8/,
   "queues:\n- name:\u00a0a\n  order: key": /^2: The line has a no-break space/,
   "queues:\n- name: a\n  order:\u00a0key\n  ttlMs: 5": /^3: The line has a no-break space/,
   "queues:\u00a0\n- name: a": /^1: The line has a no-break space/,
@@ -81,11 +85,11 @@ Deno.test("every error in a file names its line, and quotes no secret", () => {
   }
 });
 
-Deno.test("a number with three decimals, and a comment in Latin-1, are accepted", () => {
+Deno.test("a number with three decimals, and a quoted no-break space, are accepted", () => {
   const texts = [
     "queues:\n- name: a\n  backoffFactor: 2.000\n  ratePerSecond: 5.000\n  keyRatePerSecond: 1.000",
     '{ "queues": [{ "name": "a", "backoffFactor": 2.000, "ratePerSecond": 5.000 }] }',
-    "# caf\ufffd\nqueues:\n- name: a # caf\ufffd\n  tags: { note: a:\u00a0b }",
+    'queues:\n- name: "a\u00a0"\n  tags: { note: a:\u00a0b }',
   ];
   for (const text of texts) assertEquals(errorsOf(text), "");
 });
