@@ -215,7 +215,7 @@ Deno.test("flowmq sub exits quietly when its output pipe closes, and requeues th
   await using client = await connect(cluster.servers);
   const queue = client.queue("pipe");
   await queue.publish("one");
-  const child = command(["sub", "pipe", `--server=${cluster.servers[0]}`]).spawn();
+  const child = command(["sub", "pipe", "--ack", `--server=${cluster.servers[0]}`]).spawn();
   const stdout = child.stdout.getReader();
   assertEquals(await firstLine(stdout), "one\n");
   await stdout.cancel();

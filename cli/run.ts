@@ -20,13 +20,13 @@ import {
   sectionHelp,
 } from "./flags/help.ts";
 import {
-  misspelledVariableWarnings,
+  misspelledVariableProblems,
   rejectStrayVariables,
   strayVariables,
   unexpandedVariableWarnings,
   variablesOf,
 } from "./flags/variables.ts";
-import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
+import { repeatedFlagProblems } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
 import { version } from "../format/release/version.ts";
@@ -126,13 +126,16 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   try {
     args = parseArguments(rest, command, environment, configFile?.loadSettings);
   } finally {
-    misspelledVariableWarnings(stray, command.flags)
+    misspelledVariableProblems(command.settings ? stray : [], command.flags)
       .forEach((text) => warn(terminal, args?.flags ?? {}, text));
   }
   rejectStrayVariables(stray, command, args.given, environment);
+  const repeated = repeatedFlagProblems(command.flags, args.given);
+  // A node starts anyway, because a deployment appends flags to override those of its template.
+  if (repeated.length > 0 && command.settings === undefined) throw new UsageError(repeated[0]!);
   const warnings = [
     ...unexpandedVariableWarnings({ ...command.settings, ...command.flags }, args.given),
-    ...repeatedFlagWarnings(command.flags, args.given),
+    ...repeated.map((problem) => `${problem}. The last value is used`),
   ];
   for (const text of warnings) warn(terminal, args.flags, text);
   checkNetPermission(args);

@@ -29,9 +29,7 @@ const PROGRAM_IMPORTS: Readonly<Record<string, string>> = {
   "@std/path/posix/resolve": "resolve as posixResolve",
   "@std/path/windows/dirname": "dirname as windowsDirname",
   "@std/path/windows/resolve": "resolve as windowsResolve",
-  "@std/streams/delimiter-stream": "DelimiterStream",
   "@std/streams/text-line-stream": "TextLineStream",
-  "@std/toml/parse": "parse as parseToml",
 };
 
 /** Returns the generated file for the text of `deno.json`. */

@@ -5,6 +5,7 @@
  */
 
 import { messageOf } from "../../lib/runtime/thrown.ts";
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
@@ -23,11 +24,11 @@ const secondsDefault = 8;
 async function readText(path: string): Promise<Uint8Array[]> {
   try {
     const file = await Deno.open(path);
-    const lines = await Array.fromAsync(readLines(file.readable, frameBytesMax));
+    const lines = await Array.fromAsync(readLines(file.readable, path, frameBytesMax));
     if (lines.length === 0) throw new CommandError(`${path} is empty`);
-    return lines;
+    return lines.map((line) => new TextEncoder().encode(line));
   } catch (error) {
-    if (error instanceof CommandError) throw error;
+    if (error instanceof CommandError || error instanceof InvalidTextError) throw error;
     const reason = error instanceof Deno.errors.NotFound ? "no such file" : messageOf(error);
     throw new CommandError(`cannot read ${path}: ${reason}`, ExitCode.failed, { cause: error });
   }

@@ -117,20 +117,19 @@ export function warnLocalMidnight(
 }
 
 /**
- * Collects the `--header` values. For a repeated name, the last value wins and a warning is
- * printed.
+ * Collects the `--header` values.
+ *
+ * @throws {UsageError} If a name has two different values.
  */
 export function collectHeaders(
   pairs: readonly (readonly [string, string])[],
-  { stderr }: Terminal,
 ): Record<string, string> {
   const headers = new Map<string, string>();
   for (const [name, value] of pairs) {
     const earlier = headers.get(name);
     if (earlier !== undefined && earlier !== value) {
-      stderr.line(
-        `--header sets ${JSON.stringify(name)} twice, but a header has only one value: ` +
-          `${JSON.stringify(earlier)} is ignored; use ` +
+      throw new UsageError(
+        `--header sets ${JSON.stringify(name)} twice, but a header has only one value: use ` +
           `${JSON.stringify(`${name}:${earlier},${value}`)} to keep both`,
       );
     }

@@ -1,6 +1,5 @@
 /**
- * Warns about a flag that takes one value and is given several. It cannot be an error, because
- * scripts append a flag to override an earlier one.
+ * Finds the flags that take one value and are given several, of which all but one would be ignored.
  *
  * @module
  */
@@ -8,17 +7,14 @@
 import type { ExplicitValue } from "./arguments.ts";
 import type { Flags } from "./flags.ts";
 
-export function repeatedFlagWarnings(
+export function repeatedFlagProblems(
   flags: Flags,
   given: ReadonlyMap<string, ExplicitValue>,
 ): string[] {
   return [...given].flatMap(([key, { texts, place }]) => {
     const flag = flags[key];
     if (flag?.kind !== "value" || new Set(texts).size === 1) return [];
-    const last = flag.isSecret === true ? "" : ` (${JSON.stringify(texts.at(-1))})`;
     const fix = flag.valueName.includes(",…") ? "separate the values with commas" : "pass it once";
-    return [
-      `${place} is given ${texts.length} times, and only the last value${last} is used: ${fix}`,
-    ];
+    return [`${place} is given ${texts.length} times, but takes one value: ${fix}`];
   });
 }

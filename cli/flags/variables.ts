@@ -67,8 +67,8 @@ function meantKey(name: string, flags: Flags): string | undefined {
   return keys.find((key) => variableName(key) === meant);
 }
 
-/** Warns about the stray variables that are misspellings. */
-export function misspelledVariableWarnings(stray: readonly string[], flags: Flags): string[] {
+/** Describes the stray variables that are misspellings. */
+export function misspelledVariableProblems(stray: readonly string[], flags: Flags): string[] {
   return stray.flatMap((name) => {
     const key = meantKey(name, flags)!;
     const meant = flags[key]?.variable ?? flagName(key);
@@ -77,9 +77,9 @@ export function misspelledVariableWarnings(stray: readonly string[], flags: Flag
 }
 
 /**
- * Rejects a stray variable for a flag that has none, unless the flag is passed too. A warning would
- * come too late: without `--dry-run`, `--if-empty` or `--exec`, a command deletes data. Only a node
- * starts anyway, because its environment is often shared.
+ * Rejects a stray variable, unless its flag is set too. A warning would come too late: without
+ * `--server`, `--dry-run` or `--exec`, a command deletes the wrong data. Only a node starts anyway,
+ * because its environment is often shared.
  *
  * @throws {UsageError} If such a variable is set.
  */
@@ -93,8 +93,9 @@ export function rejectStrayVariables(
     const key = meantKey(name, flags)!;
     const { kind, variable } = flags[key] ?? {};
     const text = environment(name) ?? "";
-    if (given.has(key) || variable !== undefined || text === "") continue;
+    if (given.has(key) || text === "") continue;
     if ((kind === "switch" || key === "dryRun") && isFalseWord(text)) continue;
+    if (variable !== undefined) throw new UsageError(misspelledVariableProblems([name], flags)[0]!);
     const fix = key in flags
       ? `pass ${flagName(key)}, or unset`
       : `it has no ${flagName(key)}, so unset`;

@@ -71,9 +71,10 @@ Deno.test("a misspelled or restricting variable stops a command before it delete
       assertEquals((await run("queue dlq purge jobs", name)).code, ExitCode.usage);
     }
     assertEquals((await run("restore all.backup --replace", "FLOWMQ_QUEUES")).code, ExitCode.usage);
+    assertEquals((await run("queue rm jobs", "FLOWMQ_TIMEUOT")).code, ExitCode.usage);
     const { code, stderr } = await run("sub jobs --no-wait", "FLOWMQ_CUONT");
     assertEquals(code, ExitCode.usage);
-    assertStringIncludes(stderr.join(), "unknown variable FLOWMQ_CUONT: did you mean --count?");
+    assertStringIncludes(stderr.join(), "pass --count, or unset FLOWMQ_CUONT");
     assertEquals((await call("sub jobs --no-wait")).stdout, "a\n");
   }));
 

@@ -6,6 +6,7 @@
  */
 
 import { messageOf } from "../../lib/runtime/thrown.ts";
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { concat } from "../terminal/std.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -13,12 +14,10 @@ import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatCount } from "../terminal/format.ts";
 import { readLines } from "../terminal/lines.ts";
 import {
-  ignoredFieldNote,
   publishedMessage,
   type SourceMessage,
 } from "../../server/ports/http/common/published_message.ts";
 import type { Terminal } from "../terminal/terminal.ts";
-import { readText } from "../terminal/text_input.ts";
 import { checkMutuallyExclusive } from "../flags/common_arguments.ts";
 
 /** A message, with its line number if that can differ from the message number. */
@@ -27,10 +26,7 @@ export interface ReadMessage extends SourceMessage {
 }
 
 export interface MessageSource {
-  /** The raw input, one part per message: a body or a JSON line. */
-  readonly parts: AsyncIterable<Uint8Array>;
-  /** Converts a part to a message. Returns `undefined` for an empty JSON line. */
-  readonly read: (part: Uint8Array) => ReadMessage | undefined;
+  readonly messages: AsyncIterable<ReadMessage>;
   /** Names a message in errors. `number` starts at 1. */
   readonly name: (number: number, message: ReadMessage) => string;
   /** The input file, or `undefined` for stdin. */
@@ -44,15 +40,12 @@ export interface SourceSwitches {
   readonly fromJson: boolean;
 }
 
-const carriageReturn = 13;
+const encoder = new TextEncoder();
 
 /**
  * The longest JSON line that is accepted. JSON escaping takes up to six characters per body byte.
  */
 const recordBytesMax = 6 * frameBytesMax;
-
-/** The maximum number of warnings about ignored fields. */
-const ignoredFieldsMax = 10;
 
 /** Selects the source without reading from it. `body` is the BODY argument, if given. */
 export function messageSource(
@@ -70,7 +63,7 @@ export function messageSource(
     if (given !== undefined) {
       throw new UsageError(`${given} reads stdin: omit BODY ${JSON.stringify(body)}`);
     }
-    return singleMessage(() => new TextEncoder().encode(body));
+    return singleMessage(() => encoder.encode(body));
   }
   const { stdin } = terminal;
   if (whole) return singleMessage(() => readAll(stdin));
@@ -79,53 +72,50 @@ export function messageSource(
       terminal.stderr.paint.dim("Enter one message per line. Press Ctrl-D to finish."),
     );
   }
-  if (fromJson) return jsonSource(stdin, terminal);
-  let isFirst = true;
-  return {
-    parts: readLines(ReadableStream.from(readText(stdin)), frameBytesMax),
-    read(body) {
-      if (isFirst && body.includes(carriageReturn)) {
-        terminal.stderr.line(
-          "line 1 contains carriage returns, but is published as one message: split it with tr " +
-            "'\\r' '\\n'",
-        );
-      }
-      isFirst = false;
-      return { body };
-    },
-    name: (number) => `line ${number}`,
-  };
+  if (fromJson) return jsonSource(stdin);
+  return { messages: linesOf(stdin), name: (number) => `line ${number}` };
+}
+
+async function* linesOf(stdin: ReadableStream<Uint8Array>): AsyncGenerator<ReadMessage> {
+  try {
+    for await (const line of readLines(stdin, "stdin", frameBytesMax)) {
+      yield { body: encoder.encode(line) };
+    }
+  } catch (error) {
+    if (error instanceof InvalidTextError) error.message += ", or send it unchanged with --whole";
+    throw error;
+  }
 }
 
 /** Reads messages from JSON lines. `path` names the file, if the stream is not stdin. */
-export function jsonSource(
-  stream: ReadableStream<Uint8Array>,
-  { stderr }: Terminal,
-  path?: string,
-): MessageSource {
-  let line = 0;
-  const reported = new Set<string>();
-  const warn = (field: string): void => {
-    if (reported.has(field) || reported.size >= ignoredFieldsMax) return;
-    reported.add(field);
-    stderr.line(`flowmq: line ${line}: ${ignoredFieldNote(field)}`);
-  };
-  return {
-    parts: readLines(ReadableStream.from(readText(stream)), recordBytesMax),
-    read(text) {
-      const message = parsePublished(text, ++line, warn);
-      return message && { ...message, line };
-    },
-    name: (_, { line }) => `line ${line}`,
-    path,
-  };
+export function jsonSource(stream: ReadableStream<Uint8Array>, path?: string): MessageSource {
+  async function* messages(): AsyncGenerator<ReadMessage> {
+    let line = 0;
+    for await (const text of readLines(stream, path ?? "stdin", recordBytesMax)) {
+      const message = parsePublished(text.trim(), ++line);
+      if (message !== undefined) yield { ...message, line };
+    }
+  }
+  return { messages: messages(), name: (_, { line }) => `line ${line}`, path };
 }
 
 function singleMessage(readBody: () => Uint8Array | Promise<Uint8Array>): MessageSource {
-  async function* parts(): AsyncGenerator<Uint8Array> {
-    yield await readBody();
+  async function* messages(): AsyncGenerator<ReadMessage> {
+    yield { body: await readBody() };
   }
-  return { parts: parts(), read: (body) => ({ body }), name: () => "the message" };
+  return { messages: messages(), name: () => "the message" };
+}
+
+/** Holds a source's message until the input ends, so that a second one fails before any is sent. */
+export function atMostOne(source: MessageSource, problem: string): MessageSource {
+  async function* messages(): AsyncGenerator<ReadMessage> {
+    const held: ReadMessage[] = [];
+    for await (const message of source.messages) {
+      if (held.push(message) > 1) throw new UsageError(problem);
+    }
+    yield* held;
+  }
+  return { ...source, messages: messages() };
 }
 
 /** Reads the whole stream. Throws if it exceeds the largest size that any server accepts. */
@@ -146,31 +136,10 @@ async function readAll(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> 
   return concat(chunks);
 }
 
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-
-/**
- * Parses a line of `flowmq sub --json` output. Skips empty lines, which editors tend to add.
- *
- * @example
- * ```ts
- * import { assertEquals } from "@std/assert";
- *
- * const line = new TextEncoder().encode('{"bodyBase64":"//4=","key":"a"}');
- * assertEquals(parsePublished(line, 1, () => {}), {
- *   body: Uint8Array.of(255, 254),
- *   properties: { key: "a", headers: {} },
- * });
- * ```
- */
-export function parsePublished(
-  line: Uint8Array,
-  number: number,
-  onIgnored: (field: string) => void,
-): SourceMessage | undefined {
-  let text = "";
+/** Parses a line of `flowmq sub --json` output. Skips empty lines, which editors tend to add. */
+function parsePublished(text: string, number: number): SourceMessage | undefined {
   try {
-    text = utf8.decode(line).trim();
-    return text === "" ? undefined : publishedMessage(JSON.parse(text), onIgnored);
+    return text === "" ? undefined : publishedMessage(JSON.parse(text));
   } catch (error) {
     throw new CommandError(
       `line ${number} is not a message in the format of flowmq sub --json: ${messageOf(error)}` +

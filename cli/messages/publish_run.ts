@@ -5,12 +5,13 @@
  */
 
 import { type Client, MessageTooLargeError, type Receipt } from "../../mod.ts";
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { jsonLine } from "../terminal/command_output.ts";
 import { DeliveryPrinter } from "./delivery_printer.ts";
 import { describeError, type ErrorDescription } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { CommandError } from "../terminal/failures.ts";
+import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatBytes, formatCount, formatMany, formatMs } from "../terminal/format.ts";
 import { LineTooLongError } from "../terminal/lines.ts";
 import type { MessageSource, ReadMessage } from "./message_source.ts";
@@ -125,13 +126,11 @@ export class PublishRun {
     const { source, printsReceipts } = this.#settings;
     const window = this.#window;
     const { interrupted } = this.#terminal;
-    const parts = new Stoppable(source.parts);
+    const messages = new Stoppable(source.messages);
     // Stop reading at Ctrl-C or the first failure. Otherwise, with an idle stdin, the failure would
     // not be reported until the next line arrives.
-    void Promise.race([aborted(interrupted), window.failing]).then(() => parts.stop());
-    for await (const part of parts) {
-      const message = source.read(part);
-      if (message === undefined) continue;
+    void Promise.race([aborted(interrupted), window.failing]).then(() => messages.stop());
+    for await (const message of messages) {
       const capacity = window.add(message);
       if (capacity !== undefined) await Promise.race([capacity, grace]);
       const isBehind = printsReceipts && this.#receiptError === undefined &&
@@ -230,5 +229,6 @@ function describeReadError(
     };
   }
   const { line, exitCode } = describeError(error);
+  if (error instanceof InvalidTextError || error instanceof UsageError) return { line, exitCode };
   return { line: `cannot read ${path}: ${line}`, exitCode };
 }

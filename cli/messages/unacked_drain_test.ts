@@ -11,8 +11,8 @@ for (
       await call("pub jobs --key a", "a1\na2\na3\n");
       await call("pub jobs --key b", "b1\nb2\n");
       const { code, stdout, stderr } = await call("sub jobs --no-ack --no-wait");
-      assertEquals([code, stdout.trim().split("\n").sort()], [ExitCode.ok, ["a1", "b1"]]);
-      assertMatch(stderr.at(-1)!, /^3 more messages cannot be leased without acking/);
+      assertEquals([code, stdout.trim().split("\n").sort()], [ExitCode.failed, ["a1", "b1"]]);
+      assertMatch(stderr.at(-1)!, /stopped after 2 messages, the most that can be leased/);
       assertEquals(JSON.parse((await call("queue info jobs --json")).stdout).ready, 5);
     }));
 }

@@ -71,6 +71,7 @@ export class MemoryTerminal implements Terminal {
   readonly stdin: ReadableStream<Uint8Array>;
   readonly stdinIsTerminal: boolean;
   readonly stdout: MemoryOutput;
+  stdoutIsPipe = false;
   readonly stderr = new MemoryOutput();
   clock: Clock | undefined;
   readonly #controller = new AbortController();

@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import * as fc from "fast-check";
+import { InvalidTextError } from "../../lib/text/decode_text.ts";
 import { LineTooLongError, readLines } from "./lines.ts";
 
 function stream(chunks: readonly Uint8Array[]): ReadableStream<Uint8Array> {
@@ -10,7 +11,7 @@ function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** The reference implementation: in memory, with one byte per character. */
+/** The reference implementation: in memory. */
 function linesOf(all: string): string[] {
   const lines = all.split("\n");
   if (lines.at(-1) === "") lines.pop();
@@ -18,28 +19,31 @@ function linesOf(all: string): string[] {
 }
 
 Deno.test("readLines() matches the reference implementation for any chunk boundaries", async () => {
-  const letter = fc.constantFrom("a", "\n", "\r", "\xff");
+  const letter = fc.constantFrom("a", "\n", "\r", "é");
   await fc.assert(
     fc.property(fc.array(fc.array(letter, { maxLength: 6 })), async (parts) => {
-      const chunks = parts.map((part) => Uint8Array.from(part, (one) => one.charCodeAt(0)));
-      const lines = await Array.fromAsync(readLines(stream(chunks), 100));
-      assertEquals(
-        lines.map((line) => String.fromCharCode(...line)),
-        linesOf(parts.flat().join("")),
-      );
+      const chunks = ["\n", ...parts.map((part) => part.join(""))];
+      const lines = await Array.fromAsync(readLines(stream(chunks.map(bytes)), "stdin", 100));
+      assertEquals(lines, linesOf(chunks.join("")));
     }),
   );
+});
+
+Deno.test("readLines() reads joined files from Windows, and names CR line ends", async () => {
+  const read = (text: string) => Array.fromAsync(readLines(stream([bytes(text)]), "a.txt", 100));
+  assertEquals(await read("\ufeff1\r\n2\r\n\ufeff3\r\n"), ["1", "2", "3"]);
+  await assertRejects(() => read("1\r2\r"), InvalidTextError, "a.txt has lines that end in CR");
 });
 
 Deno.test("readLines() yields a line as soon as it is complete", async () => {
   let controller!: ReadableStreamDefaultController<Uint8Array>;
   const slow = new ReadableStream<Uint8Array>({ start: (given) => void (controller = given) });
-  const lines = readLines(slow, 100);
+  const lines = readLines(slow, "stdin", 100);
   controller.enqueue(bytes("now\n\nlater"));
-  assertEquals((await lines.next()).value, bytes("now"));
-  assertEquals((await lines.next()).value, bytes(""));
+  assertEquals((await lines.next()).value, "now");
+  assertEquals((await lines.next()).value, "");
   controller.close();
-  assertEquals((await lines.next()).value, bytes("later"));
+  assertEquals((await lines.next()).value, "later");
   assertEquals((await lines.next()).done, true);
 });
 
@@ -47,10 +51,14 @@ Deno.test("readLines() reports an overlong line, even if it never ends", async (
   const endless = new ReadableStream<Uint8Array>({
     pull: (controller) => controller.enqueue(bytes("x".repeat(64))),
   });
-  await assertRejects(() => Array.fromAsync(readLines(endless, 1_000)), LineTooLongError, "line 1");
+  await assertRejects(
+    () => Array.fromAsync(readLines(endless, "stdin", 1_000)),
+    LineTooLongError,
+    "line 1",
+  );
   const third = stream([bytes("a\nb\n"), bytes("12345"), bytes("678901\n")]);
   const error = await assertRejects(
-    () => Array.fromAsync(readLines(third, 10)),
+    () => Array.fromAsync(readLines(third, "stdin", 10)),
     LineTooLongError,
   );
   assertEquals(error.lineNumber, 3);
@@ -62,8 +70,8 @@ Deno.test("readLines() yields the lines before an overlong one, for any chunk bo
     const chunks = text.match(new RegExp(`[^]{1,${size}}`, "g"))!.map(bytes);
     const lines: string[] = [];
     const error = await assertRejects(async () => {
-      for await (const line of readLines(stream(chunks), 10)) {
-        lines.push(new TextDecoder().decode(line));
+      for await (const line of readLines(stream(chunks), "stdin", 10)) {
+        lines.push(line);
       }
     }, LineTooLongError);
     assertEquals([error.lineNumber, ...lines], [4, "one", "", "two"], `chunks of ${size} bytes`);

@@ -10,6 +10,4 @@ export { dirname as posixDirname } from "npm:deno-std@1.6.0/path/posix/dirname.j
 export { resolve as posixResolve } from "npm:deno-std@1.6.0/path/posix/resolve.js";
 export { dirname as windowsDirname } from "npm:deno-std@1.6.0/path/windows/dirname.js";
 export { resolve as windowsResolve } from "npm:deno-std@1.6.0/path/windows/resolve.js";
-export { DelimiterStream } from "npm:deno-std@1.6.0/streams/delimiter-stream.js";
 export { TextLineStream } from "npm:deno-std@1.6.0/streams/text-line-stream.js";
-export { parse as parseToml } from "npm:deno-std@1.6.0/toml/parse.js";

@@ -46,6 +46,8 @@ export interface Terminal {
   readonly stdin: ReadableStream<Uint8Array>;
   readonly stdinIsTerminal: boolean;
   readonly stdout: Output;
+  /** Whether stdout is a pipe or a socket, whose buffer accepts bytes that may never be read. */
+  readonly stdoutIsPipe: boolean;
   readonly stderr: Output;
   environment(name: string): string | undefined;
   /** The names of all environment variables. */
@@ -208,6 +210,11 @@ export function processTerminal(exitImmediately: () => void): Terminal {
     stdinIsTerminal: Deno.stdin.isTerminal(),
     ...(Deno.stdin.isTerminal() && Deno.stdout.isTerminal() ? { openScreen } : {}),
     stdout: new StreamOutput(Deno.stdout, colors),
+    get stdoutIsPipe() {
+      // Loaded on demand, because the module slows the start of every command.
+      const stats = process.getBuiltinModule("node:fs").fstatSync(1);
+      return !stats.isFile() && !stats.isCharacterDevice();
+    },
     stderr: new StreamOutput(ignoringClosedPipe(Deno.stderr), colors),
     environment: (name) => withoutPermission(() => Deno.env.get(name), undefined),
     variableNames: () => withoutPermission(() => Object.keys(Deno.env.toObject()), []),

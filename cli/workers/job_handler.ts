@@ -23,8 +23,6 @@ export interface JobRun {
 export interface JobHandler {
   /** The name of one run in messages, such as "command". */
   readonly unit: string;
-  /** The name of a run's output in messages, such as "the command's stdout". */
-  readonly outputName: string;
   /** Resolves with the job's reply or result. */
   run(run: JobRun): Promise<unknown>;
 }

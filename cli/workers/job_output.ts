@@ -35,6 +35,10 @@ export class JobOutput {
     else this.#chunks.push(bytes.slice());
   }
 
+  bytes(): Uint8Array {
+    return concat(this.#chunks);
+  }
+
   /**
    * Returns a string if the output is valid UTF-8, otherwise bytes.
    *
@@ -50,7 +54,7 @@ export class JobOutput {
           formatCount(this.#bytesMax),
       );
     }
-    const bytes = concat(this.#chunks);
+    const bytes = this.bytes();
     const json = bodyOf(bytes);
     return "body" in json ? json.body : bytes;
   }

@@ -37,7 +37,6 @@ const uidWaitMs = 2_000;
 
 export class PostHandler implements JobHandler, Disposable {
   readonly unit = "request";
-  readonly outputName = "the response body";
   readonly #client: Client;
   readonly #endpoint: Endpoint;
   /** Not the worker's job timeout, which would include the wait for the circuit breaker. */

@@ -5,6 +5,7 @@
  */
 
 import { JSON_TYPE } from "../../client/internal.ts";
+import { decodeText } from "../../lib/text/decode_text.ts";
 import { parseLossless } from "../../lib/text/lossless_json.ts";
 import { concat } from "../terminal/std.ts";
 import type { JobOutput } from "./job_output.ts";
@@ -60,9 +61,9 @@ export async function readResult(response: Response, output: JobOutput): Promise
   const value = output.value(false);
   if (value.length === 0) return undefined;
   const isJson = JSON_TYPE.test(response.headers.get("content-type") ?? "");
-  if (!isJson || typeof value !== "string") return value;
+  if (!isJson) return value;
   try {
-    return parseLossless(value.replace(/^\uFEFF/, ""));
+    return parseLossless(decodeText(output.bytes(), "the response"));
   } catch {
     return value;
   }

@@ -22,8 +22,6 @@ import { OutputLostError, TerminatedError } from "./shell_job.ts";
 export interface QueueWorkerOptions
   extends Pick<WorkOptions, "concurrency" | "leaseMs" | "drain" | "maxJobs" | "create"> {
   readonly graceMs: number;
-  /** Whether the handler's output is the reply to a request. */
-  readonly reply: boolean;
   readonly failEmpty: boolean;
 }
 
@@ -33,12 +31,15 @@ export interface QueueWorkerOptions
  */
 const signalLagMs = 250;
 
+/** Once this many jobs have failed, the run counts as failed even if their retries succeed. */
+const unfinishedMax = 100_000;
+
 /** Runs a handler for each message of a queue, until the worker stops. */
 export async function runQueueWorker(
   client: Client,
   queue: string,
   handler: JobHandler,
-  { reply, failEmpty, create, ...options }: QueueWorkerOptions,
+  { failEmpty, create, ...options }: QueueWorkerOptions,
   outageTimeoutMs: number,
   terminal: Terminal,
 ): Promise<ExitCode> {
@@ -51,7 +52,9 @@ export async function runQueueWorker(
   let terminated = 0;
   /** Releases that the handler requested, as opposed to those caused by a shutdown. */
   let released = 0;
-  let isReplyHintDue = !reply;
+  const isFinite = options.drain === true || options.maxJobs !== undefined;
+  /** The jobs whose latest run did not succeed. They decide the exit code of a finite run. */
+  const unfinished = new Set<string>();
   let writeFailure: { readonly cause: unknown } | undefined;
   const print = (bytes: Uint8Array): Promise<void> =>
     terminal.stdout.write(bytes).catch((cause) => {
@@ -74,16 +77,13 @@ export async function runQueueWorker(
     running++;
     watch.recordTraffic();
     try {
-      if (isReplyHintDue && job.isRequest) {
-        isReplyHintDue = false;
-        stderr.line(
-          `flowmq: requests get an empty reply; add --reply to send ${handler.outputName}`,
-        );
-      }
-      const output = outputOf(client, job, reply);
-      return await handler.run({ job, signal, stopping: stop.signal, output, print });
+      const output = outputOf(client, job);
+      const result = await handler.run({ job, signal, stopping: stop.signal, output, print });
+      if (unfinished.size < unfinishedMax) unfinished.delete(job.id);
+      return result;
     } catch (error) {
       if (signal.aborted) throw error;
+      if (isFinite && unfinished.size < unfinishedMax) unfinished.add(job.id);
       if (error instanceof ReleaseError) {
         const { message: reason, delayMs, cooldown: scope } = error;
         if (delayMs > 0) {
@@ -153,6 +153,9 @@ export async function runQueueWorker(
     );
   }
   if (lost > 0 && interrupted.aborted) return ExitCode.interrupted;
+  if (unfinished.size > 0) {
+    throw new CommandError(`${formatMany(unfinished.size, "job")} did not succeed`);
+  }
   return failEmpty && started === 0 ? ExitCode.nothingCame : ExitCode.ok;
 }
 
@@ -171,10 +174,9 @@ async function createIfMissing(client: Client, queue: string, signal: AbortSigna
 }
 
 /** Returns the buffer for a job's reply or result, or `undefined` if it needs neither. */
-function outputOf(client: Client, job: Delivery, reply: boolean): JobOutput | undefined {
+function outputOf(client: Client, job: Delivery): JobOutput | undefined {
   const { isRequest, resultBytesMax } = job;
-  // The result of a request is its reply, which is empty without --reply.
-  if (isRequest ? !reply : resultBytesMax === 0) return undefined;
+  if (!isRequest && resultBytesMax === 0) return undefined;
   const { messageBytesMax } = coreOf(client).cluster;
   return isRequest && (resultBytesMax === 0 || messageBytesMax < resultBytesMax)
     ? new JobOutput(true, messageBytesMax, "the limit for a message")

@@ -28,7 +28,6 @@ export function shellHandler(
   const clock = terminal.clock ?? denoClock;
   return {
     unit: "command",
-    outputName: "the command's stdout",
     async run({ job, signal, output, print }): Promise<unknown> {
       // A daemon and a slow filter look alike until stdout closes, so every result gets the full
       // wait.

@@ -149,8 +149,9 @@ export async function runShellJob(
       throw new OutputLostError("its output could not be written", stdout.failure);
     }
     const how = status.signal === null ? `exit code ${status.code}` : `killed by ${status.signal}`;
-    // The cut may have split the first character.
-    const last = new TextDecoder().decode(stderrTail).replace(/^\ufffd+/, "").trim();
+    // The cut may have split the first character, so skip its continuation bytes.
+    const start = stderrTail.findIndex((byte) => (byte & 0xc0) !== 0x80);
+    const last = new TextDecoder().decode(stderrTail.subarray(start)).trim();
     const reason = last === "" ? how : `${how}: ${last}`;
     throw status.code === terminatedCode ? new TerminatedError(reason) : new Error(reason);
   } finally {

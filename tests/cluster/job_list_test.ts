@@ -120,7 +120,7 @@ Deno.test("a filter stops at its scan limit, says so, and continues from its cur
     assertEquals([second.jobs.length, second.isPartial, second.cursor], [1, false, undefined]);
     assertEquals((await bodies(queue, query)).sort(), ["first", "last"]);
   }
-  const { stderr } = await flowmq([
+  const { stdout, stderr } = await flowmq([
     "job",
     "ls",
     "q",
@@ -129,10 +129,8 @@ Deno.test("a filter stops at its scan limit, says so, and continues from its cur
     "--server",
     cluster.server(),
   ]);
-  assertMatch(
-    stderr.join(),
-    /stopped at its scan limit\. Continue with: --cursor \S+_waiting-newest$/,
-  );
+  assertMatch(stdout, /last\n.*first\n$/);
+  assertEquals(stderr, []);
 });
 
 Deno.test("a listing crosses the skipped offsets of a recreated queue and survives expiry", async () => {

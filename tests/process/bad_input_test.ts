@@ -88,7 +88,7 @@ processTest(
   async (test) => {
     const { shell } = test;
     await assertFails(shell, {
-      line: "flowmq sub nosuch --no-wait",
+      line: "flowmq sub nosuch --ack --no-wait",
       code: ExitCode.notFound,
       says: [/queue "nosuch" not found/, /flowmq queue ls/],
     });
@@ -136,7 +136,7 @@ processTest(
   async (test) => {
     const { shell, cluster } = test;
     const nobody = `127.0.0.1:${freePort()}`;
-    for (const command of ["pub orders x", "sub orders", "queue ls", "cluster status"]) {
+    for (const command of ["pub orders x", "sub orders --ack", "queue ls", "cluster status"]) {
       await assertFails(shell, {
         line: `flowmq ${command} -s ${nobody} --timeout 300ms`,
         code: ExitCode.unreachable,

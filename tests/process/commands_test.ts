@@ -18,10 +18,10 @@ processTest("lines piped into flowmq pub are printed by flowmq sub", { nodes: 1 
   assertEquals({ code, stdout }, { code: 0, stdout: "" });
   assertMatch(stderr, /^5,000 messages confirmed by queue numbers: .*\n$/);
   assertEquals(
-    await shell.output("flowmq sub numbers --no-wait | cksum"),
+    await shell.output("flowmq sub numbers --ack --no-wait | cksum"),
     await shell.output("seq 1 5000 | cksum"),
   );
-  assertEquals(await shell.output("flowmq sub numbers --no-wait"), "", "all were acked");
+  assertEquals(await shell.output("flowmq sub numbers --ack --no-wait"), "", "all were acked");
 });
 
 processTest(
@@ -35,7 +35,9 @@ processTest(
     assertEquals([receipt!.partition, receipt!.offset], [0, 1]);
     assert(Number(receipt!.term) >= 1 && Number(receipt!.index) >= 1);
 
-    const [first, second] = jsonLines(await shell.output("flowmq sub letters --no-wait --json"));
+    const [first, second] = jsonLines(
+      await shell.output("flowmq sub letters --ack --no-wait --json"),
+    );
     const { publishedAt, ...rest } = first!;
     assert(Math.abs(Date.parse(String(publishedAt)) - Date.now()) < 3_600_000);
     assertEquals(rest, {
@@ -71,12 +73,18 @@ processTest(
   async ({ shell }) => {
     await shell.output("seq 1 100 | flowmq pub numbers");
     assertEquals(await shell.output("flowmq sub numbers --count 3"), "1\n2\n3\n");
+    assertEquals(
+      await shell.output("flowmq sub numbers 2> /dev/null | head -n 1; echo ${PIPESTATUS[0]}"),
+      "2\n",
+    );
     // The reader closes the pipe before the rest is written, which is not an error.
     assertEquals(
-      await shell.output("flowmq sub numbers --prefetch 1 | head -n 1; echo ${PIPESTATUS[0]}"),
+      await shell.output(
+        "flowmq sub numbers --ack --prefetch 1 | head -n 1; echo ${PIPESTATUS[0]}",
+      ),
       "4\n0\n",
     );
-    const rest = (await shell.output("flowmq sub numbers --no-wait")).trim().split("\n");
+    const rest = (await shell.output("flowmq sub numbers --ack --no-wait")).trim().split("\n");
     // Messages that head read but did not print are consumed too, but the rest remain, without
     // gaps.
     assertEquals(rest.at(-1), "100");
@@ -102,7 +110,7 @@ processTest(
 processTest("several flowmq sub share a queue, message by message", { nodes: 1 }, async (test) => {
   const { shell } = test;
   await shell.output("flowmq queue add shared");
-  const subs = ["a", "b"].map(() => shell.start("exec flowmq sub shared"));
+  const subs = ["a", "b"].map(() => shell.start("exec flowmq sub shared --ack"));
   try {
     await shell.until("both have attached", "flowmq queue info shared --json", ({ stdout }) => {
       return JSON.parse(stdout).consumers === 2;

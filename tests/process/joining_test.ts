@@ -48,7 +48,9 @@ processTest(
     await using moved = serve("b", 2);
     const [, elsewhere] = await moved.printed(/ready: node 2, clients (\S+),/);
     await untilBothAreUp();
-    const numbers = await shell.output(`flowmq sub numbers -s ${elsewhere} --no-wait | wc -l`);
+    const numbers = await shell.output(
+      `flowmq sub numbers --ack -s ${elsewhere} --no-wait | wc -l`,
+    );
     assertEquals(numbers.trim(), "100");
     const logLine = "Updated this node's address in the member list";
     await until("the cluster knows where the node is", () => moved.stderr.includes(logLine));

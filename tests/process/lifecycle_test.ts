@@ -26,7 +26,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
         await shell.output(`seq 1 1000 | flowmq pub numbers -s ${address}`);
         // A client that stays connected must not block the shutdown.
         await shell.output(`flowmq queue add other -s ${address}`);
-        await using _reader = shell.start(`exec flowmq sub other -s ${address}`);
+        await using _reader = shell.start(`exec flowmq sub other --ack -s ${address}`);
         await shell.until(
           "the client has attached",
           `flowmq queue info other -s ${address} --json`,
@@ -42,7 +42,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
       await using server = shell.start(line);
       const [, address] = await server.printed(/clients (\S+),/);
       assertEquals(
-        await shell.output(`flowmq sub numbers -s ${address} --no-wait | wc -l`),
+        await shell.output(`flowmq sub numbers --ack -s ${address} --no-wait | wc -l`),
         await shell.output("seq 1 1000 | wc -l"),
       );
     },
@@ -53,11 +53,11 @@ processTest("flowmq sub exits with 0 on SIGTERM, and releases no message that it
   nodes: 1,
 }, async ({ shell }) => {
   await shell.output("seq 1 100 | flowmq pub numbers");
-  await using sub = shell.start("exec flowmq sub numbers");
+  await using sub = shell.start("exec flowmq sub numbers --ack");
   await sub.printed(/^100$/m);
   sub.signal("SIGTERM");
   assertEquals((await sub.result()).code, 0);
-  assertEquals(await shell.output("flowmq sub numbers --no-wait"), "");
+  assertEquals(await shell.output("flowmq sub numbers --ack --no-wait"), "");
 });
 
 processTest(
@@ -90,7 +90,7 @@ processTest(
     await using secondDev = second.dev;
     assertEquals(second.servers, first.servers, "the ports are kept too");
     assertEquals(
-      await shell.output(`flowmq sub numbers --no-wait -s ${second.servers}`),
+      await shell.output(`flowmq sub numbers --ack --no-wait -s ${second.servers}`),
       await shell.output("seq 1 100"),
     );
     // The nodes stop even if `flowmq dev` is killed before it can stop them.

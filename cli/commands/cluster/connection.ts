@@ -8,6 +8,7 @@ import type { ConnectionInfo } from "../../../mod.ts";
 import { CONNECTION_PROTOCOLS } from "../../../lib/wire/messages/connection_messages.ts";
 import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatMany, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
 
@@ -72,8 +73,9 @@ const connectionLs = clusterCommand({
         rows.length + list.missingNodes.length === 0 ? "no matching connections" : undefined,
       ],
       notes: list.missingNodes.map(({ nodeId, reason }) =>
-        `warning: node ${nodeId} is missing: ${reason}`
+        `the list lacks node ${nodeId}: ${reason}`
       ),
+      exitCode: list.missingNodes.length === 0 ? ExitCode.ok : ExitCode.unreachable,
     };
   },
 });

@@ -15,6 +15,9 @@ import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatCount, formatMs, formatTable, oneLine } from "../../terminal/format.ts";
 
+const countOnTerminal = 20;
+const pageSizeMax = 1_000;
+
 export const jobLs = clusterCommand({
   name: "job ls",
   summary: "List the jobs of a queue that are in one state",
@@ -23,8 +26,7 @@ export const jobLs = clusterCommand({
     "Completed and canceled jobs, errors and progress are available if the queue has a " +
     "--result-ttl. The order, --from and --to refer to the time at which a job finished, or " +
     "else was published. With --json, each line is one job.",
-    "If there may be more jobs, or a filter has reached its scan limit, the last line on stderr " +
-    "has the --cursor that continues the listing.",
+    "If --count has ended the listing, the last line on stderr has the --cursor that continues it.",
   ],
   positionals: [queueArgument],
   flags: {
@@ -35,7 +37,11 @@ export const jobLs = clusterCommand({
     batch: textFlag({ valueName: "ID", help: "Only the jobs of this job batch." }),
     from: pastTimeFlag({ help: "Only jobs from this time on." }),
     to: pastTimeFlag({ help: "Only jobs before this time." }),
-    count: integerFlag({ help: "Stop after this many jobs.", minimum: 1, default: 20 }),
+    count: integerFlag({
+      help: "Stop after this many jobs.",
+      minimum: 1,
+      defaultText: `all, on a terminal ${countOnTerminal}`,
+    }),
     cursor: textFlag({ help: "Continue an earlier listing that had the same flags." }),
   },
   examples: {
@@ -46,18 +52,19 @@ export const jobLs = clusterCommand({
   },
 
   async answer({ flags, positionals: [queue], given }, withCluster, terminal) {
-    const { state, order, key, jobId, batch: batchId, from, to, count, json } = flags;
+    const { state, order, key, jobId, batch: batchId, from, to, json } = flags;
     const { stdout, stderr, interrupted: signal } = terminal;
+    const count = flags.count ?? (stdout.isTerminal ? countOnTerminal : Infinity);
     warnLocalMidnight(given.get("from"), terminal);
     warnLocalMidnight(given.get("to"), terminal);
     const rows: Record<string, string | undefined>[] = [];
-    const { cursor, isPartial, notice } = await withCluster(async (client) => {
+    const { cursor, notice } = await withCluster(async (client) => {
       for (let { cursor } = flags, left = count;;) {
         const options = { state, order, key, jobId, batchId, from, to, cursor, signal };
         const page = await jobPage(
           coreOf(client),
           queue!,
-          { ...options, pageSize: left },
+          { ...options, pageSize: Math.min(left, pageSizeMax) },
           parseLossless,
         );
         for (const job of page.jobs) {
@@ -66,7 +73,7 @@ export const jobLs = clusterCommand({
         }
         left -= page.jobs.length;
         cursor = page.cursor;
-        if (left === 0 || cursor === undefined || page.isPartial) return page;
+        if (left === 0 || cursor === undefined) return page;
       }
     });
     const titles = Object.keys(rows[0] ?? {}).filter((title) => rows.some((row) => row[title]));
@@ -75,10 +82,9 @@ export const jobLs = clusterCommand({
       stdout.text(formatTable(titles, cells, stdout.paint.bold).join("\n") + "\n");
     }
     if (notice !== undefined) stderr.line(`${notice}.`);
-    else if (!json && rows.length === 0 && !isPartial) stderr.line(`No ${state} jobs found.`);
+    else if (!json && rows.length === 0) stderr.line(`No ${state} jobs found.`);
     if (cursor !== undefined) {
-      const why = isPartial ? "The search stopped at its scan limit" : "There may be more jobs";
-      stderr.line(`${why}. Continue with: --cursor ${cursor}`);
+      stderr.line(`There may be more jobs. Continue with: --cursor ${cursor}`);
     }
     return ExitCode.ok;
   },

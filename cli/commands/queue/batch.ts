@@ -136,11 +136,11 @@ const batchCreate = clusterCommand({
       "Stop at the first failure, and give up after an hour.",
   },
 
-  async answer({ flags, positionals: [queue, body] }, withCluster, terminal) {
+  async answer({ flags, positionals: [queue, body] }, withCluster) {
     const { header, priority, jobId, unique, onFailure, expiresIn: expiresInMs } = flags;
     const idProblem = jobId === undefined ? undefined : jobIdProblem(jobId);
     if (idProblem !== undefined) throw new UsageError(`--job-id is an ${idProblem}`);
-    const headers = collectHeaders(header, terminal);
+    const headers = collectHeaders(header);
     const completion = { queue: queue!, body, headers, priority, jobId };
     const batch = await withCluster((client) =>
       client.batches.create({ completion, unique, onFailure, expiresInMs })

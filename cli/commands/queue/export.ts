@@ -29,8 +29,8 @@ export const exportQueue = clusterCommand({
     "options. A binary body is in bodyBase64. Delay and TTL are the remaining times. flowmq " +
     "import and flowmq pub --from-json read this format.",
     "The queue is not changed. Leased messages are included, and those in transit to the queue " +
-    "are only counted in a warning. Messages that are published or acked during the export may be missing. For a consistent snapshot, pause the queue " +
-    "or use flowmq backup. Corrupt messages are listed on stderr, and the exit code is then 1.",
+    "are not. Messages that are published or acked during the export may be missing. For a consistent snapshot, pause the queue " +
+    "or use flowmq backup. The exit code is 1 if the export lacks messages that are in transit or corrupt.",
   ],
   positionals: [
     queueArgument,
@@ -49,6 +49,7 @@ export const exportQueue = clusterCommand({
   },
 
   async answer({ positionals: [name, path] }, withCluster, terminal) {
+    let lacksTransit = false;
     const written = await withCluster(async (client) => {
       const queue = client.queue(name!);
       // Query the queue first, so that a missing queue leaves no file behind.
@@ -61,20 +62,17 @@ export const exportQueue = clusterCommand({
           ExitCode.notFound,
         );
       }
-      await warnOfTransit(queue, terminal);
+      lacksTransit = await reportTransit(queue, terminal);
       const clockOffsetMs = partition.nowMs - Date.now();
       const writeTo = (output: Output) => write(client, name!, clockOffsetMs, terminal, output);
       if (path !== undefined) return await writeNewFile(path, terminal, writeTo);
       return await writeTo(terminal.stdout).catch((error) => {
-        // The rethrown error is not a failure: `flowmq export orders | head` still exits with 0.
-        if (error instanceof Deno.errors.BrokenPipe) {
-          terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
-        }
-        throw error;
+        if (!(error instanceof Deno.errors.BrokenPipe)) throw error;
+        throw new CommandError("the export is incomplete: the reader closed the pipe");
       });
     });
     const { messages, bytes, corrupt } = written;
-    const exitCode = corrupt > 0 ? ExitCode.failed : ExitCode.ok;
+    const exitCode = corrupt > 0 || lacksTransit ? ExitCode.failed : ExitCode.ok;
     if (path === undefined) return exitCode;
     return {
       exitCode,
@@ -84,16 +82,18 @@ export const exportQueue = clusterCommand({
   },
 });
 
-async function warnOfTransit(queue: Queue, { interrupted, stderr }: Terminal): Promise<void> {
+/** Returns whether messages may be in transit to the queue, which an export cannot read. */
+async function reportTransit(queue: Queue, { interrupted, stderr }: Terminal): Promise<boolean> {
   // A halted shard must not prevent the export of a queue in another one.
   const { count, isIncomplete } = await queue.incoming({ limit: 0, signal: interrupted })
     .catch(() => ({ count: 0, isIncomplete: true }));
-  if (count === 0 && !isIncomplete) return;
+  if (count === 0 && !isIncomplete) return false;
   const more = isIncomplete ? ", and any in shards that do not respond" : "";
   stderr.line(
-    `warning: the export lacks ${formatMany(count, "message")} in transit to the queue${more}. ` +
+    `the export lacks ${formatMany(count, "message")} in transit to the queue${more}. ` +
       "Save them with flowmq backup, or on a node with flowmq log dump DIR --json (state inTransit)",
   );
+  return true;
 }
 
 async function write(

@@ -61,7 +61,7 @@ export const importQueue = clusterCommand({
 
   async answer({ flags, positionals: [name, path] }, withCluster, terminal) {
     using file = path === undefined ? undefined : await Deno.open(path);
-    const source = jsonSource(file?.readable ?? terminal.stdin, terminal, path);
+    const source = jsonSource(file?.readable ?? terminal.stdin, path);
     const create = !flags.noCreate;
     if (path === undefined && terminal.stdinIsTerminal) {
       terminal.stderr.line(

@@ -34,7 +34,7 @@ import {
   textFlag,
   timeFlag,
 } from "../../flags/flags.ts";
-import { messageSource } from "../../messages/message_source.ts";
+import { atMostOne, messageSource } from "../../messages/message_source.ts";
 import { checkJoinable } from "../../../server/ports/http/common/batch_ticket.ts";
 import {
   withProperties,
@@ -171,7 +171,7 @@ class UnmatchedWarning {
   }
 }
 
-function publishOptions(values: Values, terminal: Terminal): PublishMessageOptions {
+function publishOptions(values: Values): PublishMessageOptions {
   const { key, header, delay, at, ttl, priority, unique, uniqueFor, uniqueUntil, noCreate } =
     values;
   const { debounce, debounceMax } = values;
@@ -210,7 +210,7 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   const { jobId } = values;
   const idProblem = jobId === undefined ? undefined : jobIdProblem(jobId);
   if (idProblem !== undefined) throw new UsageError(`cannot use --job-id: ${idProblem}`);
-  const headers = withRoutingKey(collectHeaders(header, terminal), values.routingKey);
+  const headers = withRoutingKey(collectHeaders(header), values.routingKey);
   return {
     ...omitUndefined({ key, jobId, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
@@ -267,9 +267,8 @@ export const pub = clusterCommand({
     "is on disk on a majority of the nodes. It stops at the first message that cannot be " +
     "confirmed, and the exit code gives the reason. It always prints the number of confirmed " +
     "messages.",
-    "Windows text files are converted: a leading byte order mark (BOM) is removed, and UTF-16 " +
-    "with a BOM becomes UTF-8. Other UTF-16 is rejected. With --whole, nothing is " +
-    "converted.",
+    "Lines must be UTF-8, or UTF-16 with a byte order mark, and are published as UTF-8 without " +
+    "the mark. For binary data, use --whole, which converts nothing.",
     "If TRACEPARENT is set, messages without a traceparent header continue that trace.",
   ],
   positionals: [
@@ -324,8 +323,14 @@ export const pub = clusterCommand({
       // Print a note, because a script may have meant the dash as the message body.
       terminal.stderr.line("reading from stdin; to publish a literal dash, use -- -");
     }
-    const source = messageSource(body, values, terminal);
-    const options = publishOptions(values, terminal);
+    const input = messageSource(body, values, terminal);
+    // Only a debounce is meant to keep one message of several.
+    const source = values.unique === undefined || values.debounce !== undefined ? input : atMostOne(
+      input,
+      "the input has several lines, and --unique would store only the first: use --whole for one " +
+        "message, or --from-json with a deduplication key in each line",
+    );
+    const options = publishOptions(values);
     const trace = inheritedTrace(terminal);
     const timeWarning = values.at && suspiciousTimeWarning(values.at.getTime(), Date.now());
     if (timeWarning !== undefined) terminal.stderr.line(`--at ${timeWarning}`);

@@ -26,22 +26,19 @@ Deno.test("flowmq pub reads Windows text files", async () => {
     await call("pub q", '\ufeff{"a":1}\r\n{"b":2}\r\n');
     await call("pub q", utf16("größer\r\nzwei\r\n"));
     assertEquals((await call("sub q --no-wait")).stdout, '{"a":1}\n{"b":2}\ngrößer\nzwei\n');
-    const bare = await call("pub q", utf16("one\r\ntwo\r\n", ""));
-    assertEquals(bare.code, ExitCode.failed);
-    assertMatch(
-      bare.stderr.join(),
-      /looks like UTF-16LE \(convert it with iconv -f UTF-16LE -t UTF-8/,
-    );
-    const binary = Uint8Array.of(1, 0, 2, 0, 10, 3, 0);
-    assertEquals((await call("pub numbers", binary)).code, ExitCode.ok);
-    const numbers = new MemoryTerminal();
-    await call("sub numbers --count 2", numbers);
-    assertEquals(numbers.stdout.bytes, Uint8Array.of(...binary, 10));
-    const old = await call("pub mac", "one\rtwo\r");
-    assertMatch(
-      old.stderr[0]!,
-      /^line 1 contains carriage returns, but .* one message: split it with tr /,
-    );
+    for (
+      const [input, cause] of [
+        [utf16("one\r\ntwo\r\n", ""), /stdin has NUL bytes, as in UTF-16/],
+        [Uint8Array.of(0x31, 13, 10, ...utf16("2\r\n", "")), /stdin has NUL bytes, as in UTF-16/],
+        [Uint8Array.of(0x89, 0x50, 0x4e, 0x47, 13, 10), /stdin is not valid UTF-8/],
+        ["one\rtwo\r", /stdin has lines that end in CR/],
+      ] as const
+    ) {
+      const { code, stderr } = await call("pub q", input);
+      assertEquals(code, ExitCode.usage);
+      assertMatch(stderr.join(), cause);
+      assertMatch(stderr.join(), /^flowmq: 0 messages confirmed; .* with --whole$/);
+    }
     const bytes = utf16("one\r\n");
     await call("pub whole --whole", bytes);
     const terminal = new MemoryTerminal();
@@ -99,31 +96,69 @@ Deno.test("flowmq pub --from-json reports a line whose data would be lost", asyn
   });
 });
 
-Deno.test("flowmq pub --from-json warns once for each ignored field", async () => {
-  await withNode(async (call) => {
-    const line = '{"offset":1,"state":"ready","body":"a","delayMs":5,"level":2}\n';
-    const { code, stderr } = await call("pub q --from-json", line + line);
-    assertEquals(code, ExitCode.ok);
-    assertEquals(stderr.filter((one) => one.includes("is not stored")), [
-      'flowmq: line 1: the field delayMs is not stored. Move delayMs into "options"',
-      "flowmq: line 1: the field level is not stored",
-    ]);
-  });
-});
+Deno.test("flowmq pub --from-json rejects an unknown field in edited output", () =>
+  withNode(async (call) => {
+    const line = '{"offset":1,"state":"ready","body":"a","delayMs":5}\n';
+    const { code, stderr } = await call("pub q --from-json", line);
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stderr.join(), /line 1 .*unknown field "delayMs".*Move delayMs into "options"$/);
+  }));
 
-Deno.test("the last value of a repeated header wins, with a warning", async () => {
-  await withNode(async (call) => {
-    const { code, stderr } = await call("pub q x -H tag:a -H tag:b -H same:1 -H same:1");
-    assertEquals(code, ExitCode.ok);
-    assertMatch(stderr[0]!, /sets "tag" twice, .*"a" is ignored; use "tag:a,b" to keep both$/);
-    assertEquals(stderr.length, 2);
-    const { stdout } = await call("sub q --count 1 --json");
-    assertEquals(JSON.parse(stdout).headers, { tag: "b", same: "1" });
-    const schedule = await call("queue schedule add q --every 1h -H tag:a -H tag:b");
-    assertEquals(schedule.code, ExitCode.ok);
-    assertMatch(schedule.stderr.join(), /sets "tag" twice/);
-  });
-});
+Deno.test("a header with two values is rejected", () =>
+  withNode(async (call) => {
+    assertEquals((await call("pub q x -H same:1 -H same:1")).code, ExitCode.ok);
+    for (const command of ["pub q x", "queue schedule add q --every 1h"]) {
+      const { code, stderr } = await call(`${command} -H tag:a -H tag:b`);
+      assertEquals(code, ExitCode.usage);
+      assertMatch(stderr.join(), /sets "tag" twice, .*use "tag:a,b" to keep both$/);
+    }
+  }));
+
+Deno.test("flowmq pub --unique rejects several lines before it stores any", () =>
+  withNode(async (call) => {
+    const { code, stderr } = await call("pub q --unique a", "1\n2\n");
+    assertEquals(code, ExitCode.usage);
+    assertMatch(stderr.join(), /0 messages confirmed; the input has several lines/);
+    assertEquals((await call("pub q --unique a", "3\n")).code, ExitCode.ok);
+    assertEquals((await call("sub q --no-wait")).stdout, "3\n");
+  }));
+
+Deno.test("flowmq sub acks into a pipe only with --count or --ack", () =>
+  withNode(async (call) => {
+    const piped = (line: string) =>
+      call(line, Object.assign(new MemoryTerminal(), { stdoutIsPipe: true }));
+    await call("pub jobs", "1\n2\n3\n");
+    const { code, stdout, stderr } = await piped("sub jobs --no-wait");
+    assertEquals([code, stdout], [ExitCode.usage, ""]);
+    assertMatch(stderr.join(), /stdout is a pipe.*--exec.*queue peek/);
+    assertEquals((await piped("sub jobs --no-wait --no-ack")).stdout, "1\n2\n3\n");
+    assertEquals((await piped("sub jobs --count 1 --exec cat")).stdout, "1");
+    assertEquals((await piped("sub jobs --count 1")).stdout, "2\n");
+    assertEquals((await piped("sub jobs --no-wait --ack")).stdout, "3\n");
+  }));
+
+Deno.test("a list is complete, except on a terminal, where a note reports the cut", () =>
+  withNode(async (call) => {
+    await call("pub jobs", "x\n".repeat(250));
+    await call("sub jobs --count 120 --reject invalid");
+    await until(
+      "the dead letters have arrived",
+      async () => JSON.parse((await call("queue info jobs.dead --json")).stdout).ready === 120,
+    );
+    for (
+      const [command, all, onTerminal] of [
+        ["queue peek jobs --json", 130, 10],
+        ["job ls jobs --json", 130, 20],
+        ["queue dlq ls jobs --json", 120, 100],
+      ] as const
+    ) {
+      const full = await call(command);
+      assertEquals([full.stdout.split("\n").length - 1, full.stderr], [all, []], command);
+      const short = await call(command, new MemoryTerminal({ isTerminal: true }));
+      assertEquals(short.stdout.split("\n").length - 1, onTerminal, command);
+      assertMatch(short.stderr.join(), /There (are|may be) more/);
+    }
+  }));
 
 Deno.test("flowmq pub creates its queue even if stdin is empty", async () => {
   await withNode(async (call) => {
@@ -167,7 +202,7 @@ Deno.test("flowmq sub --fail-empty signals by its exit code that no message arri
   });
 });
 
-Deno.test("flowmq sub warns that a long reason is truncated", async () => {
+Deno.test("flowmq sub rejects a reason that would be truncated", async () => {
   await withNode(async (call) => {
     await call("pub jobs x");
     const { code, stderr } = await call([
@@ -178,9 +213,9 @@ Deno.test("flowmq sub warns that a long reason is truncated", async () => {
       "--reject",
       "é".repeat(600),
     ]);
-    assertEquals(code, ExitCode.ok);
+    assertEquals(code, ExitCode.usage);
     assertEquals(stderr, [
-      "the --reject reason has 1,200 bytes, and is truncated to 1,024",
+      "flowmq: the --reject reason has 1,200 bytes: shorten it to 1,024",
     ]);
   });
 });
@@ -210,9 +245,8 @@ Deno.test("flags of other tools are rejected with the FlowMQ equivalent", async 
   }
 });
 
-Deno.test("a misspelled variable causes a warning, but unrelated variables do not", async () => {
+Deno.test("a misspelled variable stops a command, but unrelated variables do not", async () => {
   const variables = {
-    FLOWMQ_SERVR: "a:1",
     FLOWMQ_HOME: "/opt/flowmq",
     FLOWMQ_BIN: "flowmq",
     FLOWMQ_PROGRAM: "main.ts",
@@ -226,10 +260,13 @@ Deno.test("a misspelled variable causes a warning, but unrelated variables do no
     FLOWMQ_PORT_7400_TCP_ADDR: "10.0.0.1",
   };
   await withNode(async (call) => {
-    const { code, stderr } = await call("ping", new MemoryTerminal({ variables }));
+    const unrelated = await call("ping", new MemoryTerminal({ variables }));
+    assertEquals([unrelated.code, unrelated.stderr], [ExitCode.ok, []]);
+    const misspelled = new MemoryTerminal({ variables: { FLOWMQ_SERVR: "a:1" } });
+    const { code, stderr } = await flowmq(["ping"], misspelled);
     assertEquals(
       [code, stderr],
-      [ExitCode.ok, ["flowmq: unknown variable FLOWMQ_SERVR: did you mean FLOWMQ_SERVER?"]],
+      [ExitCode.usage, ["flowmq: unknown variable FLOWMQ_SERVR: did you mean FLOWMQ_SERVER?"]],
     );
   });
 });

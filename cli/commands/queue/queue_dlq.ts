@@ -53,6 +53,8 @@ export const sourceArgument = {
   help: "The source queue of the dead letters.",
 } as const;
 
+const limitOnTerminal = 100;
+
 const queueDlqLs = clusterCommand({
   name: "queue dlq ls",
   summary: "List a queue's dead letters and why they failed",
@@ -71,7 +73,7 @@ const queueDlqLs = clusterCommand({
   flags: {
     limit: integerFlag({
       help: "Maximum number of dead letters to list.",
-      default: 100,
+      defaultText: `all, on a terminal ${limitOnTerminal}`,
       minimum: 1,
     }),
   },
@@ -80,7 +82,8 @@ const queueDlqLs = clusterCommand({
     "flowmq queue dlq ls mail --json | jq -r .reason | sort | uniq -c": "Count them by reason.",
   },
 
-  async answer({ flags: { limit }, positionals: [name] }, withCluster, { stdout }) {
+  async answer({ flags, positionals: [name] }, withCluster, { stdout }) {
+    const limit = flags.limit ?? (stdout.isTerminal ? limitOnTerminal : 2 ** 31 - 1);
     const [deadLetters, incoming, deadQueue] = await withCluster(async (client) => {
       const place = await deadLetterLocationVia(client, name!);
       // Query the outbox before the dead-letter queue. A dead letter that arrives between the two
@@ -108,6 +111,7 @@ const queueDlqLs = clusterCommand({
         isEmpty ? `queue ${name} has no dead letters` : undefined,
         inTransitNote(incoming, deadQueue),
       ],
+      exitCode: incoming.isIncomplete ? ExitCode.unreachable : ExitCode.ok,
     };
   },
 });
@@ -237,9 +241,10 @@ const queueDlqPurge = clusterCommand({
       json: { name, purged, ...remaining > 0 && { remaining } },
       text: `purged ${formatMany(purged, "dead letter")} of queue ${name}`,
       notes: [
-        remaining === 0 ? undefined : remainingWarning(name!, location, left),
+        remaining === 0 ? undefined : describeRemaining(name!, location, left),
         inTransitNote(left.incoming, location.queue),
       ],
+      exitCode: remaining === 0 ? ExitCode.ok : ExitCode.failed,
     };
   },
 });
@@ -248,7 +253,7 @@ function totalOf({ parked, incoming, stored, leased }: DeadLetterCounts): number
   return parked + incoming.count + stored + leased;
 }
 
-function remainingWarning(
+function describeRemaining(
   source: string,
   { queue, only }: DeadLetterLocation,
   left: DeadLetterCounts,
@@ -267,7 +272,7 @@ function remainingWarning(
     : left.leased > 0
     ? `, or for leased ones: ${purgeAll}`
     : "";
-  return `warning: ${formatMany(totalOf(left), "dead letter")} left (${parts.join(", ")}). ` +
+  return `${formatMany(totalOf(left), "dead letter")} left (${parts.join(", ")}). ` +
     `Repeat flowmq queue dlq purge ${shellWord(source)}${alternative}`;
 }
 

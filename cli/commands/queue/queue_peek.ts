@@ -15,6 +15,7 @@ import { bodyPreview, formatState } from "../../messages/message_report.ts";
 import { messageJson } from "../../../server/ports/http/common/json_forms.ts";
 
 const newline = Uint8Array.of(10);
+const countOnTerminal = 10;
 const pageSizeMax = 1_000;
 const encoder = new TextEncoder();
 
@@ -45,7 +46,11 @@ export const queuePeek = clusterCommand({
   ],
   positionals: [queueArgument],
   flags: {
-    count: integerFlag({ help: "Stop after this many messages.", minimum: 1, default: 10 }),
+    count: integerFlag({
+      help: "Stop after this many messages.",
+      minimum: 1,
+      defaultText: `all, on a terminal ${countOnTerminal}`,
+    }),
     state: choiceFlag(["any", "ready", "leased", "delayed"], {
       help: "Only messages in this state.",
       default: "any",
@@ -61,16 +66,17 @@ export const queuePeek = clusterCommand({
     long: switchFlag({ short: "l", help: "Print a summary line for each message." }),
   },
   examples: {
-    "flowmq queue peek mail": "Print the bodies of the ten oldest messages.",
+    "flowmq queue peek mail": "Print the bodies, oldest first.",
     "flowmq queue peek mail -l --state leased": "Show leased messages and their consumers.",
     "flowmq queue peek mail --key table-7 --from 1h --count 100 --json":
       "Show the last hour's messages for one key.",
   },
 
   async answer({ flags, positionals: [name], given }, withCluster, terminal) {
-    const { count, state, key, partition, offset, from, to } = flags;
+    const { state, key, partition, offset, from, to } = flags;
     const nowMs = Date.now();
-    const { stdout, interrupted } = terminal;
+    const { stdout, stderr, interrupted } = terminal;
+    const count = flags.count ?? (stdout.isTerminal ? countOnTerminal : Infinity);
     warnLocalMidnight(given.get("from"), terminal);
     warnLocalMidnight(given.get("to"), terminal);
     const show = async (message: PeekedMessage): Promise<void> => {
@@ -81,15 +87,18 @@ export const queuePeek = clusterCommand({
     };
     await withCluster(async (client) => {
       const messages = client.queue(name!).peek({
-        pageSize: Math.min(count, pageSizeMax),
+        pageSize: Math.min(flags.count ?? count + 1, pageSizeMax),
         ...(state === "any" ? {} : { state }),
         ...omitUndefined({ key, partition, offset, from, to }),
         signal: interrupted,
       });
       let shown = 0;
       for await (const message of messages) {
+        if (shown === count) {
+          return stderr.line("There are more messages. Raise --count to see them");
+        }
         await show(message);
-        if (++shown === count) break;
+        if (++shown === flags.count) break;
       }
     });
     return ExitCode.ok;

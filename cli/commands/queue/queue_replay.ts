@@ -34,8 +34,11 @@ export const queueReplay = clusterCommand({
       throw new UsageError("--since is missing: pass a time, such as --since 10m");
     }
     warnLocalMidnight(given.get("since"), { stderr });
-    if (since > Date.now()) {
-      stderr.line(`${new Date(since).toISOString()} is in the future: nothing to replay`);
+    const start = new Date(since);
+    if (start > new Date()) {
+      throw new UsageError(
+        `--since ${start.toISOString()} is in the future: pass an earlier time`,
+      );
     }
     const { count, sinceMs } = await withCluster((client) => client.queue(name!).replay({ since }));
     const remembersSince = new Date(sinceMs).toISOString();

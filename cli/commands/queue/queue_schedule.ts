@@ -10,6 +10,7 @@ import type { Queue, ScheduleInfo } from "../../../mod.ts";
 import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
+import { decodeText, hasByteOrderMark } from "../../../lib/text/decode_text.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
 import {
   checkMutuallyExclusive,
@@ -78,7 +79,10 @@ const queueScheduleAdd = clusterCommand({
     id: textFlag({ help: "The schedule id. Generated if omitted." }),
     replace: switchFlag({ help: "With --id, update the schedule if it exists." }),
     body: textFlag({ help: "The message body. Empty without --body or --file." }),
-    file: pathFlag({ help: "Use the current content of this file as the body." }),
+    file: pathFlag({
+      help:
+        "Use the current content of this file as the body. Text with a byte order mark becomes UTF-8.",
+    }),
     key: textFlag({ help: "The key of the message." }),
     routingKey: textFlag({ valueName: "KEY", help: "For topic:NAME: the routing key." }),
     header: headersFlag({ short: "H", help: "A header of the message." }),
@@ -111,7 +115,7 @@ const queueScheduleAdd = clusterCommand({
       "Publish on the first of each month at 09:00 Berlin time, following daylight saving.",
   },
 
-  async answer({ flags, positionals: [name] }, withCluster, terminal) {
+  async answer({ flags, positionals: [name] }, withCluster) {
     const { cron, every, tz, id, replace, body, file, key, ttl, priority } = flags;
     const { delay, unique, uniqueUntil, routingKey } = flags;
     if ((cron === undefined) === (every === undefined)) {
@@ -127,7 +131,7 @@ const queueScheduleAdd = clusterCommand({
       ...(cron === undefined ? { everyMs: every! } : { cron, timeZone: tz }),
       ...omitUndefined({ key, ttlMs: ttl, priority, delayMs: delay, unique, uniqueUntil }),
       routingKey,
-      headers: collectHeaders(flags.header, terminal),
+      headers: collectHeaders(flags.header),
       body: file === undefined ? body ?? "" : await readBody(file),
     };
     const [{ schedule, created }, owner] = await withSchedules(
@@ -153,7 +157,8 @@ const queueScheduleAdd = clusterCommand({
  * client could not send.
  */
 async function readBody(path: string): Promise<Uint8Array> {
-  const body = await Deno.readFile(path);
+  const saved = await Deno.readFile(path);
+  const body = hasByteOrderMark(saved) ? new TextEncoder().encode(decodeText(saved, path)) : saved;
   const { scheduledBytesMax } = COMMAND_BOUNDS;
   if (body.length <= scheduledBytesMax) return body;
   throw new CommandError(

@@ -2,6 +2,21 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
+Deno.test("--file converts text with a byte order mark, and keeps binary data", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      const sizeOf = async (...bytes: number[]): Promise<number> => {
+        await Deno.writeFile(`${directory}/body`, Uint8Array.from(bytes));
+        const added = await call(`queue schedule add q --every 1h --file ${directory}/body --json`);
+        return JSON.parse(added.stdout).bodyBytes;
+      };
+      await call("queue add q");
+      assertEquals(await sizeOf(0xef, 0xbb, 0xbf, 0x31), 1);
+      assertEquals(await sizeOf(0xff, 0xfe, 0x7b, 0, 0x7d, 0), 2);
+      assertEquals(await sizeOf(0x89, 0, 0xff), 3);
+    })
+  ));
+
 Deno.test("flowmq queue schedule creates, lists, pauses, resumes and removes schedules", async () => {
   await withNode(async (call) => {
     await call("queue add reports");

@@ -11,6 +11,7 @@ import { jsonLine } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
+import { CommandError } from "../../terminal/failures.ts";
 import { headersFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
@@ -65,7 +66,7 @@ export const request = clusterCommand({
     const source = messageSource(body, { lines, whole, fromJson: false }, terminal);
     const options = withTrace({
       ...omitUndefined({ key, priority }),
-      ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
+      ...(header.length === 0 ? {} : { headers: collectHeaders(header) }),
       create: !noCreate,
       signal: interrupted,
     }, inheritedTrace(terminal));
@@ -75,21 +76,24 @@ export const request = clusterCommand({
       if (!raw) await stdout.write(newline);
     };
     await withCluster(async (client) => {
-      const parts = new Stoppable(source.parts);
-      void aborted(interrupted).then(() => parts.stop());
+      const messages = new Stoppable(source.messages);
+      void aborted(interrupted).then(() => messages.stop());
       let printed = Promise.resolve();
       let count = 0;
       const waiting: Promise<void>[] = [];
-      for await (const part of parts) {
-        const message = source.read(part);
-        if (message === undefined) continue;
+      for await (const message of messages) {
         const number = ++count;
         const answer = client.queue(name!).request(message.body, options);
         printed = Promise.all([answer, printed]).then(([answer]) => print(answer, number));
-        printed.catch(() => parts.stop());
+        printed.catch(() => messages.stop());
         if (waiting.push(printed) > IN_FLIGHT_MAX) await waiting.shift();
       }
-      await printed;
+      await printed.catch((error) => {
+        if (!(error instanceof Deno.errors.BrokenPipe)) throw error;
+        throw new CommandError(
+          "the reader closed the pipe, so some requests may not have been sent",
+        );
+      });
     });
     return interrupted.aborted ? ExitCode.interrupted : ExitCode.ok;
   },

@@ -81,9 +81,6 @@ const flags = {
     defaultText: writeDuration(graceMsDefault),
     maximumMs: QUEUE_SETTINGS.leaseMs.max,
   }),
-  reply: switchFlag({
-    help: "With --exec or --post, send stdout or the response body as the reply to a request.",
-  }),
   noCreate: switchFlag({
     help: "With --exec or --post, fail if the queue does not exist instead of creating it.",
   }),
@@ -109,6 +106,9 @@ const flags = {
     defaultText: "all, including partitions added later",
     minimum: 0,
     maximum: QUEUE_SETTINGS.partitions.max - 1,
+  }),
+  ack: switchFlag({
+    help: "Ack messages that are written to a pipe, although its reader may never read them.",
   }),
   noAck: switchFlag({
     help: "Print without acking. All messages are requeued when the command exits.",
@@ -144,10 +144,11 @@ type Values = ClusterValues<typeof flags>;
  * `undefined` with `--no-ack`.
  */
 function settlerOf(
-  { noAck, nack, release, reject, delay }: Values,
-  { stderr }: Terminal,
+  { ack, noAck, nack, release, reject, delay, count }: Values,
+  terminal: Terminal,
 ): ((delivery: Delivery) => Promise<unknown>) | undefined {
   const given = checkMutuallyExclusive({
+    "--ack": ack,
     "--no-ack": noAck,
     "--nack": nack !== undefined,
     "--release": release !== undefined,
@@ -158,9 +159,15 @@ function settlerOf(
   }
   const reasonBytes = utf8Length(reject ?? nack ?? release ?? "");
   if (reasonBytes > reasonBytesMax) {
-    stderr.line(
-      `the ${given} reason has ${formatCount(reasonBytes)} bytes, and is ` +
-        `truncated to ${formatCount(reasonBytesMax)}`,
+    throw new UsageError(
+      `the ${given} reason has ${formatCount(reasonBytes)} bytes: shorten it to ` +
+        formatCount(reasonBytesMax),
+    );
+  }
+  if (given === undefined && count === undefined && terminal.stdoutIsPipe) {
+    throw new UsageError(
+      "stdout is a pipe, so messages would be deleted before its reader has them: process them " +
+        "with --exec, view them with flowmq queue peek, take some with --count, or add --ack",
     );
   }
   if (noAck) return undefined;
@@ -207,7 +214,6 @@ const workerOnlyFlags: readonly string[] = [
   "concurrency",
   "jobTimeout",
   "grace",
-  "reply",
   "noCreate",
 ];
 
@@ -228,8 +234,7 @@ function workerOptions(
   values: Values,
   given: ReadonlyMap<string, ExplicitValue>,
 ): QueueWorkerOptions | undefined {
-  const { exec, post, concurrency, count, noWait, noCreate, lease, grace, reply, failEmpty } =
-    values;
+  const { exec, post, concurrency, count, noWait, noCreate, lease, grace, failEmpty } = values;
   const rejectFlags = (keys: readonly string[], needed: string): void => {
     const key = keys.find((key) => given.get(key)?.from === "flag");
     if (key !== undefined) throw new UsageError(`${flagName(key)} needs ${needed}`);
@@ -254,7 +259,6 @@ function workerOptions(
     create: !noCreate,
     leaseMs: lease,
     graceMs: grace ?? graceMsDefault,
-    reply,
     failEmpty,
   };
 }
@@ -412,15 +416,10 @@ async function print(
         "redelivered: lower --prefetch",
     );
   }
-  if (values.noAck && isFull && taken !== values.count) {
-    terminal.stderr.line(
-      `stopped after ${formatCount(taken)} messages, the most that can be leased without acking`,
-    );
-  }
-  if (blocked > 0) {
-    terminal.stderr.line(
-      `${formatMany(blocked, "more message")} cannot be leased without acking: list all with ` +
-        "flowmq queue peek",
+  if (values.noAck && isFull && taken !== values.count || blocked > 0) {
+    throw new CommandError(
+      `stopped after ${formatMany(taken, "message")}, the most that can be leased without ` +
+        "acking: list all with flowmq queue peek",
     );
   }
   const short = values.count !== undefined && taken < values.count;
@@ -433,15 +432,9 @@ export const sub = clusterCommand({
   summary: "Consume messages: print them, run a command, or post them to a URL",
   synonyms: ["subscribe", "consume", "receive", "get", "pull", "read", "recv"],
   description: [
-    "Prints each body and a newline until Ctrl-C. A message is acked as soon as it is " +
-    "written, not when it has been processed. If the script that reads the pipe fails or is " +
-    "killed, the message is not redelivered. For at-least-once processing, use --exec or the " +
-    "client library.",
-    "Messages that are not yet written when the command exits or the pipe closes go to " +
-    "another consumer. Several subs on one queue share its messages round-robin. Bytes in " +
-    "the pipe buffer count as written even if they are never read, so to consume three " +
-    "messages, use --count 3, not head -n 3. Messages prefetched beyond the count are " +
-    "requeued with a higher delivery count.",
+    "Prints each body and a newline until Ctrl-C, and acks each message when it is written. " +
+    "Several subs on one queue share its messages round-robin. To process messages at least " +
+    "once, use --exec. If stdout is a pipe, sub needs --count, --ack or --no-ack.",
     "If messages are waiting but none is delivered, the command explains why on stderr, for " +
     "example because the queue is paused or other consumers have leased them all. If no node " +
     "responds or the cluster has no leader, it reports the outage and resumes afterward. " +
@@ -451,12 +444,13 @@ export const sub = clusterCommand({
     "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
     "MESSAGE_ID, MESSAGE_JOB_ID, MESSAGE_BATCH_ID, MESSAGE_KEY, MESSAGE_TOPIC, MESSAGE_ROUTING_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_LAST_ATTEMPT (true or " +
     "false), MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS (JSON); MESSAGE_HEADER_CONTENT_TYPE is the header " +
-    "content-type. If the queue keeps results (--result-ttl), stdout is also the job's result.",
+    "content-type. Its stdout is the job's result, or the reply to a request.",
     "A message is acked only after its command's stdout is written. If that fails, for example on a full disk or a " +
     "closed pipe, the message is released and sub exits with 1.",
     "After Ctrl-C or SIGTERM, running commands have the time of --grace to finish. Then they get SIGTERM, their " +
     "messages are released whatever their exit code, and sub exits with 130. --count only limits how many commands " +
     "start: they run to completion.",
+    "With --count or --no-wait, the exit code is 1 unless the last attempt of every job succeeded.",
     "With --post, each message is the body of an HTTP POST request, signed as Standard Webhooks specifies if a " +
     "secret is set. A 2xx response acks the message, and its body is the job's result. 429, or any error with Retry-After, releases it with a delay. " +
     "Other statuses, redirects, network errors and timeouts are failed attempts. Requests slow down while the " +
@@ -472,10 +466,10 @@ export const sub = clusterCommand({
     "flowmq sub logs": "Print messages as they arrive.",
     "flowmq sub mails --exec ./send_mail.sh --concurrency 5":
       "Run a worker. Failed messages are retried.",
-    "flowmq sub prices --exec ./price.sh --reply": "Run a worker that replies to flowmq request.",
+    "flowmq sub prices --exec ./price.sh": "Run a worker that replies to flowmq request.",
     "flowmq sub jobs --post https://example.com/jobs --post-secret-file webhook.secret":
       "Push messages to an HTTP endpoint, with signed requests.",
-    "flowmq sub logs --json | jq .headers": "Print the headers of each message.",
+    "flowmq sub logs --json --ack | jq .headers": "Consume messages, and print only their headers.",
     "flowmq sub jobs --count 1 --no-wait": "Consume one message, if any is ready.",
     "while job=$(flowmq sub jobs --count 1 --no-wait --fail-empty); do …; done":
       "Process messages one by one until none is ready.",
@@ -489,11 +483,11 @@ export const sub = clusterCommand({
   answer({ flags: values, positionals: [name], given }, withCluster, terminal) {
     checkMutuallyExclusive({ "--raw": values.raw, "--json": values.json });
     const worker = workerOptions(values, given);
-    const settle = settlerOf(values, terminal);
     // A consumer waits out an outage indefinitely, unless a timeout is set explicitly by flag or
     // variable.
     const outageTimeoutMs = given.has("timeout") ? values.timeout : Infinity;
     if (worker === undefined) {
+      const settle = settlerOf(values, terminal);
       return withCluster((client) =>
         print(client, name!, values, settle, outageTimeoutMs, terminal)
       );

@@ -158,21 +158,30 @@ Deno.test("a command that exits with 0 on SIGTERM has its message released, not 
   });
 });
 
-Deno.test("flowmq sub --exec replies with stdout only if --reply is given", async () => {
+Deno.test("a finite run of flowmq sub --exec fails unless each job's last attempt succeeded", () =>
+  withNode(async (call) => {
+    const run = (command: string, ...flags: string[]) =>
+      call(["sub", "jobs", "--exec", command, ...flags]);
+    await call("queue add jobs --backoff 0ms --max-deliveries 2");
+    await call("pub jobs x");
+    assertEquals((await run("$MESSAGE_LAST_ATTEMPT", "--count", "2")).code, ExitCode.ok);
+    await call("pub jobs", "true\nfalse\n");
+    const { code, stderr } = await run("sh", "--no-wait");
+    assertEquals([code, stderr.at(-1)], [ExitCode.failed, "flowmq: 1 job did not succeed"]);
+  }));
+
+Deno.test("flowmq sub --exec replies to a request with stdout", async () => {
   await withNode(async (call) => {
-    const run = async (command: string, ...flags: string[]) => {
+    const run = async (command: string) => {
       const [worker, request] = await Promise.all([
-        call(["sub", "jobs", "--exec", command, "--count", "1", ...flags]),
+        call(["sub", "jobs", "--exec", command, "--count", "1"]),
         call("request jobs hello"),
       ]);
       return { worker, request };
     };
-    const replied = await run("tr a-z A-Z", "--reply");
+    const replied = await run("tr a-z A-Z");
     assertEquals([replied.request.stdout, replied.worker.stdout], ["HELLO\n", ""]);
-    const silent = await run("tr a-z A-Z");
-    assertEquals([silent.request.stdout, silent.worker.stdout], ["\n", "HELLO"]);
-    assertMatch(silent.worker.stderr.join(), /add --reply/);
-    const large = await run("head -c 2000000 /dev/zero", "--reply");
+    const large = await run("head -c 2000000 /dev/zero");
     assertMatch(large.request.stderr.join(), /the reply has 2,000,000 bytes/);
   });
 });
@@ -209,7 +218,10 @@ Deno.test("SIGTERM to a command is a failed attempt, unless sub is shutting down
     assertEquals((await worker).code, ExitCode.interrupted);
     assertMatch(terminal.stderr.lines.at(-1)!, /released 1 message whose command got SIGTERM/);
     const alone = await call(["sub", "jobs", "--count", "1", "--exec", "kill $$"]);
-    assertEquals(alone.stderr, ["flowmq: jobs/0/0 failed: killed by SIGTERM"]);
+    assertEquals(alone.stderr, [
+      "flowmq: jobs/0/0 failed: killed by SIGTERM",
+      "flowmq: 1 job did not succeed",
+    ]);
   });
 });
 
@@ -237,8 +249,11 @@ Deno.test("--job-timeout stops a command's process group before the attempt fail
       await childIs("stopped");
       clock.pace = "fast";
       const { code, stderr } = await worker;
-      assertEquals(code, ExitCode.ok);
-      assertEquals(stderr, ["flowmq: jobs/0/0 failed: The job timed out after 300 ms"]);
+      assertEquals(code, ExitCode.failed);
+      assertEquals(stderr, [
+        "flowmq: jobs/0/0 failed: The job timed out after 300 ms",
+        "flowmq: 1 job did not succeed",
+      ]);
     })
   ));
 
@@ -286,5 +301,5 @@ Deno.test("stdout is printed, and becomes the result if the queue keeps results"
     await assertRejects(() => client.waitForJob("jobs/0/2"), Error, error);
 
     const [, request] = await Promise.all([run("echo text"), call("request jobs x")]);
-    assertEquals(request.stdout, "\n");
+    assertEquals(request.stdout, "text\n\n");
   }));

@@ -177,7 +177,7 @@ Deno.test("errors, redirects and timeouts are failed attempts, whose reasons hid
     );
     assertMatch(reasons["moved"]!, /^HTTP 307 .*redirects are not followed.*\/jobs\/new\)$/);
     assertMatch(reasons["slow"]!, /^no complete response from 127.0.0.1:\d+ within 5s/);
-    assertEquals([code, stderr.length], [ExitCode.ok, 3]);
+    assertEquals([code, stderr.length], [ExitCode.failed, 4]);
     assertEquals(endpoint.requests.map(({ path }) => path), Array(3).fill("/jobs"));
   }));
 
@@ -209,10 +209,11 @@ Deno.test("429 and Retry-After release a message with a delay", () =>
     await call("queue add jobs --max-deliveries 1");
     await call("pub jobs", "busy\nlimited\n");
     const { code, stderr } = await call(`sub jobs --post ${endpoint.url} --count 2`);
-    assertEquals(code, ExitCode.ok);
+    assertEquals(code, ExitCode.failed);
     assertEquals(stderr, [
       "flowmq: jobs/0/0 released for 2m: HTTP 503 Service Unavailable",
       "flowmq: jobs/0/1 released for 1s: HTTP 429 Too Many Requests: slow down",
+      "flowmq: 2 jobs did not succeed",
     ]);
     assertMatch((await call("msg get jobs/0/0")).stdout, /delayed/);
   }));
@@ -299,7 +300,7 @@ Deno.test("the end of the grace period aborts a request and releases its message
     assertEquals((await call("sub jobs --count 1")).stdout, "x\n");
   }));
 
-Deno.test("--reply sends the response body, and an endless body is cut off", () =>
+Deno.test("the response body is the reply to a request, and an endless body is cut off", () =>
   withNode(async (call) => {
     const json = '{"id":12345678901234567890}';
     await using endpoint = startEndpoint(({ text }) =>
@@ -307,14 +308,13 @@ Deno.test("--reply sends the response body, and an endless body is cut off", () 
         ? new Response(json, { headers: { "content-type": "application/json" } })
         : new Response(new ReadableStream({ pull: (to) => to.enqueue(new Uint8Array(65_536)) }))
     );
-    const request = async (body: string, flags: string) =>
+    const request = async (body: string) =>
       (await Promise.all([
         call(`request jobs ${body}`),
-        call(`sub jobs --post ${endpoint.url} --count 1${flags}`),
+        call(`sub jobs --post ${endpoint.url} --count 1`),
       ]))[0];
-    assertEquals((await request("json", " --reply")).stdout, `${json}\n`);
-    assertEquals((await request("endless", "")).stdout, "\n");
-    assertMatch((await request("endless", " --reply")).stderr[0]!, /the reply has at least 1,/);
+    assertEquals((await request("json")).stdout, `${json}\n`);
+    assertMatch((await request("endless")).stderr[0]!, /the reply has at least 1,/);
     for (const { headers } of endpoint.requests) assertEquals(headers["flowmq-headers"], undefined);
   }));
 

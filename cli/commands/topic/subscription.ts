@@ -70,8 +70,8 @@ function filterOf(
   return omitUndefined({ routingKey, pattern, headers, match, name });
 }
 
-/** Warns of wildcards that are matched literally, and so would match nothing without an error. */
-function wildcardWarning(
+/** Finds wildcards that are matched literally, and so would match nothing without an error. */
+function wildcardProblem(
   { routingKey = "", pattern = "" }: SubscriptionFilter,
 ): string | undefined {
   const literal = pattern.split(".").find((word) =>
@@ -105,12 +105,13 @@ const topicSubscribe = clusterCommand({
 
   async answer({ flags, positionals: [name, target] }, withCluster) {
     const [topic, filter] = [withoutTopicPrefix(name!), filterOf(flags)];
+    const problem = wildcardProblem(filter);
+    if (problem !== undefined) throw new UsageError(problem);
     const created = await withCluster((client) => client.topic(topic).subscribe(target!, filter));
     const done = created ? `subscribed ${target}` : `${target} is already subscribed`;
     return {
       json: { topic, target, ...filter, created },
       text: `${done} to topic ${topic}: ${describeFilter(filter)}`,
-      notes: [wildcardWarning(filter)],
     };
   },
 });
@@ -157,8 +158,8 @@ const topicRoute = clusterCommand({
   },
   examples: { "flowmq topic route orders --routing-key order.paid.eu": "Test a routing key." },
 
-  async answer({ flags: { routingKey, header }, positionals: [name] }, withCluster, terminal) {
-    const message = { routingKey, headers: collectHeaders(header, terminal) };
+  async answer({ flags: { routingKey, header }, positionals: [name] }, withCluster) {
+    const message = { routingKey, headers: collectHeaders(header) };
     const { routes } = await withCluster((client) =>
       client.topic(withoutTopicPrefix(name!)).route([message])
     );

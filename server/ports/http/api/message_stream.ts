@@ -20,7 +20,7 @@ import {
   RequestError,
 } from "../common/problem.ts";
 import type { Problem } from "../common/shapes.ts";
-import { ignoredFieldNote, publishedMessage, withProperties } from "../common/published_message.ts";
+import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { isProxied } from "../common/public_url.ts";
 import { readLines } from "../common/body.ts";
 import { LineResults } from "../common/line_results.ts";
@@ -184,7 +184,7 @@ class MessageStream {
     try {
       const text = utf8.decode(bytes);
       if (text.trim() === "") return;
-      const message = publishedMessage(JSON.parse(text), this.#warnOfField);
+      const message = publishedMessage(JSON.parse(text));
       void this.#store(
         this.#add(bytes.length),
         message.body,
@@ -195,10 +195,6 @@ class MessageStream {
       this.#reject(this.#add(bytes.length), new RequestError(reason));
     }
   }
-
-  readonly #warnOfField = (field: string): void => {
-    this.warn("field-ignored", `Line ${this.#lineCount}: ${ignoredFieldNote(field)}`);
-  };
 
   async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
     try {

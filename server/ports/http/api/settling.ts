@@ -77,7 +77,7 @@ function readSettle(
     ...(answerBase64 === undefined ? {} : { answer: decodeAnswer(leaseId, answerBase64) }),
     publish: publish?.map(({ queue, create, joinBatch, ...message }, at) => {
       try {
-        const { body, properties } = publishedMessage(message, () => {});
+        const { body, properties } = publishedMessage(message);
         return { queue, create, joinBatch, body, ...properties };
       } catch (error) {
         const problem = (error as Error).message;

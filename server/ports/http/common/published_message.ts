@@ -59,22 +59,14 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
  * Parses a message from `flowmq sub --json` or written by hand. A field that would be lost is
  * rejected.
  *
- * @param onIgnored Called for each unknown field of an object that has an `offset`. Such an object
- *   is taken to be output of `flowmq`, so unknown fields are not an error.
  * @throws {SyntaxError} If the input is not a message.
  */
-export function publishedMessage(
-  object: unknown,
-  onIgnored: (field: string) => void,
-): SourceMessage {
+export function publishedMessage(object: unknown): SourceMessage {
   if (!isJsonObject(object)) throw new SyntaxError("expected a JSON object");
-  // Only output of `flowmq` has an offset, and its extra fields are ignored. In hand-written input,
-  // an unknown field is a mistake.
-  if (!("offset" in object)) rejectUnknown("field", object, fields);
-  else {
-    const known: readonly string[] = fields;
-    for (const name in object) if (!metadata.has(name) && !known.includes(name)) onIgnored(name);
-  }
+  // Only output of `flowmq` has an offset. In hand-written input, a field such as `queue` is a
+  // mistake.
+  const names = Object.keys(object).filter((name) => !("offset" in object && metadata.has(name)));
+  rejectUnknown("field", names, fields);
   const { key, routingKey, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<
     Delivery
   >;
@@ -88,7 +80,7 @@ export function publishedMessage(
   if (options !== undefined && !isJsonObject(options)) {
     throw new SyntaxError("options must be a JSON object");
   }
-  rejectUnknown("option", options ?? {}, optionNames);
+  rejectUnknown("option", Object.keys(options ?? {}), optionNames);
   checkJobId((options as MessageProperties | undefined)?.jobId);
   return {
     body: bodyOf(object),
@@ -149,18 +141,13 @@ function bodyOf({ body, bodyBase64 }: Readonly<Record<string, unknown>>): Uint8A
   throw new SyntaxError("expected exactly one of body and bodyBase64, as a string");
 }
 
-function rejectUnknown(what: string, object: object, known: readonly string[]): void {
-  const other = Object.keys(object).find((name) => !known.includes(name));
+function rejectUnknown(what: string, names: string[], known: readonly string[]): void {
+  const other = names.find((name) => !known.includes(name));
   if (other === undefined) return;
   const hint = known === fields ? placeHint(other) : "";
   throw new SyntaxError(
     `unknown ${what} ${JSON.stringify(other)}, expected one of ${known.join(", ")}${hint}`,
   );
-}
-
-/** Describes a field that {@linkcode publishedMessage} has ignored. */
-export function ignoredFieldNote(field: string): string {
-  return `the field ${field} is not stored${placeHint(field)}`;
 }
 
 function placeHint(field: string): string {
