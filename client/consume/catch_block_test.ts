@@ -2,7 +2,7 @@ import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { messageTimeMsMax, SettleOperation } from "../../lib/wire/mod.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 import type { Delivery } from "./delivery.ts";
-import { reasonOf } from "./failure_reason.ts";
+import { reasonOf, stackOf } from "./failure_reason.ts";
 
 /** Returns what the broker receives for this settle. */
 async function heard(settle: (delivery: Delivery) => Promise<unknown>) {
@@ -69,6 +69,10 @@ Deno.test("every value converts to a useful reason", () => {
   const endless = new Error("again");
   endless.cause = endless;
   const noAddress = new AggregateError([new Error("refused by a"), new Error("refused by b")]);
+  const [first, second] = [new RangeError("query failed"), new TypeError("rollback failed")];
+  const disposal = new SuppressedError(second, first, "in disposal");
+  const titles = stackOf(disposal, 4_000)!.split("\n").filter((line) => !line.startsWith(" "));
+  assertEquals(titles, ["RangeError", "Caused by: TypeError"]);
   const cases: [unknown, string | undefined][] = [
     [undefined, undefined],
     [null, undefined],
@@ -82,8 +86,14 @@ Deno.test("every value converts to a useful reason", () => {
     [endless, "again"],
     [{ status: 500, error: new Error("no room") }, '{"status":500,"error":"no room"}'],
     [{ message: "from another realm" }, "from another realm"],
+    [disposal, "in disposal: query failed; rollback failed"],
+    [new AggregateError([new Error("a"), "b"], "All rejected"), "All rejected: a; b"],
+    [new Response(null, { status: 503, statusText: "Busy" }), "HTTP 503 Busy"],
+    [Object.assign(new Error(), { code: "ECONNRESET" }), "Error ECONNRESET"],
+    [new Error("outer: inner", { cause: () => new Error("inner") }), "outer: inner"],
+    [{ id: 5n, tags: new Set(["a"]) }, '{"id":"5","tags":["a"]}'],
     [circular, "[object Object]"],
-    [{ toJSON: () => 5n, toString: null }, "an error that cannot be converted to a string"],
+    [{ circular, toString: null }, "an error that cannot be converted to a string"],
     ["ü".repeat(1_000), "ü".repeat(510) + "…"],
     [new Error("🐇".repeat(1_000)), "🐇".repeat(255) + "…"],
   ];

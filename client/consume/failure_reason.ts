@@ -7,10 +7,14 @@
  * @module
  */
 
+import { typeNameOf } from "../../lib/runtime/realms.ts";
 import { reasonBytesMax, utf8Length } from "../../lib/wire/mod.ts";
 
 /** The maximum depth of nested causes. */
 const depthMax = 5;
+
+/** The maximum number of errors that are read from an `AggregateError`. */
+const partsMax = 10;
 
 /**
  * Returns the reason for a value, truncated if necessary; `undefined` for `null` or `undefined`.
@@ -38,9 +42,9 @@ const FRAME = /^(\s+at |[^\s@]*@.*:\d+:\d+$)/;
 export function stackOf(value: unknown, bytesMax: number): string | undefined {
   const chain: string[][] = [];
   try {
-    for (let depth = 0; hasMessage(value) && depth < stackErrorsMax; depth++, value = value.cause) {
-      const frames = `${value.stack}`.split("\n").filter((line) => FRAME.test(line));
-      const title = `${chain.length === 0 ? "" : "Caused by: "}${value.name}`;
+    for (const error of errorsIn(value, 0).slice(0, stackErrorsMax)) {
+      const frames = `${error.stack}`.split("\n").filter((line) => FRAME.test(line));
+      const title = `${chain.length === 0 ? "" : "Caused by: "}${error.name}`;
       if (frames.length > 0) chain.push([title, ...frames].map((line) => line.toWellFormed()));
     }
   } catch {
@@ -59,17 +63,40 @@ export function stackOf(value: unknown, bytesMax: number): string | undefined {
   return lines.length === 0 ? undefined : lines.join("\n");
 }
 
+/**
+ * An error and those behind it. A `SuppressedError` gives way to its two errors, because its own
+ * frames only show the end of a block.
+ */
+function errorsIn(value: unknown, depth: number): Error[] {
+  if (!hasMessage(value) || depth > depthMax) return [];
+  const inner = [...partsOf(value), value.cause].slice(0, stackErrorsMax)
+    .flatMap((part) => errorsIn(part, depth + 1));
+  return "suppressed" in value && inner.length > 0 ? inner : [value, ...inner];
+}
+
+/** The errors of an `AggregateError`, or of a `SuppressedError` in the order of their throws. */
+function partsOf(error: Error): readonly unknown[] {
+  if ("suppressed" in error && "error" in error) return [error.suppressed, error.error];
+  return "errors" in error && Array.isArray(error.errors) ? error.errors.slice(0, partsMax) : [];
+}
+
 function textOf(value: unknown, depth: number): string {
   if (typeof value === "string") return value;
   if (typeof value !== "object" || value === null) return String(value);
   if (hasMessage(value)) return textOfError(value, depth);
+  if (typeNameOf(value) === "Response") {
+    const { status, statusText } = value as Response;
+    return `HTTP ${status} ${statusText}`.trimEnd();
+  }
   try {
-    return JSON.stringify(
-      value,
-      (_name, part) => hasMessage(part) ? textOf(part, depth + 1) : part,
-    );
+    return JSON.stringify(value, (_name, part) => {
+      const type = typeNameOf(part);
+      if (type === "Map" || type === "Set") return [...part];
+      const isText = hasMessage(part) || type === "Response" || type === "BigInt";
+      return isText ? textOf(part, depth + 1) : part;
+    });
   } catch {
-    // The value contains a bigint or a cycle.
+    // The value contains a cycle.
     return String(value);
   }
 }
@@ -81,15 +108,15 @@ export function hasMessage(value: unknown): value is Error {
 }
 
 function textOfError(error: Error, depth: number): string {
-  const { message, name, cause } = error;
-  // Node throws an `AggregateError` without a message when all addresses of a host fail.
-  const { errors } = error as Partial<AggregateError>;
+  const { message, name, cause, code } = error as Error & { readonly code?: unknown };
   const isLast = depth >= depthMax;
-  const parts = message === "" && Array.isArray(errors) && !isLast
-    ? errors.map((one) => textOf(one, depth + 1)).join("; ")
-    : "";
-  const text = message || parts || name || "an error without a message";
-  if (cause === undefined || cause === null || isLast) return text;
+  const parts = isLast ? [] : partsOf(error).map((part) => textOf(part, depth + 1));
+  const details = parts.filter((part) => !message.includes(part)).join("; ");
+  // Node throws an `AggregateError` without a message when all addresses of a host fail.
+  const text = [message, details].filter(Boolean).join(": ") ||
+    [name, code].filter(Boolean).join(" ") || "an error without a message";
+  // In the package `verror`, `cause` is a method, and the message already includes the cause.
+  if (cause === undefined || cause === null || typeof cause === "function" || isLast) return text;
   const causeText = textOf(cause, depth + 1);
   // An error that wraps an aborted operation has the abort reason both as its message and at the
   // end of its causes. Show it only once.
