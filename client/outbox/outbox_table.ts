@@ -14,7 +14,7 @@ import { messageOf } from "../../lib/runtime/thrown.ts";
 import { type ColumnText, decodeColumn } from "./column_text.ts";
 import { packedColumn, PackedRow, rowsOf } from "./packed_row.ts";
 import type { OutboxQuery, RelayOptions } from "./relay_options.ts";
-import { SqliteGuard } from "./sqlite_guard.ts";
+import { DatabaseBusyError, SqliteGuard } from "./sqlite_guard.ts";
 
 /** The oldest pending row of a queue. Its `retry_at` applies to the whole queue. */
 export interface OutboxHead {
@@ -78,6 +78,8 @@ interface Dialect {
   members(json: string): string;
   readonly tokenType: string;
   readonly skipLocked: string;
+  /** NULL, unless a transaction has written on this connection before the statement. */
+  readonly openTransaction: string;
 }
 
 const sqliteNow = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
@@ -99,6 +101,8 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     members: (json) => `json_each_text(${json}::text::json)`,
     tokenType: "uuid",
     skipLocked: "FOR UPDATE SKIP LOCKED",
+    // As a subquery, it is evaluated once, before the statement's own first write.
+    openTransaction: "(SELECT pg_current_xact_id_if_assigned())",
   },
   sqlite: {
     placeholder: () => "?",
@@ -112,6 +116,8 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     members: (json) => `json_each(${json})`,
     tokenType: "TEXT",
     skipLocked: "",
+    // `SqliteGuard` detects transactions.
+    openTransaction: "NULL",
   },
 };
 
@@ -156,7 +162,7 @@ export class OutboxTable {
       },
     };
     const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
-    return this.#select(columns, (bind, packed) => `WITH RECURSIVE flowmq_queues (name) AS (
+    return this.#committed(columns, (bind, packed) => `WITH RECURSIVE flowmq_queues (name) AS (
         SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
@@ -229,7 +235,7 @@ export class OutboxTable {
         ttl_ms: row.number(),
       }),
     };
-    return this.#select(columns, (bind, packed) => `WITH flowmq_oldest AS (
+    return this.#committed(columns, (bind, packed) => `WITH flowmq_oldest AS (
         SELECT id, token, ${size} AS bytes FROM ${this.#name}
         WHERE failed_at IS NULL
           AND queue = (SELECT queue FROM ${this.#name} WHERE ${this.#isOneOf([head], bind)})
@@ -248,8 +254,8 @@ export class OutboxTable {
   async delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
     const deleted = await this.#select(
       { fields: [], read: () => true },
-      (bind, packed) =>
-        `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)} RETURNING ${packed}`,
+      (bind, packed) => `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)}
+        AND ${this.#dialect.openTransaction} IS NULL RETURNING ${packed}`,
     );
     // Usually another relay, or an attempt whose result was lost, has deleted the rest.
     return deleted.length === rows.length ? [] : await this.#pending(rows);
@@ -301,7 +307,7 @@ export class OutboxTable {
     rows: readonly Row[],
     condition = "true",
   ): Promise<Row[]> {
-    const found = await this.#select(
+    const found = await this.#committed(
       this.#token,
       (bind, packed) => `SELECT ${packed} FROM ${this.#name}
       WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`,
@@ -321,6 +327,25 @@ export class OutboxTable {
   #isOneOf(rows: readonly { readonly token: string }[], bind: Bind): string {
     const { isAmong, tokens } = this.#dialect;
     return isAmong(tokens(bind(JSON.stringify(rows.map(({ token }) => token)))));
+  }
+
+  /**
+   * Runs a query, whose rows must be committed.
+   *
+   * @throws {DatabaseBusyError} when it has run inside a transaction of the application.
+   */
+  #committed<Row>(
+    { fields, read }: Columns<Row>,
+    statement: (bind: Bind, packed: string) => string,
+  ): Promise<Row[]> {
+    const { encoded, openTransaction } = this.#dialect;
+    return this.#select({
+      fields: [encoded(openTransaction), ...fields],
+      read(row) {
+        if (row.bytes() !== null) throw new DatabaseBusyError(undefined);
+        return read(row);
+      },
+    }, statement);
   }
 
   /** Runs a statement whose result is read. `packed` is the SQL for its only column. */

@@ -35,8 +35,8 @@ export interface OutboxFailure {
 /** Options for `Client.relay()`. */
 export interface RelayOptions {
   /**
-   * Runs the relay's statements, outside any transaction. A synchronous SQLite connection can be
-   * the application's own: the relay waits while a transaction is open on it.
+   * Runs the relay's statements, outside any transaction. A PostgreSQL or synchronous SQLite
+   * connection can be the application's own: the relay waits while a transaction is open on it.
    */
   readonly query: OutboxQuery;
   /** The database. */

@@ -69,6 +69,24 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
     assertEquals(await takeValues(client, "late"), [3, 4, 1]);
   });
 
+  await step("the relay waits while a transaction is open on its own connection", async () => {
+    const shared = new pg.Client(db.url);
+    await shared.connect();
+    await using stack = new AsyncDisposableStack();
+    stack.defer(() => shared.end());
+    let statements = 0;
+    const query: RelayOptions["query"] = (text, values) =>
+      shared.query(text, values).finally(() => statements++);
+    await using own = await cluster.connect();
+    await shared.query("BEGIN; INSERT INTO flowmq_outbox (queue, body) VALUES ('shared', '1')");
+    void own.relay(relayOf(db, { query }));
+    await until("the relay has tried several times", () => statements > 5);
+    await shared.query("ROLLBACK");
+    await insertNumbers(db, "shared", [2, 3]);
+    await untilEmpty(db);
+    assertEquals(await takeValues(client, "shared"), [2, 3]);
+  });
+
   await step("SIGKILL at every step publishes each row once", async () => {
     await client.createQueue("killed");
     await insertNumbers(db, "killed", [1, 50]);
