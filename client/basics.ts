@@ -11,5 +11,6 @@ export { parseJobId } from "./common/job_id.ts";
 export { parseMessageId } from "./common/message_id.ts";
 export { isUpgradeDeferred } from "./common/errors.ts";
 export { makeToken } from "./manage/users.ts";
+export { withTypeMark } from "./typed/type_mark.ts";
 export { asTopicError } from "./topics/routing_key.ts";
 export { TopicNotFoundError } from "./topics/topic_requests.ts";

@@ -399,7 +399,8 @@ export class Client implements AsyncDisposable {
    * @throws {JobFailedError} when the job was dead-lettered, expired, dropped or removed.
    * @throws {JobCanceledError} when it was canceled.
    * @throws {RequestTimeoutError} when it has not finished within `timeoutMs`.
-   * @throws {FlowMQError} with the codes of {@linkcode job}.
+   * @throws {FlowMQError} with code `resultNotStored` when the return value could not be stored,
+   *   and with the codes of {@linkcode job}.
    */
   async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<unknown> {
     return await waitForJob(this.#core, jobTarget(id), options);

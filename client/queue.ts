@@ -128,11 +128,12 @@ export class Queue<
    * Publishes a message. Messages published in the same turn of the event loop are batched
    * automatically, so many concurrent calls are as fast as one batch.
    *
-   * @param body A string is sent as UTF-8, a `Uint8Array` unchanged, anything else as JSON. With a
+   * @param body A string is sent as UTF-8, a `Uint8Array` unchanged, and plain data as JSON. With a
    *   schema, every body is validated and sent as JSON. Do not modify an array while the publish is
    *   pending.
    * @param options Message properties such as key, headers and delay; timeout and abort signal.
    * @returns A receipt, once the message is on disk on a majority of the nodes.
+   * @throws {TypeError} when the body would not arrive as it is, such as one with a `Date`.
    * @throws {TypeError} when an option has the wrong type, or two options are mutually exclusive.
    * @throws {RangeError} when an option is out of range.
    * @throws {MessageInvalidError} when the message does not match the schema. Nothing is sent.
@@ -154,7 +155,7 @@ export class Queue<
     if (schema === undefined) {
       return this.#host.publisher(name).publish(body as MessageBody, options);
     }
-    const send = (text: string) => this.#host.publisher(name).publish(text, options);
+    const send = (json: MessageBody) => this.#host.publisher(name).publish(json, options);
     return schema.send(() => schema.encode(body), send);
   }
 
@@ -204,8 +205,12 @@ export class Queue<
     body: Body,
     properties: Omit<MessageToQueue, "queue" | "body"> = {},
   ): Promise<MessageToQueue> {
-    const encoded = this.#schema === undefined ? encodeBody(body) : await this.#schema.encode(body);
-    const message = { ...properties, queue: this.name, body: encoded };
+    const json = this.#schema === undefined ? undefined : await this.#schema.encode(body);
+    const data = encodeBody(json ?? body);
+    // Parsing copies the value. A string with a schema must stay JSON, as in a publish.
+    const copy = json === undefined && data === body ? data : JSON.parse(data as string);
+    const own = typeof copy === "string" ? json ?? copy : copy;
+    const message = { ...properties, queue: this.name, body: own };
     checkAckMessage(this.#host.core, message);
     return message;
   }
@@ -247,8 +252,7 @@ export class Queue<
    * @param options The reply timeout, and the key, headers and priority of the request. Aborting
    *   `signal` also removes a request that no worker has leased, if the client has the `manage`
    *   permission.
-   * @returns The reply. Its `value` is what the handler returned: a string, bytes or `undefined`
-   *   unchanged, anything else through JSON.
+   * @returns The reply. Its `value` is what the handler returned.
    * @throws {RequestTimeoutError} when no reply arrives in time. `maybeApplied` is true if a worker
    *   may have received the request.
    * @throws {RequestFailedError} when a worker rejects the request, or its retries are exhausted.

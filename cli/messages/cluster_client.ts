@@ -15,6 +15,7 @@ import {
   RequestTimeoutError,
   type TlsSettings,
 } from "../../mod.ts";
+import { coreOf } from "../../client/internal.ts";
 import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { denoClientRuntime, denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { TlsError } from "../../lib/runtime/tls_failure.ts";
@@ -99,7 +100,7 @@ export async function connectTo(
   const startMs = nowMs();
   for (;;) {
     try {
-      return await connect(values.server, {
+      const client = await connect(values.server, {
         name,
         ...credentialsOf(values),
         connectTimeoutMs: values.timeout,
@@ -107,6 +108,8 @@ export async function connectTo(
         signal,
         ...(clock !== undefined && { runtime: { ...denoClientRuntime(), clock } }),
       });
+      coreOf(client).isGateway = true;
+      return client;
     } catch (error) {
       if (signal.aborted) {
         throw new CommandError(

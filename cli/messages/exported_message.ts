@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withTypeMark } from "../../client/basics.ts";
 import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import type { MessageOptions, MessageProperties, PeekedMessage } from "../../mod.ts";
 
@@ -13,7 +14,7 @@ export type ExportedMessage =
     PeekedMessage,
     "key" | "headers" | "options" | "body" | "publishedAtMs" | "dueAtMs" | "uniqueTime"
   >
-  & Partial<Pick<PeekedMessage, "expiresAtMs">>;
+  & Partial<Pick<PeekedMessage, "expiresAtMs" | "typeMark">>;
 
 /**
  * Serializes a message with all its publish options. Delay and TTL are exported as their remaining
@@ -43,7 +44,8 @@ export type ExportedMessage =
  * ```
  */
 export function exportedLine(message: ExportedMessage, nowMs: number): string | undefined {
-  const { key, headers, options: { priority, unique, ttlMs, atMs = 0, delayMs = 0 } } = message;
+  const { key, options: { priority, unique, ttlMs, atMs = 0, delayMs = 0 } } = message;
+  const headers = withTypeMark(message.headers, message.typeMark);
   const { counts: isUnique = true, ...uniqueTime } = message.uniqueTime ?? {};
   // Prefer `expiresAtMs`, because a restore shifts the expiry but not the publish time. A message
   // that is read from the log has only the publish time.

@@ -39,7 +39,9 @@ import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common
 import { randomHex } from "../common/secure_random.ts";
 import { placeOfJob } from "../jobs/job_lookup.ts";
 import { encodeProperties } from "../publish/message_properties.ts";
+import { markOf } from "../publish/checked_message.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
+import { withTypeMark } from "../typed/type_mark.ts";
 
 /** The job that runs when a batch has finished. */
 export interface BatchCompletion {
@@ -158,7 +160,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
   }
   // As in a publish, headers that were copied from another job must not identify this one.
   const own = withoutRequestHeaders(withoutDeathHistory(withJobId(checkHeaders(headers), jobId)!));
-  const message = { body, headers: own, priority };
+  const message = { body, headers: withTypeMark(own, markOf(core, given, completion)), priority };
   const isUnique = unique !== undefined;
   const token = markToken(randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2), isUnique);
   const rules = {

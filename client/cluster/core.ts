@@ -24,7 +24,7 @@ import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
 import { QueueTables } from "./queue_tables.ts";
 import type { ClientSettings } from "../common/options.ts";
-import { FailureLog, resumeInspection } from "../common/warnings.ts";
+import { FailureLog } from "../common/warnings.ts";
 import { Tracing } from "../tracing/tracing.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
@@ -71,6 +71,8 @@ export class ClientCore {
    * request meanwhile.
    */
   timeoutInShortage: ((timeoutMs: number) => number) | undefined;
+  /** Set by the ports and the command line, which pass on bodies whose type they do not know. */
+  isGateway = false;
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**
@@ -190,7 +192,6 @@ export class ClientCore {
   }
 
   readonly #sweep = (nowMs: number): void => {
-    resumeInspection();
     this.cluster.sweep(nowMs);
     this.parts.sweep(nowMs);
     this.tables.sweep(nowMs);

@@ -56,26 +56,3 @@ export function forgetWarnings(): void {
   isMuted = false;
   warned.clear();
 }
-
-/**
- * The budget for checking published bodies for values that JSON loses, in characters of JSON per
- * sweep (every 100 ms). It keeps the check nearly free for a busy publisher.
- */
-const INSPECTED_LENGTH_MAX = 64 * 1024;
-
-let inspectedLength = 0;
-
-/**
- * Whether the inspection budget allows checking a body with this much JSON for values that
- * serialization loses.
- */
-export function mayInspect(length: number): boolean {
-  if (inspectedLength >= INSPECTED_LENGTH_MAX) return false;
-  inspectedLength += length;
-  return true;
-}
-
-/** Allows more bodies to be inspected. Called at each sweep of a client. */
-export function resumeInspection(): void {
-  inspectedLength = 0;
-}

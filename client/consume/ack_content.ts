@@ -5,9 +5,9 @@
  * @module
  */
 
-import { argumentTypeError } from "../../lib/wire/mod.ts";
-import { checkResultSize, validateResult } from "../typed/job_result.ts";
-import type { MessageSchema } from "../typed/message_schema.ts";
+import { argumentTypeError, ErrorCode, ResultType } from "../../lib/wire/mod.ts";
+import { FlowMQError } from "../common/errors.ts";
+import { encodeResultError } from "../typed/job_result.ts";
 
 /** A job, whose id appears in errors. */
 type Job = { readonly id: string };
@@ -21,32 +21,25 @@ export function checkPublishOption(publish: unknown): void {
 }
 
 /**
- * Validates an encoded result. It is empty if the ack has no `answer`, which every schema allows.
- *
- * @returns A promise if the schema is asynchronous.
- */
-export function checkResultSchema(
-  job: Job,
-  result: Uint8Array,
-  schema: MessageSchema<unknown> | undefined,
-): unknown {
-  return schema === undefined || result.length === 0
-    ? undefined
-    : validateResult(job, result, schema);
-}
-
-/**
- * The result to send with the ack: none if the queue keeps no job records. Throws if it is too
- * large.
+ * The result to send with the ack: none if the queue keeps no job records.
  *
  * @param bytesMax `JobSettings.resultBytesMax`, which is 0 without job records.
+ * @param mustAck Replaces a result that is too large with the error, instead of throwing it.
  */
 export function resultToStore(
   job: Job,
   result: Uint8Array,
   bytesMax: number,
+  mustAck = false,
 ): Uint8Array | undefined {
   if (bytesMax === 0) return undefined;
-  checkResultSize(job, result, bytesMax);
-  return result;
+  if (result.length - 1 <= bytesMax) return result;
+  if (result[0] === ResultType.none) return result.subarray(0, 1 + bytesMax);
+  const error = new FlowMQError(
+    `Cannot store the result of job ${job.id}: it has ${result.length - 1} bytes, but the ` +
+      `queue's resultBytesMax is ${bytesMax}. Raise it, or return a reference to the data`,
+    { code: ErrorCode.messageTooLarge },
+  );
+  if (mustAck) return encodeResultError(error).subarray(0, 1 + bytesMax);
+  throw error;
 }

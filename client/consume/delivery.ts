@@ -10,7 +10,7 @@ import { emptyBytes, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
-import type { MessageBody } from "../typed/message_body.ts";
+import { type MessageBody, SerializedBody } from "../typed/message_body.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { buildReply } from "./reply.ts";
 import { ReceivedMessage } from "./received_message.ts";
@@ -22,8 +22,8 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
-import { encodeJobValue, encodeResult } from "../typed/job_result.ts";
-import { checkPublishOption, checkResultSchema, resultToStore } from "./ack_content.ts";
+import { encodeJobValue, encodeResult, encodeResultError } from "../typed/job_result.ts";
+import { checkPublishOption, resultToStore } from "./ack_content.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { coolDownFor, type JobCooldownOptions, readCooldown } from "../cluster/cooldowns.ts";
@@ -57,7 +57,7 @@ export interface ReleaseOptions {
  * A message that is published atomically with an ack. It has no deduplication window and no
  * debouncing, and joins a job batch with `joinBatch`.
  */
-export interface MessageToQueue<Body = string | Uint8Array> extends
+export interface MessageToQueue<Body = MessageBody> extends
   Omit<
     OutgoingMessage<Body>,
     `unique${"ForMs" | "Until" | "Digest"}` | `debounce${string}` | "batchTicket"
@@ -281,7 +281,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * It is ignored if the queue has no `resultTtlMs`, or the lease is lost.
    *
    * @param value Any JSON value of up to 1,024 bytes.
-   * @throws {TypeError} when the value is not JSON-serializable.
+   * @throws {TypeError} when the value is not plain JSON data.
    * @throws {RangeError} when it is too large.
    */
   progress(value: unknown): void {
@@ -295,7 +295,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @param value Any JSON value of up to 64 KiB.
    * @returns Resolves once the checkpoint is on disk on a majority of the nodes.
-   * @throws {TypeError} when the value is not JSON-serializable.
+   * @throws {TypeError} when the value is not plain JSON data.
    * @throws {RangeError} when it is too large.
    * @throws {LeaseExpiredError} when the lease is lost. Stop, because another worker may have the
    *   job.
@@ -349,7 +349,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @param options The messages to publish with the ack, and the reply to a request.
    * @returns The log position of the ack.
    * @throws {TypeError} when an option or a field of a message is unknown or has the wrong type,
-   *   or the reply is not JSON-serializable.
+   *   or the `answer` would not arrive as it is.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered, and nothing
    *   was published.
    * @throws {JobCanceledError} when the message was canceled. Nothing was published.
@@ -374,19 +374,33 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     return result;
   }
 
-  #ack(options: AckOptions): Promise<AckResult> {
+  /**
+   * Acks with the return value of a handler. The work is done, so a value that cannot be stored
+   * does not prevent the ack: the job's record gets the reason instead.
+   *
+   * @ignore
+   */
+  complete(value: unknown): Promise<AckResult> {
+    return this.#ack({ answer: value }, true);
+  }
+
+  #ack(options: AckOptions, mustAck = false): Promise<AckResult> {
     let { publish = [] } = options;
     try {
       checkOptionNames("ack", options, ackOptionNames);
       checkPublishOption(publish);
       const reply = "answer" in options ? buildReply(this, options.answer) : undefined;
-      if (reply !== undefined) publish = [...publish, reply];
+      if (reply !== undefined) {
+        publish = [...publish, { ...reply, body: new SerializedBody(reply.body) }];
+        // The requester gets the whole reply, even if it is too large for the record.
+        mustAck = true;
+      }
     } catch (error) {
       return Promise.reject(error);
     }
     const { settings, resultSchema } = this.#source.jobs;
     if (settings.resultBytesMax > 0 || resultSchema !== undefined) {
-      return this.#ackWithResult(options, publish);
+      return this.#ackWithResult(options, publish, mustAck);
     }
     this.#recordOperation(SettleOperation.ack);
     if (publish.length > 0) return this.#ackAndPublish(publish);
@@ -396,18 +410,25 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   async #ackWithResult(
     options: AckOptions,
     publish: readonly MessageToQueue<MessageBody>[],
+    mustAck: boolean,
   ): Promise<AckResult> {
     const source = this.#source;
-    const result = "answer" in options ? encodeResult(this, options.answer) : emptyBytes;
     this.#recordOperation(SettleOperation.ack);
-    let bytesMax = this.resultBytesMax;
-    // A repeated ack skips the schema, which has already accepted the result.
-    for (let schema = source.jobs.resultSchema;; schema = undefined) {
+    let result = emptyBytes;
+    try {
+      if ("answer" in options) {
+        const encoding = encodeResult(this, options.answer, source.jobs.resultSchema);
+        result = encoding instanceof Promise ? await encoding : encoding;
+      }
+    } catch (error) {
+      this.#hasFailed = !(mustAck && error instanceof TypeError);
+      if (this.#hasFailed) throw error;
+      result = encodeResultError(error as TypeError);
+    }
+    for (;;) {
+      const bytesMax = this.resultBytesMax;
       try {
-        const checking = checkResultSchema(this, result, schema);
-        if (checking instanceof Promise) await checking;
-        bytesMax = this.resultBytesMax;
-        const stored = resultToStore(this, result, bytesMax);
+        const stored = resultToStore(this, result, bytesMax, mustAck);
         return await (publish.length > 0
           ? source.ackAndPublish(this, this.#incarnation, publish, stored)
           : source.settle(SettleOperation.ack, this, this.#incarnation, undefined, stored));

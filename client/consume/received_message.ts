@@ -14,6 +14,7 @@ import {
   type MessageHeaders,
   type MessageOptions,
   placeOfId,
+  RecordFlag,
   withoutCheckpoint,
 } from "../../lib/wire/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../format/topic.ts";
@@ -22,6 +23,7 @@ import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOfMessage } from "../../format/job_batch.ts";
 import { customIdOf } from "../../format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
+import { parseJson, TYPE_HEADER, valueOf, withoutTypeMark } from "../typed/type_mark.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
@@ -29,29 +31,6 @@ class UnreadValue {
 }
 
 const unread = new UnreadValue(valueOf);
-
-/** A body that can be decoded. */
-type Content = Pick<ReceivedMessage, "body" | "text">;
-
-/** The body parsed as JSON. If it is not JSON, a string; if it is not UTF-8, bytes. */
-export function valueOf(content: Content): unknown {
-  const text = textOrBytesOf(content);
-  if (typeof text !== "string") return text;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
-}
-
-/** The body as a string; or as bytes if it is not UTF-8. */
-export function textOrBytesOf(content: Content): string | Uint8Array {
-  try {
-    return content.text();
-  } catch {
-    return content.body;
-  }
-}
 
 /** Decodes the body of a message. Throws a `TypeError` if it is not UTF-8. */
 export function decodeText(message: { readonly id: string }, body: Uint8Array): string {
@@ -135,7 +114,17 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
 
   /** The message headers. Empty if there are none. */
   get headers(): MessageHeaders {
-    return withoutCheckpoint(this.#decoded.headers);
+    return withoutTypeMark(withoutCheckpoint(this.#decoded.headers));
+  }
+
+  /**
+   * The header that says that the body is text or bytes, if it has one.
+   *
+   * @ignore
+   */
+  get typeMark(): string | undefined {
+    const hasHeaders = (this.#memory.records[this.#start]! & RecordFlag.headers) !== 0;
+    return hasHeaders ? this.#decoded.headers[TYPE_HEADER] : undefined;
   }
 
   /**
@@ -184,10 +173,9 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * The decoded body. With a schema, this is the schema's output. Otherwise it is the parsed JSON,
-   * or a string if the body is not JSON, or bytes if it is not UTF-8. The string `42` therefore
-   * becomes the number 42: use {@linkcode text} to always get a string. The reply to a request
-   * keeps the type that the worker returned.
+   * The value that was published, or with a schema, the schema's output. A body from another
+   * interface, such as HTTP, is the parsed JSON, or a string if it is not JSON, or bytes if it is
+   * not UTF-8.
    */
   get value(): Value {
     if (this.#value instanceof UnreadValue) this.#value = this.#value.read(this);
@@ -267,7 +255,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    * @throws {SyntaxError} when the text is not JSON.
    */
   json(): unknown {
-    return JSON.parse(this.text());
+    return parseJson(this.text());
   }
 
   static {

@@ -11,7 +11,8 @@ import {
   RequestHeader,
 } from "../../lib/wire/mod.ts";
 import { encodeBody } from "../typed/message_body.ts";
-import { type ReceivedMessage, textOrBytesOf, valueOf } from "./received_message.ts";
+import { textOrBytesOf, valueOf } from "../typed/type_mark.ts";
+import type { ReceivedMessage } from "./received_message.ts";
 
 const BYTES_TYPE = "application/octet-stream";
 export const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
@@ -29,7 +30,7 @@ export interface OutgoingReply {
  * @param result Strings and bytes are sent unchanged, `undefined` as an empty reply, anything else
  *   as JSON.
  * @returns `undefined` if the message is not a request, in which case `result` is ignored.
- * @throws {TypeError} when the result is not JSON-serializable.
+ * @throws {TypeError} when the result would not arrive as it is.
  */
 export function buildReply(
   message: { readonly id: string; readonly headers: MessageHeaders },
@@ -37,14 +38,7 @@ export function buildReply(
 ): OutgoingReply | undefined {
   const request = parseRequestHeaders(message.headers);
   if (request === undefined) return undefined;
-  let body: string | Uint8Array;
-  try {
-    body = encodeBody(result === undefined ? "" : result);
-  } catch (error) {
-    throw new TypeError(`Cannot reply to message ${message.id}: ${(error as Error).message}`, {
-      cause: error,
-    });
-  }
+  const body = encodeBody(result === undefined ? "" : result, { role: "reply", job: message });
   const headers: Record<string, string> = {
     [RequestHeader.id]: request.id,
     [ReplyHeader.messageId]: message.id,

@@ -82,7 +82,7 @@ Deno.test("a request whose reply cannot be sent is not settled", async () => {
     await assertRejects(
       () => delivery.ack({ answer: result }),
       TypeError,
-      "Cannot reply to message orders/0/1: Cannot publish ",
+      "Cannot serialize the reply of job orders/0/1: reply",
     );
   }
   const tooLarge = "x".repeat(network.messageBytesMax + 1);

@@ -20,7 +20,7 @@ import { formatJobId, type JobTarget, withNewerThan } from "../common/job_id.ts"
 import { formatMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-import { decodeResult, validateResult } from "../typed/job_result.ts";
+import { decodeResult, resultErrorOf, validateResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { type LocatedJob, locateJob, noRecords, notFound } from "./job_lookup.ts";
 
@@ -54,6 +54,8 @@ export interface JobStatus<Result = unknown> {
   readonly hasResult: boolean;
   /** For a completed job: the return value of the handler, or the `answer` of the ack. */
   readonly result?: Result;
+  /** For a completed job: why the return value of its handler could not be stored. */
+  readonly resultError?: string;
   /** For a delayed job: its due time, in milliseconds since the epoch. */
   readonly dueAtMs?: number;
   /** For a running job: when this attempt began, in milliseconds since the epoch. */
@@ -169,8 +171,12 @@ export async function waitForJob<Result>(
   return await schema.check(undefined, `Job ${job.id} was acked without a result`);
 }
 
-/** The error for a finished job, unless it was completed. */
+/** The error for a finished job, unless it was completed with its result. */
 export function failureOf(job: JobStatus): FlowMQError | undefined {
+  if (job.resultError !== undefined) {
+    const message = `Job ${job.id} was completed, but its result is not stored. ${job.resultError}`;
+    return new FlowMQError(message, { code: ErrorCode.resultNotStored });
+  }
   if (job.state === "completed") return undefined;
   return job.state === "canceled" ? new JobCanceledError(job.id) : new JobFailedError(job);
 }
@@ -231,7 +237,9 @@ export async function statusOf<Result>(
   const { found, found: { customId, startedAtMs, checkpoint, block, attemptHistory }, partition } =
     located;
   const id = formatJobId(target);
-  const { state, offset, attempts, error, reason, progress, result, dueAtMs, finishedAtMs } = found;
+  const { state, offset, attempts, error, reason, progress, dueAtMs, finishedAtMs } = found;
+  const resultError = resultErrorOf(found.result);
+  const result = resultError === undefined ? found.result : undefined;
   if (state === "unknown") throw notFound(target, located);
   if (state === "unrecorded") {
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
@@ -259,6 +267,7 @@ export async function statusOf<Result>(
     ...(progress === undefined ? {} : { progress: parse(progress) }),
     hasResult: result !== undefined,
     ...(value === undefined ? {} : { result: value as Result }),
+    ...(resultError === undefined ? {} : { resultError }),
     ...(dueAtMs === undefined ? {} : { dueAtMs }),
     ...(startedAtMs === undefined ? {} : { startedAtMs }),
     ...(finishedAtMs === undefined ? {} : { finishedAtMs }),

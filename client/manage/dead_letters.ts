@@ -9,7 +9,8 @@ import { ErrorCode, parseDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, ifQueueExists, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
-import { decodeText, valueOf } from "../consume/received_message.ts";
+import { decodeText } from "../consume/received_message.ts";
+import { valueOf } from "../typed/type_mark.ts";
 import {
   type DeadLetterLocation,
   inEachLocation,
@@ -46,7 +47,7 @@ export interface DeadLetter extends IncomingMessage {
   readonly id: string;
   /** Its offset in the dead-letter queue. */
   readonly offset: number;
-  /** The body parsed as JSON, or else as a string, or else as bytes. No schema is applied. */
+  /** The value that was published. No schema is applied. */
   readonly value: unknown;
   /** The body as a string. Throws a `TypeError` if it is not UTF-8. */
   text(): string;
@@ -63,15 +64,17 @@ class ListedDeadLetter implements DeadLetter {
   readonly key: DeadLetter["key"];
   readonly headers: DeadLetter["headers"];
   readonly body: Uint8Array;
+  declare readonly typeMark?: string;
 
   constructor(message: PeekedMessage) {
-    const { death, key, headers, body } = asPublished(message);
+    const { death, key, headers, body, typeMark } = asPublished(message);
     this.id = message.id;
     this.offset = message.offset;
     this.death = death;
     this.key = key;
     this.headers = headers;
     this.body = body;
+    if (typeMark !== undefined) this.typeMark = typeMark;
   }
 
   get value(): unknown {

@@ -19,6 +19,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { TYPE_HEADER, withoutTypeMark } from "../typed/type_mark.ts";
 import { ignoreCodes } from "./ignore_codes.ts";
 
 /**
@@ -34,6 +35,8 @@ export interface IncomingMessage {
   readonly headers: MessageHeaders;
   /** The body. */
   readonly body: Uint8Array;
+  /** Set if the body is a string or bytes that would otherwise be read as another type. */
+  readonly typeMark?: string | undefined;
 }
 
 /** The messages in transit to a queue. */
@@ -193,12 +196,13 @@ export function briefly(core: ClientCore, options: WaitOptions): WaitOptions {
 
 /** Separates a message's original headers from its dead-letter metadata. */
 export function asPublished(
-  { key, headers, body }: Pick<IncomingMessage, "key" | "headers" | "body">,
+  { key, headers, body, typeMark = headers[TYPE_HEADER] }: Omit<IncomingMessage, "death">,
 ): IncomingMessage {
   return {
     death: parseDeadLetterHeaders(headers),
     key,
-    headers: withoutDeadLetterHeaders(headers),
+    headers: withoutTypeMark(withoutDeadLetterHeaders(headers)),
     body,
+    ...(typeMark === undefined ? {} : { typeMark }),
   };
 }

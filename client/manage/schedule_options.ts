@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Clock } from "../../lib/runtime/runtime.ts";
 import {
   argumentTypeError,
   checkHeaders,
@@ -20,7 +19,10 @@ import {
 } from "../publish/message_properties.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { markOf } from "../publish/checked_message.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
+import { withTypeMark } from "../typed/type_mark.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
 import { withJobId } from "../common/job_id.ts";
 
@@ -122,15 +124,15 @@ const encoder = new TextEncoder();
  */
 export function checkSchedule(
   options: ScheduleOptions<MessageBody> & MessageProperties,
-  clock: Clock,
+  core: ClientCore,
 ): CheckedSchedule {
   const { cron, everyMs, timeZone = "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
   rejectUnsupportedOptions(options);
   checkOptionNames("add a schedule", options, optionNames);
-  const headers = routedHeaders(options) ?? {};
-  encodeProperties(options, clock);
+  const headers = withTypeMark(routedHeaders(options) ?? {}, markOf(core, options.body, options));
+  encodeProperties(options, core.runtime.clock);
   uniqueTimeOf({ unique, uniqueUntil });
   if ((cron === undefined) === (everyMs === undefined)) {
     throw argumentTypeError("Cannot create a schedule: specify exactly one of cron and everyMs");

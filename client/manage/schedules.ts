@@ -78,7 +78,7 @@ export class Schedules<Body = string | Uint8Array> {
    * ```
    */
   async add(options: ScheduleOptions<Body>): Promise<AddedSchedule> {
-    const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
+    const checked = checkSchedule(await this.#encode(options), this.#core);
     return this.#add(options.id ?? undefined, checked, false, options);
   }
 
@@ -109,7 +109,7 @@ export class Schedules<Body = string | Uint8Array> {
       );
     }
     const { create = true, ...options } = schedule;
-    const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
+    const checked = checkSchedule(await this.#encode(options), this.#core);
     try {
       return await this.#add(id, checked, true, options);
     } catch (error) {
@@ -123,17 +123,21 @@ export class Schedules<Body = string | Uint8Array> {
 
   /** Validates and encodes the body, if the queue has a schema. */
   async #encode(options: ScheduleOptions<Body>): Promise<ScheduleOptions<MessageBody>> {
-    if (this.#schema === undefined) return options as ScheduleOptions<MessageBody>;
+    const schema = this.#schema;
+    if (schema === undefined) return options as ScheduleOptions<MessageBody>;
     if (options.body === undefined) {
       throw argumentTypeError(
         `Cannot create a schedule without a body, because queue ${JSON.stringify(this.#queue)} ` +
           "has a schema: pass a body that matches it",
       );
     }
-    return {
-      ...options,
-      body: await this.#schema.encode(options.body, "the messages of a schedule"),
-    };
+    const encode = () => schema.encode(options.body, "the messages of a schedule");
+    const body = await encode();
+    if (body.data === (await encode()).data) return { ...options, body };
+    throw argumentTypeError(
+      "Cannot create a schedule whose schema generates a default, such as a random id, because " +
+        "every run would get the same one. Set that property in the body",
+    );
   }
 
   async #add(

@@ -14,6 +14,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, MessageTooLargeError } from "../common/errors.ts";
 import { jobIdProblem } from "../common/job_id.ts";
 import { checkMessage } from "../publish/checked_message.ts";
+import { type MessageBody, SerializedBody } from "../typed/message_body.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { Publisher } from "../publish/publisher.ts";
 import { checkedColumn, type ColumnText } from "./column_text.ts";
@@ -44,7 +45,7 @@ export interface StoredRows {
 
 interface ValidRow {
   readonly row: OutboxRow;
-  readonly message: OutgoingMessage;
+  readonly message: OutgoingMessage<MessageBody>;
 }
 
 /** Create it before reading the rows, because it tracks their age. */
@@ -164,12 +165,12 @@ export class OutboxRound {
   }
 }
 
-function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
+function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage<MessageBody> {
   const given = row.headers === null
     ? undefined
     : parseHeaders(checkedColumn("headers", row.headers));
   return {
-    body: row.body ?? row.body_bytes ?? "",
+    body: row.body === null ? row.body_bytes ?? "" : new SerializedBody(row.body),
     key: row.key === null ? undefined : checkedColumn("key", row.key),
     routingKey: row.routing_key === null
       ? undefined

@@ -22,10 +22,12 @@ import {
   withoutDeathHistory,
   withoutRequestHeaders,
 } from "../../lib/wire/mod.ts";
+import { isBytes } from "../../lib/runtime/realms.ts";
 import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
+import { typeMarkOf, withTypeMark } from "../typed/type_mark.ts";
 import {
   encodeProperties,
   type MessageProperties,
@@ -73,14 +75,15 @@ export function checkMessage(
   request?: ReplyAddress,
   membership: Membership | undefined = membershipOf(properties.batchTicket),
 ): CheckedMessage {
+  const mark = markOf(core, given, properties);
   const own = core.tracing?.untraced(properties);
   if (own !== undefined) {
     const untraced = checkMessage(core, given, own, request, membership);
-    const traced = { ...untraced, headers: headersOf(properties, request, membership), untraced };
-    return fitted(traced, core.cluster.messageBytesMax);
+    const headers = headersOf(properties, mark, request, membership);
+    return fitted({ ...untraced, headers, untraced }, core.cluster.messageBytesMax);
   }
   const { key, unique } = properties;
-  const headers = headersOf(properties, request, membership);
+  const headers = headersOf(properties, mark, request, membership);
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
     throw argumentTypeError(
@@ -121,12 +124,20 @@ export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessag
   return measureMessage(body, key, headers, bytesMax) > bytesMax ? untraced : message;
 }
 
+/** The type mark of a new message. A stored message that is republished keeps its own. */
+export function markOf(core: ClientCore, body: unknown, message: object): string | undefined {
+  const isStored = "offset" in message || "death" in message;
+  if (isStored && isBytes(body)) return (message as { typeMark?: string }).typeMark;
+  return core.isGateway ? undefined : typeMarkOf(body);
+}
+
 function headersOf(
   properties: MessageProperties,
+  mark: string | undefined,
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
-  const given = withJobId(routedHeaders(properties), ownJobId(properties));
+  const given = withTypeMark(withJobId(routedHeaders(properties), ownJobId(properties)), mark);
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }

@@ -263,6 +263,8 @@ export function ownJobId(properties: MessageProperties): string | number | undef
 export function checkMessageFields(what: string, message: object, known: readonly string[]): void {
   if (isStoredMessage(message)) return;
   // A dead letter is plain data, so that a caller can spread it and replace a field.
-  const names = "death" in Object(message) ? [...known, "id", "offset", "death"] : known;
+  const names = "death" in Object(message)
+    ? [...known, "id", "offset", "death", "typeMark"]
+    : known;
   checkOptionNames<Record<string, unknown>>(what, message, names);
 }

@@ -248,7 +248,10 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   /** Like `publishBatch`, for unrelated messages of other publishers. Adds no trace headers. */
-  relayBatch(messages: readonly OutgoingMessage[], options: PublishOptions): Promise<Receipt[]> {
+  relayBatch(
+    messages: readonly OutgoingMessage<MessageBody>[],
+    options: PublishOptions,
+  ): Promise<Receipt[]> {
     const publish = () => this.#publishBatch(options, messages);
     return this.#core.tracing?.relay(this.#queue, messages, publish) ?? publish();
   }

@@ -31,7 +31,7 @@ import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../commo
 import { atEndOfTurn } from "../common/turn.ts";
 import { type AckResult, withReason } from "../consume/settle_batch.ts";
 import { type SettleFields, SettleList } from "../consume/settle_list.ts";
-import { checkPublishOption, checkResultSchema, resultToStore } from "../consume/ack_content.ts";
+import { checkPublishOption, resultToStore } from "../consume/ack_content.ts";
 import { jobSettingsOf } from "../../format/job_status.ts";
 import { type LeaseIdParts, parseLeaseId } from "./lease_id.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
@@ -191,13 +191,12 @@ export class LeaseSettler {
     schema: MessageSchema<unknown> | undefined,
     wait: WaitOptions,
   ): Promise<void> {
-    const answers = settles.filter(({ answer }) => answer !== undefined).map((settle) => {
+    const answers: { settle: PreparedSettle; job: { id: string }; result: Uint8Array }[] = [];
+    for (const settle of settles.filter(({ answer }) => answer !== undefined)) {
       const job = { id: formatMessageId(this.#placeOf(settle)) };
-      return { settle, job, result: encodeResult(job, settle.answer) };
-    });
-    for (const { job, result } of answers) {
-      const checking = checkResultSchema(job, result, schema);
-      if (checking instanceof Promise) await checking;
+      const encoding = encodeResult(job, settle.answer, schema);
+      const result = encoding instanceof Promise ? await encoding : encoding;
+      answers.push({ settle, job, result });
     }
     const { queues } = this.#core;
     const limitOf = ({ settings }: QueueInfo) =>

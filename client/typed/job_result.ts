@@ -6,20 +6,21 @@
 
 import {
   argumentRangeError,
-  argumentTypeError,
   COMMAND_BOUNDS,
   concatBytes,
   decodeUtf8,
   encodeUtf8,
-  ErrorCode,
   ResultType,
   utf8Length,
 } from "../../lib/wire/mod.ts";
-import { FlowMQError } from "../common/errors.ts";
-import { encodeBody, toJson } from "./message_body.ts";
+import { isBytes } from "../../lib/runtime/realms.ts";
+import { andThen } from "../common/thenable.ts";
+import { toJson } from "./json.ts";
+import { encodeBody } from "./message_body.ts";
 import type { MessageSchema } from "./message_schema.ts";
 
 const NO_VALUE = Uint8Array.of(ResultType.none);
+const NONE_PREFIX = String.fromCharCode(ResultType.none);
 const BYTES_PREFIX = Uint8Array.of(ResultType.bytes);
 const TEXT_PREFIX = String.fromCharCode(ResultType.text);
 const JSON_PREFIX = String.fromCharCode(ResultType.json);
@@ -28,18 +29,35 @@ const JSON_PREFIX = String.fromCharCode(ResultType.json);
  * Encodes a result like a reply: strings and bytes unchanged, anything else as JSON.
  *
  * @param job Its id is for errors.
- * @throws {TypeError} when the value is not JSON-serializable.
+ * @returns A promise if the schema is asynchronous.
+ * @throws {TypeError} when the value would not arrive as it is.
+ * @throws {MessageInvalidError} when validation fails.
  */
-export function encodeResult(job: { readonly id: string }, value: unknown): Uint8Array {
-  if (value === undefined) return NO_VALUE;
-  let body: string | Uint8Array;
-  try {
-    body = encodeBody(value, "result");
-  } catch (error) {
-    throw notSerializable(`the result of job ${job.id}`, error);
+export function encodeResult(
+  job: { readonly id: string },
+  value: unknown,
+  schema?: MessageSchema<unknown>,
+): Uint8Array | Promise<Uint8Array> {
+  const source = { role: "result", job } as const;
+  if (value !== undefined && typeof value !== "string" && !isBytes(value)) {
+    const json = schema?.serialize(value, source, mismatchOf(job)) ?? toJson(value, source);
+    return andThen(json, (text) => encodeUtf8(JSON_PREFIX + text));
   }
-  if (typeof body !== "string") return concatBytes([BYTES_PREFIX, body]);
-  return encodeUtf8((body === value ? TEXT_PREFIX : JSON_PREFIX) + body);
+  let result: Uint8Array = NO_VALUE;
+  if (typeof value === "string") result = encodeUtf8(TEXT_PREFIX + encodeBody(value, source));
+  else if (value !== undefined) result = concatBytes([BYTES_PREFIX, value]);
+  return andThen(schema && validateResult(job, result, schema), () => result);
+}
+
+/** Encodes the reason why a result cannot be stored, which the record then has in its place. */
+export function encodeResultError({ message }: Error): Uint8Array {
+  return encodeUtf8(NONE_PREFIX + message);
+}
+
+/** The reason that {@linkcode encodeResultError} has encoded, which may be truncated. */
+export function resultErrorOf(result: Uint8Array | undefined): string | undefined {
+  const isError = result?.[0] === ResultType.none && result.length > 1;
+  return isError ? new TextDecoder().decode(result.subarray(1)) : undefined;
 }
 
 /** Decodes a result into the value that was passed to {@linkcode encodeResult}. */
@@ -59,20 +77,6 @@ export function decodeResult(
   return new Uint8Array(result.subarray(1));
 }
 
-/** Throws an error with the code `messageTooLarge` if an encoded result exceeds `bytesMax`. */
-export function checkResultSize(
-  job: { readonly id: string },
-  { length }: Uint8Array,
-  bytesMax: number,
-): void {
-  if (length - 1 <= bytesMax) return;
-  throw new FlowMQError(
-    `Cannot store the result of job ${job.id}: it has ${length - 1} bytes, but the queue's ` +
-      `resultBytesMax is ${bytesMax}. Raise it, or return a reference to the data`,
-    { code: ErrorCode.messageTooLarge },
-  );
-}
-
 /**
  * Validates a result as its readers will see it, and returns the schema's output.
  *
@@ -83,16 +87,17 @@ export function validateResult<Result>(
   result: Uint8Array,
   schema: MessageSchema<Result>,
 ): Result | Promise<Result> {
-  return schema.check(
-    decodeResult(result),
-    `The result of job ${job.id} does not match the schema`,
-  );
+  return schema.check(decodeResult(result), mismatchOf(job));
+}
+
+function mismatchOf(job: { readonly id: string }): string {
+  return `The result of job ${job.id} does not match the schema`;
 }
 
 /**
  * Encodes progress or a checkpoint as JSON.
  *
- * @throws {TypeError} when the value is not JSON-serializable.
+ * @throws {TypeError} when the value would not arrive as it is.
  * @throws {RangeError} when it is too large.
  */
 export function encodeJobValue(
@@ -100,31 +105,11 @@ export function encodeJobValue(
   role: "progress" | "checkpoint",
   value: unknown,
 ): string {
-  if (ArrayBuffer.isView(value)) {
-    throw argumentTypeError(
-      `Cannot store the ${role} of job ${job.id}: it is not JSON. Encode binary data as Base64`,
-    );
-  }
-  let text: string;
-  try {
-    text = toJson(value, role);
-  } catch (error) {
-    throw notSerializable(`the ${role} of job ${job.id}`, error);
-  }
+  const text = toJson(value, { role, job });
   const bytesMax = COMMAND_BOUNDS[`${role}BytesMax`];
   if (utf8Length(text) <= bytesMax) return text;
   throw argumentRangeError(
     `Cannot store the ${role} of job ${job.id}: its JSON has ${utf8Length(text)} bytes, ` +
       `but the limit is ${bytesMax}`,
-  );
-}
-
-function notSerializable(what: string, error: unknown): TypeError {
-  // This replaces the error instead of wrapping it, because a failure reason includes all causes.
-  const { message, cause } = error as Error;
-  const problem = message.replace("Cannot publish a body that", "it");
-  return argumentTypeError(
-    `Cannot store ${what}: ${problem}`,
-    cause === undefined ? {} : { cause },
   );
 }

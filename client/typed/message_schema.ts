@@ -2,15 +2,17 @@
  * Validates messages against a schema, on publish and on delivery.
  *
  * Consumers validate a message's JSON, so the publisher validates the JSON too, not the original
- * value. A message that passes on publish then passes on delivery, and a schema that expects a
- * `Date` fails early.
+ * value. A message that passes on publish then passes on delivery, with the same output.
  *
  * @module
  */
 
 import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
-import { toJson } from "./message_body.ts";
+import { andThen } from "../common/thenable.ts";
+import { BODY, serializationError, toJson, type ValueSource } from "./json.ts";
+import { SerializedBody } from "./message_body.ts";
+import { snapshotOf, trackReads, withPropertiesOf } from "./schema_input.ts";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard_schema.ts";
 
 /** A message does not match its queue's schema, and was not published. */
@@ -31,7 +33,11 @@ export class MessageInvalidError extends FlowMQError {
   }
 }
 
-type MessageWithText<Message> = Omit<Message, "body"> & { readonly body: string };
+type JsonBody = SerializedBody<string>;
+type MessageWithText<Message> = Omit<Message, "body"> & { readonly body: JsonBody };
+
+/** Returns the JSON of an input that may be stored. */
+type Candidate = () => string | Promise<string>;
 
 export class MessageSchema<Value> {
   readonly #queue: string;
@@ -60,14 +66,66 @@ export class MessageSchema<Value> {
    *
    * @param what Describes the message in errors.
    * @throws {MessageInvalidError} when validation fails.
-   * @throws {TypeError} when the body is not JSON-serializable.
+   * @throws {TypeError} as {@linkcode serialize} does.
    */
-  encode(body: unknown, what = "a message"): string | Promise<string> {
-    const text = toJson(body);
+  encode(body: unknown, what = "a message"): JsonBody | Promise<JsonBody> {
     const errorPrefix = `Cannot publish ${what} to queue ${JSON.stringify(this.#queue)}, ` +
       "because its JSON does not match the schema";
-    const checked = this.check(JSON.parse(text), errorPrefix);
-    return checked instanceof Promise ? checked.then(() => text) : text;
+    return andThen(this.serialize(body, BODY, errorPrefix), (json) => new SerializedBody(json));
+  }
+
+  /**
+   * Validates a value, and returns the JSON from which every reader gets the same output.
+   *
+   * @throws {MessageInvalidError} when validation fails.
+   * @throws {TypeError} when JSON loses a part of the value, or the output is not repeatable.
+   */
+  serialize(value: unknown, source: ValueSource, errorPrefix: string): string | Promise<string> {
+    const dates = new Set<string>();
+    const json = toJson(value, source, dates);
+    return andThen(this.check(JSON.parse(json), errorPrefix), (output) => {
+      const expected = snapshotOf(output);
+      // If the schema has left a date as a string, this throws the error with its path.
+      if (dates.size > 0 && expected.split('"').some((text) => dates.has(text))) {
+        toJson(value, source);
+      }
+      if (expected === json) return json;
+      const completed = () => toJson(withPropertiesOf(output, JSON.parse(json)), source, dates);
+      const pruned = () => {
+        const { input, readPart } = trackReads(json);
+        return andThen(this.#snapshot(input), readPart);
+      };
+      return this.#firstWithOutput([completed, pruned, () => json], expected, source);
+    });
+  }
+
+  #firstWithOutput(
+    [candidate, ...others]: readonly Candidate[],
+    expected: string,
+    source: ValueSource,
+  ): string | Promise<string> {
+    if (candidate === undefined) {
+      throw serializationError(
+        source,
+        "gets another value each time that the schema parses it, so retries would differ. " +
+          "Generate random values and times in a default, or before the call",
+      );
+    }
+    const next = () => this.#firstWithOutput(others, expected, source);
+    let match: string | undefined | Promise<string | undefined>;
+    try {
+      match = andThen(candidate(), (json) => {
+        const actual = this.#snapshot(JSON.parse(json));
+        return andThen(actual, (snapshot) => snapshot === expected ? json : undefined);
+      });
+    } catch {
+      // The candidate cannot be built, or the schema rejects it.
+    }
+    return match instanceof Promise ? match.then((json) => json ?? next(), next) : match ?? next();
+  }
+
+  #snapshot(input: unknown): string | Promise<string> {
+    return andThen(this.check(input, "The input does not match the schema"), snapshotOf);
   }
 
   /** Applies {@linkcode encode} to several messages. */
@@ -75,9 +133,9 @@ export class MessageSchema<Value> {
     messages: readonly Message[],
   ): MessageWithText<Message>[] | Promise<MessageWithText<Message>[]> {
     const bodies = messages.map(({ body }, at) => this.encode(body, `message ${at} of a batch`));
-    const withTexts = (texts: readonly string[]) =>
+    const withTexts = (texts: readonly JsonBody[]) =>
       messages.map((message, at) => ({ ...message, body: texts[at]! }));
-    const isReady = bodies.every((body) => typeof body === "string");
+    const isReady = bodies.every((body) => body instanceof SerializedBody);
     return isReady ? withTexts(bodies) : Promise.all(bodies).then(withTexts);
   }
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { runMicrotasks } from "../../lib/runtime/_testing.ts";
-import { captureWarnings, startClient } from "../_testing.ts";
+import { startClient } from "../_testing.ts";
 import { reasonOf } from "../consume/failure_reason.ts";
 
 Deno.test("without a schema, the value is the parsed JSON, or else a string, or else bytes", async () => {
@@ -22,10 +22,7 @@ Deno.test("without a schema, the value is the parsed JSON, or else a string, or 
 
 Deno.test("a body that is neither a string nor bytes is sent as JSON, unless JSON would lose it", async () => {
   const { server, queue, client } = await startClient();
-  class Coffee {
-    size = "small";
-  }
-  const bodies = [{ a: 1 }, [1], 5, true, null, new Date(0), new Coffee(), {}, "text"];
+  const bodies = [{ a: 1 }, [1], 5, true, null, {}, "text"];
   for (const body of bodies) await queue.publish(body as string);
   assertEquals(server.publishes.flatMap(({ bodies }) => bodies), [
     '{"a":1}',
@@ -33,66 +30,23 @@ Deno.test("a body that is neither a string nor bytes is sent as JSON, unless JSO
     "5",
     "true",
     "null",
-    '"1970-01-01T00:00:00.000Z"',
-    '{"size":"small"}',
     "{}",
     "text",
   ]);
   const lost: [unknown, string][] = [
-    [undefined, "its type is undefined"],
-    [() => {}, "its type is function"],
-    [5n, "BigInt"],
+    [undefined, "of type undefined"],
+    [() => {}, "of type function"],
+    [5n, "bigint"],
     [Promise.resolve("text"), "Await it first"],
     [new Map([["a", 1]]), "Map"],
     [new Error("no"), "Error"],
-    [new Uint16Array(2), "Pass binary data as a Uint8Array"],
-    [new ArrayBuffer(2), "Pass binary data as a Uint8Array"],
+    [new Uint16Array(2), "pass a Uint8Array"],
+    [new ArrayBuffer(2), "pass a Uint8Array"],
   ];
   for (const [body, hint] of lost) {
     await assertRejects(() => queue.publish(body as string), TypeError, hint);
     await assertRejects(() => queue.publishBatch([{ body: body as string }]), TypeError, hint);
   }
-  await client.close();
-});
-
-Deno.test("a value that JSON loses inside a body is published with one warning", async () => {
-  const { network, server, queue, client } = await startClient();
-  const publish = (body: object) =>
-    captureWarnings(async () => void await queue.publish(body as never));
-  class Coffee {
-    size = "small";
-  }
-  const custom = { ids: new Set([1]), toJSON: () => [1] };
-  const fine = [
-    {},
-    null,
-    undefined,
-    new Date(0),
-    new Coffee(),
-    new URL("http://a.example"),
-    custom,
-  ];
-  assertEquals(await publish({ fine, bare: Object.create(null), skipped: () => {} }), []);
-  const lost: [object, string][] = [
-    [{ user: { ids: new Set([1]) } }, "body.user.ids is of type Set"],
-    [{ rows: [1, new Map([[1, 2]])] }, "body.rows[1] is of type Map"],
-    [{ "ada@example.com": Promise.resolve(1) }, "body[…] is of type Promise"],
-    [{ error: Object.assign(new Error("no"), { code: 1 }) }, "body.error is of type Error"],
-    [{ file: Uint8Array.of(1) }, "body.file is binary data"],
-    [{ price: NaN }, "body.price is NaN"],
-    [{ at: new Date(NaN) }, "body.at is an invalid Date"],
-  ];
-  for (const [body, warning] of lost) {
-    assertStringIncludes((await publish(body)).join(), warning);
-    assertEquals(server.publishes.at(-1)!.bodies, [JSON.stringify(body)]);
-    assertEquals(await publish(body), []);
-  }
-  // A large body uses up the inspection budget, so bodies are not checked again until the next
-  // sweep.
-  await publish({ text: "x".repeat(300_000) });
-  assertEquals(await publish({ pattern: /a/ }), []);
-  await network.clock.advance(200);
-  assertEquals((await publish({ pattern: /a/ })).length, 1);
   await client.close();
 });
 

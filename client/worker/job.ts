@@ -54,7 +54,6 @@ const ACKED: JobResult = { count: "acked" };
 export interface JobHost {
   /** Set when the worker has stopped waiting for the cluster. */
   readonly isOver: boolean;
-  readonly hasResultSchema: boolean;
   /** Set if the handler takes no signal. */
   readonly sharesSignals: boolean;
   /** Called when the handler has ended or was abandoned, so that another job can start. */
@@ -191,7 +190,7 @@ export class Job implements SettleObserver {
     // Fast path for nearly all jobs, with as few promises as possible.
     this.#isSettling = true;
     this.#host.handled();
-    this.delivery.ack({ answer: value }).then(
+    this.delivery.complete(value).then(
       () => this.#host.ended(this, ACKED),
       (error) => void this.#ackFailed(value, error),
     );
@@ -206,17 +205,7 @@ export class Job implements SettleObserver {
   }
 
   async #ackFailed(value: unknown, error: unknown): Promise<void> {
-    const { delivery } = this;
-    // The value is not JSON-serializable. Unless a requester or a schema expects a result, it is
-    // probably an accident, as in `(job) => fetch(url)`, and the job has succeeded.
-    if (error instanceof TypeError && !delivery.isRequest && !this.#host.hasResultSchema) {
-      warnOnce(
-        "result not serializable",
-        `completes a job without its result. ${error.message}. Return JSON, or nothing.`,
-      );
-      return this.#host.ended(this, await this.#try(() => delivery.ack(), "acked"));
-    }
-    const ack = () => delivery.ack({ answer: value });
+    const ack = () => this.delivery.complete(value);
     const result = await this.#afterError(error, "acked") ?? await this.#try(ack, "acked");
     this.#host.ended(this, result);
   }

@@ -248,10 +248,6 @@ class Worker implements ClientPart, JobHost {
     }
   }
 
-  get hasResultSchema(): boolean {
-    return this.#options.resultSchema !== undefined;
-  }
-
   isBusy(): boolean {
     return !this.isOver || this.#source.isSettling;
   }

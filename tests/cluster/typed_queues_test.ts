@@ -138,6 +138,9 @@ Deno.test("scheduled messages are validated too", async () => {
       TypeError,
       'without a body, because queue "reports" has a schema',
     );
+    const schema = z.object({ id: z.uuid().default(() => crypto.randomUUID()) });
+    const { schedules } = client.queue("reports", { schema });
+    await assertRejects(() => schedules.add({ everyMs: 1_000, body: {} }), TypeError, "every run");
     await queue.schedules.ensure("daily", { everyMs: 1_000, body: { of: "sales" } });
     const { value } = await queue.consume().next();
     assertEquals(value!.value, { of: "sales" });

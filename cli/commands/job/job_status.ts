@@ -152,6 +152,7 @@ function detailRows(job: JobStatus): string[][] {
     result: result instanceof Uint8Array
       ? `${formatBytes(result.length)} of binary data`
       : JSON.stringify(result),
+    "result error": JSON.stringify(job.resultError),
   };
   return Object.entries(rows).flatMap(([name, value]) => value ? [[name, value]] : []);
 }

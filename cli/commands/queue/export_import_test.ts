@@ -5,6 +5,15 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 
 const HOUR = 3_600_000;
 
+Deno.test("a value keeps its type through flowmq export and flowmq import", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const values = ["42", 42, "{}", {}, Uint8Array.of(49), Uint8Array.of(255), "\ufeffnull"];
+    await client.queue("old").publishBatch(values.map((body) => ({ body })));
+    await call("import new", (await call("export old")).stdout);
+    assertEquals(await Array.fromAsync(client.queue("new").peek(), ({ value }) => value), values);
+  }));
+
 Deno.test("flowmq export writes all publish options, and flowmq import reads them", () =>
   withNode(async (call, server, cluster) => {
     await using client = await connect(server);

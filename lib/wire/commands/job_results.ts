@@ -15,7 +15,10 @@
 import { readU32, writeU32 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 
-/** `none` is a handler that returned `undefined`. */
+/**
+ * `none` is a handler that returned `undefined`. If text follows, the handler returned a value that
+ * could not be stored, and the text is the reason.
+ */
 export const ResultType = { none: 0, text: 1, json: 2, bytes: 3 } as const;
 
 /** Where the results start in a result list. */

@@ -231,6 +231,7 @@ export class Clients {
       ...(token === "" ? {} : { token }),
       runtime: { clock, random, secureRandom, dialer: pacedDialer(dialer, users, clock) },
     });
+    coreOf(client).isGateway = true;
     coreOf(client).timeoutInShortage = (ms) => this.#isCongested() ? congestedTimeout(ms) : ms;
     coreOf(client).shards.readsMax = Math.floor(this.#node.buffers.bytesMax / READ_BYTES);
     let trimAtMs = 0;

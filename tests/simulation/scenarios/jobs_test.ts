@@ -58,7 +58,7 @@ Deno.test("a result keeps its type, and is stored with a plain ack or one that p
   for (let at = 0; at < 2 * values.length; at++) ids.push(await publish(String(at)));
   const results = Promise.all(ids.map((id) => client.waitForJob(id)));
   await stage.wait(queue.work((job) => {
-    const at = job.value as number;
+    const at = Number(job.value);
     if (at < values.length) return values[at];
     return job.ack({ answer: values[at - values.length], publish: [{ queue: "next", body: "x" }] });
   }, { drain: true, concurrency: 20 }));
@@ -136,36 +136,50 @@ Deno.test("a running worker stores results once its queue keeps them, and dead-l
   gate.resolve();
   const typed = client.queue("jobs", { resultSchema });
   assertEquals<number>(await stage.wait(typed.waitForJob(ids[0]!)), 3);
-  for (const [at, text] of ["resultBytesMax is 4", "not JSON-serializable", "no text"].entries()) {
-    const { job, message } = await stage.wait(
-      rejection(typed.waitForJob(ids[at + 1]!), JobFailedError),
-    );
-    assertStringIncludes(message, text);
-    assertEquals([job.state, job.reason], ["failed", "rejected"]);
+  // The work is done, so only a result that fails the schema dead-letters its job.
+  for (const id of [ids[1]!, ids[2]!]) {
+    const { code } = await stage.wait(rejection(typed.waitForJob(id), FlowMQError));
+    assertEquals(code, ErrorCode.resultNotStored);
   }
-  assertEquals((await stage.wait(report)).rejected, 3);
+  const { job, message } = await stage.wait(rejection(typed.waitForJob(ids[3]!), JobFailedError));
+  assertStringIncludes(message, "no text");
+  assertEquals([job.state, job.reason], ["failed", "rejected"]);
+  const { acked, rejected } = await stage.wait(report);
+  assertEquals([acked, rejected], [3, 1]);
   await stage.end();
 });
 
-Deno.test("a job that returns something unserializable is completed without a result", async () => {
+Deno.test("a job that returns something that cannot be stored is completed, and keeps the reason", async () => {
   const { stage, client, queue, publish } = await start();
   const circular: unknown[] = [];
   circular.push(circular);
-  const values = [new Response(), new Map(), circular, 1n];
+  const values = [new Response(), new Map(), circular, 1n, "x".repeat(70_000)];
+  const reasons = ["of type Response", "of type Map", "circular", "bigint", "resultBytesMax"];
   const ids: string[] = [];
   for (const at of values.keys()) ids.push(await publish(String(at)));
   forgetWarnings();
   const warnings = await captureWarnings(async () => {
     const report = await stage.wait(
-      queue.work((job) => values[job.value as number], { maxJobs: 4 }),
+      queue.work((job) => values[Number(job.value)], { maxJobs: 5 }),
     );
-    assertEquals([report.acked, report.rejected], [4, 0]);
+    assertEquals([report.acked, report.rejected], [5, 0]);
   });
-  assertStringIncludes(warnings.join(), "its type is Response");
-  for (const id of ids) {
-    const { state, attempts, hasResult } = await stage.wait(client.job(id));
+  assertEquals(warnings, []);
+  for (const [at, id] of ids.entries()) {
+    const { state, attempts, hasResult, resultError } = await stage.wait(client.job(id));
     assertEquals([state, attempts, hasResult], ["completed", 1, false]);
+    assertStringIncludes(resultError!, reasons[at]!);
+    await stage.wait(assertRejects(() => client.waitForJob(id), FlowMQError, reasons[at]));
   }
+  await stage.end();
+});
+
+Deno.test("a reply that is too large for the job's record still reaches the requester", async () => {
+  const { stage, queue } = await start();
+  const reply = "x".repeat(70_000);
+  const working = queue.work(() => reply, { maxJobs: 1 });
+  assertEquals((await stage.wait(queue.request("large"))).value, reply);
+  await stage.wait(working);
   await stage.end();
 });
 

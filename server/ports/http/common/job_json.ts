@@ -70,6 +70,7 @@ const jobFields = {
   "progress?": anyJson,
   hasResult: annotate(boolean, "Whether its ack had a result, which may be empty."),
   "result?": anyJson,
+  "resultError?": annotate(text, "Why the return value of its handler could not be stored."),
   "resultBase64?": annotate(text, "A binary result."),
   "dueAt?": timestamp,
   "startedAt?": annotate(timestamp, "When the running attempt began."),

@@ -20,6 +20,7 @@ import {
   type TokenRecord,
   type UserRecord,
 } from "../../../../client/mod.ts";
+import { withTypeMark } from "../../../../client/basics.ts";
 import { blockJson } from "./job_json.ts";
 import type { Serializable } from "./json_schema.ts";
 import type * as shapes from "./shapes.ts";
@@ -45,7 +46,7 @@ export function deliveryJson(
     key: key ?? null,
     ...(topic === undefined ? {} : { topic }),
     ...(routingKey === undefined ? {} : { routingKey }),
-    headers: headers ?? {},
+    headers: withTypeMark(headers ?? {}, delivery.typeMark),
     options,
     ...bodyOf(delivery.body, bodyBytesMax),
     deliveryCount,
@@ -134,7 +135,8 @@ export function deadLetterJson<Place extends object>(
   place: Place,
   bodyBytesMax?: number,
 ): Place & Serializable<Omit<shapes.DeadLetter, "id" | "offset">> {
-  const { key, headers, body } = letter;
+  const { key, body } = letter;
+  const headers = withTypeMark(letter.headers, letter.typeMark);
   return { ...place, ...deadLetterInfoJson(letter), key, headers, ...bodyOf(body, bodyBytesMax) };
 }
 

@@ -1,0 +1,83 @@
+/**
+ * The type of a message's value.
+ *
+ * A reader guesses the type from the body: JSON, or else text, or else bytes. Where that guess
+ * would be wrong, the publisher adds a **type mark**, such as `text 2` for the string `"42"`. The
+ * mark is a header, so it follows the message everywhere. It has the body's length, so that it has
+ * no effect if a program copies all headers to another body.
+ *
+ * @module
+ */
+
+import { isBytes } from "../../lib/runtime/realms.ts";
+import { checkHeaders, isUtf8, type MessageHeaders, utf8Length } from "../../lib/wire/mod.ts";
+
+export const TYPE_HEADER = "flowmq-type";
+
+/** Matches all JSON. Parsing would be slower, and a needless mark does no harm. */
+const MAY_BE_JSON =
+  /^(?:[{["].*[}\]"]|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?|true|false|null)$/is;
+
+const INTEGER = /^\s*-?\d+\s*$/;
+
+/** A received body. */
+export interface Content {
+  readonly body: Uint8Array;
+  readonly typeMark?: string | undefined;
+  text(): string;
+}
+
+/** The mark that a published value needs, if any. */
+export function typeMarkOf(value: unknown): string | undefined {
+  if (typeof value === "string") {
+    return MAY_BE_JSON.test(value.trim()) ? `text ${utf8Length(value)}` : undefined;
+  }
+  return isBytes(value) && isUtf8(value, 0, value.length) ? `bytes ${value.length}` : undefined;
+}
+
+export function withTypeMark<Headers extends MessageHeaders | undefined>(
+  headers: Headers,
+  mark: string | undefined,
+): Headers | MessageHeaders {
+  return mark === undefined ? headers : { ...checkHeaders(headers ?? {}), [TYPE_HEADER]: mark };
+}
+
+/** Removes the mark, which applications do not see as a header. */
+export function withoutTypeMark(headers: MessageHeaders): MessageHeaders {
+  if (headers[TYPE_HEADER] === undefined) return headers;
+  const { [TYPE_HEADER]: _, ...others } = headers;
+  return others;
+}
+
+/** Decodes a body into the value that was published. */
+export function valueOf(content: Content): unknown {
+  const { typeMark } = content;
+  const isMarked = (type: string) =>
+    typeMark !== undefined && typeMark === `${type} ${content.body.length}`;
+  if (isMarked("bytes")) return content.body;
+  const text = textOrBytesOf(content);
+  if (typeof text !== "string" || isMarked("text")) return text;
+  try {
+    const value = parseJson(text);
+    // No JavaScript number serializes to an integer that parsing changes. It is a 64-bit id.
+    const isRounded = typeof value === "number" && !Number.isSafeInteger(value) &&
+      INTEGER.test(text) && String(value) !== text.trim();
+    return isRounded ? text : value;
+  } catch {
+    return text;
+  }
+}
+
+/** The body as a string; or as bytes if it is not UTF-8. */
+export function textOrBytesOf(content: Content): string | Uint8Array {
+  try {
+    return content.text();
+  } catch {
+    return content.body;
+  }
+}
+
+/** Skips a byte order mark, which editors on Windows put at the start of a file. */
+export function parseJson(text: string): unknown {
+  return JSON.parse(text.startsWith("\ufeff") ? text.slice(1) : text);
+}
