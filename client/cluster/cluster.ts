@@ -34,6 +34,7 @@ import {
   withTimeout,
 } from "../../lib/runtime/waiting.ts";
 import { NoWebSocketError } from "../../lib/runtime/web_socket.ts";
+import { ServerNames } from "./server_names.ts";
 import { Connection, type ConnectionEvents } from "./connection.ts";
 import {
   ClientClosedError,
@@ -84,6 +85,7 @@ export class Cluster {
   readonly #mapRequests = new Map<Connection, Promise<ClusterMetadata>>();
   /** The configured servers. */
   readonly #servers: ReadonlyMap<string, Address>;
+  readonly #names: ServerNames;
   /** Addresses at which a node of this cluster has responded. */
   readonly #memberAddresses = new Set<string>();
   /**
@@ -130,6 +132,7 @@ export class Cluster {
     const toThread = (address: Address, nodeId: number) => this.#openThread(address, nodeId);
     this.#threads = new ThreadConnections(runtime.clock, toThread);
     this.#servers = new Map(servers.map((server) => [formatAddress(server), server]));
+    this.#names = new ServerNames(servers, runtime);
     for (const [text, server] of this.#servers) this.#addresses.set(text, server);
   }
 
@@ -468,7 +471,9 @@ export class Cluster {
    */
   async #dialAny(avoid: ReadonlySet<Connection> = new Set()): Promise<Connection> {
     const known = new Set(Array.from(avoid, ({ address }) => formatAddress(address)));
-    const addresses = [...this.#addresses.values()]
+    // The caller retries, so the next round dials what this lookup finds.
+    void this.#names.refresh();
+    const addresses = [...this.#addresses.values(), ...this.#names.addresses]
       .filter((address) => !known.has(formatAddress(address)));
     if (addresses.length === 0) {
       throw new ConnectionLostError("Cannot connect: no other node is known");

@@ -30,6 +30,8 @@ export interface Address {
   readonly hostname: string;
   /** The port. */
   readonly port: number;
+  /** The name that a TLS certificate must match. @default {hostname} */
+  readonly serverName?: string;
 }
 
 /** An ordered, bidirectional byte stream. */
@@ -75,6 +77,8 @@ export interface ClientRuntime {
   readonly dialer: Dialer;
   /** Creates a TLS dialer. The server's certificate must match the dialed host. */
   tlsDialer?(settings: TlsSettings): Dialer;
+  /** Returns all IP addresses of a name. If omitted, a name counts as one node. */
+  lookUp?(hostname: string): Promise<string[]>;
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
   /** Returns up to 64 KiB of cryptographically secure bytes. @default {those of the process} */

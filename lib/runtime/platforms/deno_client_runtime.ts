@@ -137,6 +137,16 @@ export function denoUnrefRuntime(servers: readonly Address[] = []): ClientRuntim
   }, denoUnrefClock);
 }
 
+/** Uses the system's resolver, as a dial does. `Deno.resolveDns()` would skip the hosts file. */
+async function lookUp(hostname: string): Promise<string[]> {
+  // Without permission for every host, Deno would prompt for the lookup or for its addresses.
+  if ("Deno" in globalThis && Deno.permissions.querySync({ name: "net" }).state !== "granted") {
+    return [];
+  }
+  const found = await process.getBuiltinModule("node:dns").promises.lookup(hostname, { all: true });
+  return found.map(({ address }) => address);
+}
+
 /**
  * A runtime that keeps the process alive only while operations are pending.
  *
@@ -151,6 +161,7 @@ export function unrefRuntime(
   return {
     clock,
     ...dialers,
+    lookUp,
     random: () => Math.random(),
     keepAlive(isNeeded) {
       clearInterval(keepAliveTimer);

@@ -27,7 +27,7 @@ export function tlsByteStream(conn: Deno.TlsConn, hostname = ""): ByteStream {
 /** Opens a TLS connection without waiting for the handshake. */
 export async function startTls(
   tcp: Dialer<Deno.TcpConn>,
-  { hostname, port }: Address,
+  { hostname, port, serverName = hostname }: Address,
   { caCerts = [], cert, key }: TlsSettings,
   signal: AbortSignal | undefined,
 ): Promise<Deno.TlsConn> {
@@ -36,7 +36,7 @@ export async function startTls(
   if (cert === undefined || key === undefined) {
     const conn = await tcp.connect({ hostname, port }, signal);
     try {
-      return await Deno.startTls(conn, options);
+      return await Deno.startTls(conn, { ...options, hostname: serverName });
     } catch (error) {
       // `startTls()` rejects hosts that can be dialed but cannot appear in a certificate, such as
       // an IPv6 address with a zone.

@@ -38,9 +38,9 @@ export async function nodeDialers(): Promise<
       // defaults.
       const ca = caCerts && [...tls.getCACertificates("default"), ...caCerts];
       let secureContext: ReturnType<typeof tls.createSecureContext> | undefined;
-      const { connect } = dialerOf("secureConnect", (host, port) => {
+      const { connect } = dialerOf("secureConnect", (host, port, serverName = host) => {
         secureContext ??= tls.createSecureContext({ ...own, ...(ca && { ca }) });
-        const name = isIpAddress(host) ? {} : { servername: host.replace(/\.$/, "") };
+        const name = isIpAddress(serverName) ? {} : { servername: serverName.replace(/\.$/, "") };
         return { socket: tls.connect({ host, port, secureContext, ...name }) };
       });
       return {
@@ -62,12 +62,16 @@ export async function nodeDialers(): Promise<
  */
 function dialerOf(
   event: string,
-  open: (host: string, port: number) => { socket: Socket; reader?: DirectReader },
+  open: (
+    host: string,
+    port: number,
+    serverName?: string,
+  ) => { socket: Socket; reader?: DirectReader },
 ): Dialer {
   return {
-    async connect({ hostname, port }, signal) {
+    async connect({ hostname, port, serverName }, signal) {
       signal?.throwIfAborted();
-      const { socket, reader } = open(hostname, port);
+      const { socket, reader } = open(hostname, port, serverName);
       socket.setNoDelay(true);
       socket.unref();
       const ready = new Promise<void>((resolve, reject) => {
