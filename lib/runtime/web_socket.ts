@@ -256,6 +256,9 @@ async function writeAll(stream: ByteStream, bytes: Uint8Array): Promise<void> {
   for (let at = 0; at < bytes.length;) at += await stream.write(bytes.subarray(at));
 }
 
+const NO_HTTP_RESPONSE = "it closed the connection without an HTTP response. " +
+  "If this is the client port (7400 by default), remove http:// from the address";
+
 /** A buffered reader over a stream. */
 class BufferedReader {
   readonly #stream: ByteStream;
@@ -268,11 +271,11 @@ class BufferedReader {
   }
 
   /** Reads at least one and at most `max` bytes. */
-  async some(max: number): Promise<Uint8Array> {
+  async some(max: number, whenClosed = "it closed the connection"): Promise<Uint8Array> {
     if (this.#unread.length === 0) {
       const piece = new Uint8Array(this.#pieceBytes);
       const count = await this.#stream.read(piece);
-      if (count === null) throw new Error("it closed the connection");
+      if (count === null) throw new Error(whenClosed);
       this.#unread = piece.subarray(0, count);
     }
     const part = this.#unread.subarray(0, max);
@@ -295,7 +298,7 @@ class BufferedReader {
     let head = "";
     while (!head.endsWith("\r\n\r\n")) {
       if (head.length > HEAD_BYTES_MAX) throw new Error("it did not respond with HTTP");
-      head += String.fromCharCode(...await this.some(1));
+      head += String.fromCharCode(...await this.some(1, NO_HTTP_RESPONSE));
     }
     return head;
   }

@@ -217,6 +217,13 @@ export class FrameParser {
             ErrorCode.frameTooLarge,
           );
         }
+        if (magicAt(this.#chunk, this.#start) === "HTTP") {
+          throw new MalformedFrameError(
+            "Cannot read an HTTP response: this is an HTTP port. Put http:// or https:// before " +
+              "the address, or use the client port (7400 by default)",
+            ErrorCode.frameTooLarge,
+          );
+        }
         if (isAmqp(this.#chunk, this.#start)) {
           throw new MalformedFrameError(
             "Cannot read AMQP as FlowMQ's protocol: AMQP clients use the port of --amqp, and " +
@@ -325,11 +332,15 @@ export function decodeFrame(bytes: Uint8Array): Frame {
 
 /** Whether the four bytes of a frame's length are the start of an HTTP request instead. */
 function isHttp(bytes: Uint8Array, at: number): boolean {
-  const start = String.fromCharCode(...bytes.subarray(at, at + 4));
-  return ["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI"].includes(start);
+  return ["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI"].includes(magicAt(bytes, at));
 }
 
 /** Whether the bytes start an AMQP protocol header. An AMQP server sends it to reject a client. */
 export function isAmqp(bytes: Uint8Array, at = 0): boolean {
-  return String.fromCharCode(...bytes.subarray(at, at + 4)) === "AMQP";
+  return magicAt(bytes, at) === "AMQP";
+}
+
+/** The four bytes at which another protocol can be recognized, as text. */
+function magicAt(bytes: Uint8Array, at: number): string {
+  return String.fromCharCode(...bytes.subarray(at, at + 4));
 }

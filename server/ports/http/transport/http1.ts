@@ -277,6 +277,10 @@ export class Http1Connection implements HttpConnection, Channel {
       if (isAmqp(input)) {
         throw malformed("the client uses AMQP, but this port serves HTTP. Use the port of --amqp");
       }
+      // FlowMQ's first frame starts with its length, a small number in four bytes.
+      if (input.subarray(0, 4).includes(0)) {
+        throw malformed("the client uses FlowMQ's protocol, but this port serves HTTP");
+      }
       if (searched + count >= headBytesMax) {
         const message = `The request line and headers exceed the limit of ${headBytesMax} bytes`;
         throw new LimitError("header_size", message);
