@@ -13,4 +13,4 @@ export { isUpgradeDeferred } from "./common/errors.ts";
 export { makeToken } from "./manage/users.ts";
 export { withTypeMark } from "./typed/type_mark.ts";
 export { asTopicError } from "./topics/routing_key.ts";
-export { TopicNotFoundError } from "./topics/topic_requests.ts";
+export { TopicNotFoundError } from "./common/topic_not_found.ts";

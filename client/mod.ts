@@ -232,8 +232,8 @@ export {
   type ListSubscriptionsOptions,
   type ListTopicsOptions,
   type SubscribeOptions,
-  TopicNotFoundError,
 } from "./topics/topic_requests.ts";
+export { TopicNotFoundError } from "./common/topic_not_found.ts";
 export type {
   Subscription,
   SubscriptionFilter,

@@ -28,7 +28,7 @@ import type { Tags } from "../../format/tags.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
 import { isReplyQueue } from "../../lib/wire/commands/request_headers.ts";
-import { warnOnce } from "../common/warnings.ts";
+import { TopicNotFoundError } from "../common/topic_not_found.ts";
 import type { QueueTable, QueueTables } from "./queue_tables.ts";
 import type { Shards } from "./shards.ts";
 
@@ -74,14 +74,6 @@ function settingSuggestion(message: string): string {
   if (name === undefined) return "";
   const setting = foreignSettings.get(name) ?? closestWord(name, Object.keys(QUEUE_SETTINGS));
   return setting === undefined ? "" : `: did you mean ${setting}?`;
-}
-
-function warnOfTopicName(name: string): void {
-  warnOnce(
-    `queue named ${name}`,
-    `created a plain queue named ${JSON.stringify(name)}, which blocks the topic of that name. ` +
-      "If you meant the topic, delete the queue and call client.topics.create()",
-  );
 }
 
 interface Entry {
@@ -177,9 +169,7 @@ export class QueueCache {
     try {
       const { portTags, implied, ...wait } = options;
       const sent = { ...request, ...(portTags && { portTags }), ...(implied && { implied }) };
-      const { queue, created } = await this.#shards.request(what, sent, wait);
-      if (created && topicNameOf(queue.name) !== undefined) warnOfTopicName(queue.name);
-      return queue;
+      return (await this.#shards.request(what, sent, wait)).queue;
     } catch (error) {
       if (hasCode(error, ErrorCode.settingsInvalid)) {
         error.message += settingSuggestion(error.message);
@@ -188,7 +178,7 @@ export class QueueCache {
     }
   }
 
-  /** Finds a queue, or creates it with the default settings. */
+  /** Finds a queue, or creates it with the default settings. It never creates a topic. */
   async findOrCreate(
     name: string,
     options: WaitOptions = {},
@@ -198,6 +188,8 @@ export class QueueCache {
       return await this.find(name, options, need);
     } catch (error) {
       if (!(error instanceof QueueNotFoundError)) throw error;
+      const topic = topicNameOf(name);
+      if (topic !== undefined) throw new TopicNotFoundError(topic, { cause: error });
     }
     return await this.#createImplicitly(name, options).catch((error) => {
       // Several verbs allow the creation, but only one allows the caller's operation too.

@@ -14,7 +14,7 @@ import {
 import type { ClientCore } from "../cluster/core.ts";
 import { QueueNotFoundError } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
-import { TopicNotFoundError } from "./topic_requests.ts";
+import { TopicNotFoundError } from "../common/topic_not_found.ts";
 
 /** The properties of a message that can hold its routing key. */
 interface Routed {

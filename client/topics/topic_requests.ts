@@ -21,34 +21,10 @@ import {
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import {
-  awaitRemoval,
-  FlowMQError,
-  type FlowMQErrorOptions,
-  hasCode,
-  QueueNotFoundError,
-} from "../common/errors.ts";
+import { awaitRemoval, hasCode, QueueNotFoundError } from "../common/errors.ts";
+import { TopicNotFoundError } from "../common/topic_not_found.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-
-/** The topic does not exist. */
-export class TopicNotFoundError extends FlowMQError {
-  /** The topic name. */
-  readonly topic: string;
-
-  /**
-   * Creates the error.
-   *
-   * @param topic The topic name.
-   * @param options Whether the request may have taken effect before the topic was deleted, and the
-   *   cause.
-   */
-  constructor(topic: string, options: Omit<FlowMQErrorOptions, "code"> = {}) {
-    super(topicNotFoundMessage(topic), { ...options, code: ErrorCode.topicNotFound });
-    this.name = "TopicNotFoundError";
-    this.topic = topic;
-  }
-}
 
 /**
  * Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and

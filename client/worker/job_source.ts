@@ -419,6 +419,7 @@ const PERMANENT_ERRORS: readonly number[] = [
   ErrorCode.clientClosed,
   ErrorCode.unknownRequest,
   ErrorCode.queueNotFound,
+  ErrorCode.topicNotFound,
   ErrorCode.queueNameInvalid,
   ErrorCode.settingsInvalid,
   ErrorCode.policyViolation,

@@ -151,10 +151,10 @@ Deno.test("routing keys and warnings, on the command line and over HTTP", async 
     assertMatch(await call("import topic:t"), /confirmed by topic t\b/);
   });
 
-  await t.step("a missing topic is an error with a routing key, and else a warning", async () => {
+  await t.step("a missing topic is an error, with or without a routing key", async () => {
     const publish = "POST /v1/queues/topic:no/messages";
     assertMatch(await ask(`${publish}?routing-key=a`, { body: "x" }), /^404/);
-    assertMatch(await ask(publish, { body: "x" }), /^201 not-a-topic;/);
+    assertMatch(await ask(publish, { body: "x" }), /^404/);
     assertMatch(await ask(`${publish}?routing-key=a`, { body: "x" }), /^404/);
   });
 });

@@ -1,5 +1,8 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import { coreOf } from "../../client/client.ts";
+import { Restoration } from "../../client/manage/restoration.ts";
+import { queueSettings } from "../../format/settings.ts";
 import {
   type Client,
   connect,
@@ -14,6 +17,14 @@ import { TestCluster } from "./test_cluster.ts";
 
 async function assertFails(call: Promise<unknown>, code: number, text = ""): Promise<void> {
   assertEquals((await assertRejects(() => call, FlowMQError, text)).code, code);
+}
+
+/** Only a restore can still bring a plain queue with the prefix of topics into a cluster. */
+async function restorePlainQueue(client: Client, name: string): Promise<void> {
+  const restore = new Restoration(coreOf(client));
+  const restoration = crypto.randomUUID();
+  const queue = { name, settings: queueSettings(), paused: false, replace: false, restoration };
+  await restore.commit(restoration, 1, (await restore.stageQueue(queue)).id);
 }
 
 async function queuesFor(client: Client, topic: string, routingKey = ""): Promise<string[]> {
@@ -110,6 +121,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
       () => client.editQueue("eu", { deadLetterQueue: orders.target }),
     ];
     for (const call of calls) await assertRejects(call, FlowMQError, "is a topic");
+    await restorePlainQueue(client, "topic:plain");
     await client.queue("topic:plain").publish("x");
     await assertRejects(() => client.topic("plain").publish("x"), TopicNotFoundError);
     await assertFails(client.topics.ensure("plain"), ErrorCode.topicExists, "a queue is named");
@@ -279,7 +291,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     });
   }
 
-  await t.step("a message with a routing key creates no queue for a missing topic", async () => {
+  await t.step("no message creates a queue for a missing topic", async () => {
     const missing = client.queue("topic:missing");
     const publish = [{ queue: missing.name, ...routed }];
     const { leaseId } = await lease();
@@ -287,6 +299,15 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
       const call of [
         () => missing.publish("x", { routingKey: "r" }),
         () => missing.publishBatch([routed]),
+        () => missing.publish("x"),
+        () => missing.producer("p"),
+        () => missing.work(() => {}),
+        () =>
+          source.settle([{
+            leaseId,
+            operation: "ack",
+            publish: [{ queue: missing.name, body: "" }],
+          }]),
         () => missing.schedules.ensure("s", { everyMs: 1_000, ...routed }),
         () => source.settle([{ leaseId, operation: "ack", publish }]),
       ]
@@ -297,6 +318,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
 
   await t.step("a message with a routing key fails for a plain queue with the prefix", async () => {
     const plain = client.queue("topic:plain");
+    await restorePlainQueue(client, plain.name);
     await using producer = await plain.producer("p");
     const publish = [{ queue: plain.name, ...routed }];
     const { leaseId } = await lease();
@@ -323,8 +345,27 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     await other.topics.create("plain");
     await plain.publish("x", { routingKey: "r" });
     await other.topics.delete("plain");
-    await other.createQueue(plain.name);
+    await restorePlainQueue(other, plain.name);
     await assertRejects(() => plain.publish("x", { routingKey: "r" }), TopicNotFoundError);
+  });
+
+  await t.step("a topic refuses a deduplication key without a window", async () => {
+    const message = { body: "x", unique: "order-17" };
+    await using producer = await topic.producer("p");
+    const { leaseId } = await lease();
+    for (
+      const call of [
+        () => client.topic("t").publish("x", { unique: "order-17" }),
+        () => topic.publishBatch([{ body: "first" }, message]),
+        () => producer.publish("x", { unique: "order-17" }),
+        () =>
+          source.settle([{
+            leaseId,
+            operation: "ack",
+            publish: [{ queue: topic.name, ...message }],
+          }]),
+      ]
+    ) await assertRejects(call as () => Promise<unknown>, TypeError, "with unique alone");
   });
 
   await t.step("the prefix is rejected where a topic's bare name belongs", async () => {

@@ -12,7 +12,8 @@ import {
   FlowMQError,
   type JobBatch,
 } from "../../../client/mod.ts";
-import { type Application, drawPublishOptions, trackPublish } from "./workload.ts";
+import { drawOptionsWithoutWindow } from "./without_window.ts";
+import { type Application, trackPublish } from "./workload.ts";
 import { UNCONSUMED_QUEUE } from "./workload_settings.ts";
 
 /** Maximum number of batches that are being filled at once. */
@@ -158,7 +159,7 @@ class Batcher {
     const { lifeName } = application;
     const number = this.#count++;
     const id = `${lifeName}-${queue}-${number}`;
-    const asked = queue === UNCONSUMED_QUEUE ? {} : drawPublishOptions(application);
+    const asked = queue === UNCONSUMED_QUEUE ? {} : drawOptionsWithoutWindow(application, queue);
     const record = queueChecker.publishing(queue, lifeName, number, id, asked);
     const receipts = batch.add(queue, `${id} `, asked).then((receipt) => {
       queueChecker.batches.added(batch.id, id);

@@ -16,7 +16,8 @@ import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { answerOf, reportStart, runJob } from "./job_handler.ts";
 import { ROUTE_TARGETS } from "./queue_options.ts";
-import { type Application, drawPublishOptions } from "./workload.ts";
+import { drawOptionsWithoutWindow } from "./without_window.ts";
+import type { Application } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
 import { nameInBody } from "../model/message_name.ts";
 
@@ -215,17 +216,15 @@ async function forward(
   const { random, workload } = application;
   const { settings, cluster: { queueChecker } } = workload;
   const publish = Array.from({ length: random.integer(1, 3) }, (_, i) => {
-    const { name: target, feedsOnly } = random.pick(settings.queues);
+    const target = random.pick(settings.queues).name;
     // Another application may forward the same message, so the id includes the consumer and the
     // delivery count.
     const id = queueChecker.newId(
       `${nameInBody(seen.id)}>${i}/${target}/${name}/${seen.deliveryCount}`,
     );
     const joinBatch = delivery.batchId !== undefined && random.chance(0.8);
-    const options = drawPublishOptions(application);
-    // The client refuses a deduplication key for a queue that keeps no messages.
-    const unique = feedsOnly ? undefined : options.unique;
-    return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options, unique };
+    const options = drawOptionsWithoutWindow(application, target);
+    return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options };
   });
   try {
     const messages = publish.map(({ id: _, ...message }) => message);

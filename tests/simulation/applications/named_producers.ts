@@ -7,7 +7,8 @@
 
 import { type Client, FlowMQError, type NamedProducer } from "../../../client/mod.ts";
 import { numberedName } from "../model/producer_model.ts";
-import { type Application, drawPublishOptions, trackPublish } from "./workload.ts";
+import { drawOptionsWithoutWindow } from "./without_window.ts";
+import { type Application, trackPublish } from "./workload.ts";
 
 /** Maximum number of in-flight messages per producer. */
 const UNDER_WAY_MAX = 50;
@@ -61,7 +62,7 @@ async function publishFrom(
         world.counters.add("client: sequence numbers already stored");
       } else {
         // All of the producer's messages go to one partition, so keys are unnecessary.
-        const { key: _, ...asked } = drawPublishOptions(application);
+        const { key: _, ...asked } = drawOptionsWithoutWindow(application, queue);
         const record = queueChecker.publishing(queue, lifeName, sequence, id, asked);
         const options = random.chance(0.5) ? { ...asked, sequence } : asked;
         const receipt = producer.publish(`${id} `, options);

@@ -1,0 +1,19 @@
+/**
+ * Publish options for the applications that cannot use a deduplication window.
+ *
+ * @module
+ */
+
+import type { MessageProperties } from "../../../mod.ts";
+import { type Application, drawPublishOptions } from "./workload.ts";
+
+/** The client refuses a deduplication key without a window for a queue that keeps no messages. */
+export function drawOptionsWithoutWindow(
+  application: Application,
+  queue: string,
+): MessageProperties {
+  const drawn = drawPublishOptions(application);
+  const { unique: _, ...others } = drawn;
+  const plan = application.workload.settings.queues.find(({ name }) => name === queue);
+  return plan?.feedsOnly ? others : drawn;
+}
