@@ -144,6 +144,7 @@ Deno.test("config files saved by editors and Windows are read correctly", async 
       clean.replace("true", "true# yes"),
       `# flowmq\n\n${clean}\n\n`,
       clean.replace("no-wait", "\u00a0\u00a0no-wait"),
+      clean.replaceAll(" = ", "\u00a0=\u00a0"),
       utf16,
     ]
   ) {

@@ -57,8 +57,9 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
   const settings = new Map<string, ExplicitValue & { readonly line: number }>();
   const problems: ConfigProblem[] = [];
   const keys = new Map(Object.keys(flags).map((key) => [settingName(key), key]));
-  // TOML allows neither CR as a line end, nor the no-break spaces that indent a copied example.
-  const lines = decodeText(readBytes(path), path).split(/\r\n?|\n/).map((line) => line.trim());
+  // A file may have CR line ends, or the no-break spaces of a copied example. TOML allows neither.
+  const lines = decodeText(readBytes(path), path).split(/\r\n?|\n/)
+    .map((line) => line.trim().replace(/^([\w-]+)\s*=\s*/, "$1 = "));
   let document: Record<string, unknown>;
   try {
     document = parse(lines.join("\n"));
