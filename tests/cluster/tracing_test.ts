@@ -223,9 +223,9 @@ test("a job that schedules its own next run starts a new trace", async (client, 
   await queue.publish("1");
   await queue.work(async (job) => {
     const next = { headers: job.headers, delayMs: 1 };
-    if (job.value === 1) await job.ack({ publish: [{ queue: "tick", body: "2", ...next }] });
-    if (job.value === 2) await queue.publish("3", next);
-    if (job.value === 3) await queue.publish("page 2");
+    if (job.value === "1") await job.ack({ publish: [{ queue: "tick", body: "2", ...next }] });
+    if (job.value === "2") await queue.publish("3", next);
+    if (job.value === "3") await queue.publish("page 2");
   }, { maxJobs: 3 });
   const [published, processed] = [telemetry.named("publish tick"), telemetry.named("process tick")];
   const [first, second, third] = processed.map(({ traceId }) => traceId);

@@ -190,7 +190,7 @@ Deno.test("a worker does not create a deleted queue again, and resumes when it e
 Deno.test("onFailure gets messages that fail the schema, and has the queue's type", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await client.queue("jobs").publishBatch([{ body: '"text"' }, { body: "7" }]);
+  await client.queue("jobs").publishBatch([{ body: "text" }, { body: 7 }]);
   const failures: [boolean, unknown][] = [];
   const report = await client.queue("jobs", { schema: z.number() }).work((job) => job.reject(), {
     maxJobs: 2,

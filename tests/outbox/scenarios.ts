@@ -238,7 +238,7 @@ export const scenarios: Record<string, Scenario> = {
   async "a full queue keeps its rows in order, and does not delay another queue"(db, client) {
     await client.createQueue("full", { maxMessages: 1 });
     await client.createQueue("free");
-    await client.queue("full").publish("0");
+    await client.queue("full").publish(0);
     await insertNumbers(db, "full", [1, 30]);
     await client.relay(relayOf(db, { drain: true, timeoutMs: 500 }));
     assertEquals(await countRows(db, "error LIKE '%is full%' AND attempts = 1"), 1);
