@@ -701,7 +701,7 @@ export const COMMANDS = {
 
   // The catalog, in shard 0.
 
-  /** Create a queue. Succeeds if it exists with the same settings. */
+  /** Create a queue. Succeeds if it exists with the chosen settings. */
   createQueue: {
     code: 13,
     from: ["client", "node"],

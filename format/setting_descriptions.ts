@@ -24,7 +24,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   maxDeliveries:
     "Number of failed deliveries after which a message is dead-lettered. 0 means no limit.",
   backoffFirstMs: "Delay before the first retry of a failed message.",
-  backoffMaxMs: "Maximum delay between retries.",
+  backoffMaxMs: "Maximum delay between retries. It never shortens the delay of the first retry.",
   backoffFactor: "Multiplier applied to the retry delay after each further failure.",
   backoffJitterPercent: "Jitter of the retry delay, in percent above and below it.",
   ttlMs: "Default TTL: a message that is not acked within this time expires. 0 means no TTL.",
@@ -32,7 +32,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   starvationLimit:
     "Number of consecutive deliveries that may skip an older message of lower priority before it is delivered. 0 means strict priority.",
   order:
-    "Delivery order: fifo delivers the oldest message first, and key also delivers the messages of each key one at a time.",
+    "Delivery order: fifo delivers the oldest message first, and key also delivers the messages of each key one at a time. A queue that is created with fair keys or a per-key limit defaults to fifo.",
   keyConcurrency: "Maximum number of leased messages per key. 0 means no limit.",
   keyRatePerSecond:
     "Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit.",
@@ -67,7 +67,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables job records.",
   resultBytesMax: "Maximum size of a job's result in bytes.",
   maxResults:
-    "Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the partitions. 0 means no limit.",
+    "Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the partitions. 0 means no limit, which is the default for a queue that is created with a result TTL.",
   singleActiveConsumer:
     "Deliver each partition's messages only to its oldest consumer. The next one takes over when it leaves.",
   maxConcurrency:

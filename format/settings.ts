@@ -3,7 +3,8 @@
  *
  * To add a setting, add a field to {@linkcode QueueSettings}; the compiler then requires its row in
  * each table. Commands, snapshots, requests and responses carry every row of
- * {@linkcode QUEUE_SETTINGS}, and a missing field has the default.
+ * {@linkcode QUEUE_SETTINGS}, and a missing field has the default of that table, the baseline. A
+ * new queue gets some other values: see `new_queue_defaults.ts`.
  *
  * The JSDoc of the fields is generated from `setting_descriptions.ts`:
  * `deno test -A format/settings_test.ts -- --update`.
@@ -60,12 +61,15 @@ export interface QueueSettings {
   readonly overflow: "reject" | "dropOldest";
   /**
    * Number of failed deliveries after which a message is dead-lettered. 0 means no limit.
-   * @default {10}
+   * @default {45}
    */
   readonly maxDeliveries: number;
   /** Delay before the first retry of a failed message. @default {100} */
   readonly backoffFirstMs: number;
-  /** Maximum delay between retries. @default {60000} */
+  /**
+   * Maximum delay between retries. It never shortens the delay of the first retry.
+   * @default {1800000}
+   */
   readonly backoffMaxMs: number;
   /** Multiplier applied to the retry delay after each further failure. @default {2} */
   readonly backoffFactor: number;
@@ -84,7 +88,8 @@ export interface QueueSettings {
   readonly starvationLimit: number;
   /**
    * Delivery order: fifo delivers the oldest message first, and key also delivers the messages of
-   * each key one at a time. @default {"fifo"}
+   * each key one at a time. A queue that is created with fair keys or a per-key limit defaults to
+   * fifo. @default {"key"}
    */
   readonly order: "fifo" | "key";
   /** Maximum number of leased messages per key. 0 means no limit. @default {0} */
@@ -163,14 +168,15 @@ export interface QueueSettings {
   readonly purgeDeduplication: boolean;
   /**
    * How long the status and result of a finished job are kept. A change also applies to existing
-   * records. 0 disables job records. @default {0}
+   * records. 0 disables job records. @default {86400000}
    */
   readonly resultTtlMs: number;
   /** Maximum size of a job's result in bytes. @default {65536} */
   readonly resultBytesMax: number;
   /**
    * Maximum number of finished jobs whose records are kept, within the result TTL. It is split
-   * evenly across the partitions. 0 means no limit. @default {0}
+   * evenly across the partitions. 0 means no limit, which is the default for a queue that is
+   * created with a result TTL. @default {100000}
    */
   readonly maxResults: number;
   /**
@@ -365,7 +371,7 @@ function withChangedTags(given: GivenSettings): Partial<QueueSettings> {
 }
 
 /**
- * Fills in the defaults, and drops unknown fields.
+ * Fills in the baseline values, and drops unknown fields.
  *
  * @example
  * ```ts
@@ -383,6 +389,14 @@ export function queueSettings(given: GivenSettings = {}): QueueSettings {
     settings[name] = normal === undefined ? value : normal(value);
   }
   return settings as unknown as QueueSettings;
+}
+
+/** The named settings. Other names are ignored. */
+export function pickSettings(
+  settings: Partial<QueueSettings>,
+  names: readonly string[],
+): Partial<QueueSettings> {
+  return Object.fromEntries(Object.entries(settings).filter(([name]) => names.includes(name)));
 }
 
 /** Whether two queues have the same value for a setting. */

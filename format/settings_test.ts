@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { NEW_QUEUE_SETTINGS } from "./new_queue_defaults.ts";
 import {
   type GivenSettings,
   isSameSetting,
@@ -175,7 +176,7 @@ Deno.test("the JSDoc of QueueSettings has the description and the default of eac
     .map(([field, key]) => {
       const name = key as keyof typeof QUEUE_SETTINGS;
       const text = `${SETTING_DESCRIPTIONS[name]} @default\0{${
-        JSON.stringify(QUEUE_SETTINGS[name].default)
+        JSON.stringify(NEW_QUEUE_SETTINGS[name])
       }}`;
       const lines = text.match(/\S.{0,94}(?= |$)/g)!.map((line) => line.replace("\0", " "));
       if (name in DEPRECATED_SETTINGS) lines.push(`@deprecated ${DEPRECATED_SETTINGS[name]}`);

@@ -28,6 +28,7 @@ import { policy } from "../../lib/wire/messages/policy_messages.ts";
 import { scheduledMessage } from "../../lib/wire/messages/schedule_messages.ts";
 import { subscription, topicOptions } from "../../lib/wire/messages/topic_messages.ts";
 import { type Schema, unitOf } from "./file_values.ts";
+import { FILE_VERSION } from "./file_version.ts";
 
 type SettingName = keyof QueueSettings;
 
@@ -68,6 +69,11 @@ const token = {
 
 const file = {
   "$schema?": annotate(text, "The location of this schema, for editors."),
+  "version?": annotate(uint, {
+    description: "The version of the file format. An export states it.",
+    minimum: 1,
+    maximum: FILE_VERSION,
+  }),
   "policies?": [{
     name: text,
     pattern: annotate(text, "The queue names that it covers. * matches any characters."),

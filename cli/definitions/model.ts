@@ -58,6 +58,8 @@ export interface QueueDefinition extends Located, Exemptions {
   readonly settings: Partial<QueueSettings>;
   /** The names of those `settings` that a policy may replace, as in an AMQP declaration. */
   readonly implied?: readonly string[];
+  /** The version of its file, which decides what an omitted setting means (`file_version.ts`). */
+  readonly fileVersion?: number;
 }
 
 export interface TopicDefinition extends Located, Exemptions {

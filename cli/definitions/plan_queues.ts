@@ -125,14 +125,15 @@ export class QueueSteps {
     }
   }
 
-  #creation({ name, wanted, path }: WantedQueue): Step | undefined {
+  #creation({ name, settings: given, wanted, path }: WantedQueue): Step | undefined {
     const { catalog } = this.#planner;
     if (catalog.find(name) !== undefined) return undefined;
     // In a chain or cycle of dead-letter queues, the link is added once its target exists.
     const { deadLetterQueue: target } = wanted;
     const isEarly = this.#queues.has(target) && catalog.find(target) === undefined;
     const initial = isEarly ? { ...wanted, deadLetterQueue: "" } : wanted;
-    const settings = shortestSettings(name, initial, catalog.policies);
+    // A cluster below feature level 7 would replace an omitted setting with the baseline.
+    const settings = shortestSettings(name, initial, catalog.policies, Object.keys(given));
     const fields = fieldChanges({}, settings);
     return {
       change: { action: "create", kind: "queue", name, fields, ...this.#warnings([], settings) },

@@ -60,6 +60,7 @@ interface FileUser extends Omit<UserDefinition, "tokens" | "password"> {
 
 /** A file that matches `FILE_SCHEMA`, with its units parsed. */
 export interface FileContent {
+  readonly version?: number;
   readonly policies?: readonly (Partial<PolicyDefinition> & { name: string; pattern: string })[];
   readonly queues?: readonly Flat<QueueDefinition, "settings">[];
   readonly topics?: readonly Flat<TopicDefinition, "options">[];
@@ -71,7 +72,12 @@ export interface FileContent {
 /** Tokens are stored as unsalted hashes, and guesses are cheap, so they must be long. */
 const TOKEN_LENGTH_MIN = 20;
 
-export function readDefinitions(value: unknown, readSecret: ReadSecret): ReadDefinitions {
+/** @param impliedVersion The version of the file, unless it states one. */
+export function readDefinitions(
+  value: unknown,
+  readSecret: ReadSecret,
+  impliedVersion?: number,
+): ReadDefinitions {
   const problems: Finding[] = [];
   // As in Compose, a key that starts with `x-` is a place for YAML anchors.
   const sections = isMapping(value)
@@ -80,7 +86,7 @@ export function readDefinitions(value: unknown, readSecret: ReadSecret): ReadDef
   const file = decode(FILE_SCHEMA, sections, [], problems) as FileContent;
   if (problems.length > 0) return { definitions: {}, problems, unmapped: [] };
 
-  const section = <Name extends keyof FileContent>(
+  const section = <Name extends keyof FileContent & keyof Definitions>(
     name: Name,
     read: (
       item: NonNullable<FileContent[Name]>[number],
@@ -94,7 +100,14 @@ export function readDefinitions(value: unknown, readSecret: ReadSecret): ReadDef
     ...section("policies", (policy) => ({ defaults: {}, limits: {}, maxQueues: 0, ...policy })),
     ...section("queues", (queue) => {
       const { name, exceedsPolicy = false, allowMissingTargets = false, ...settings } = queue;
-      return { name, settings, exceedsPolicy, allowMissingTargets };
+      const fileVersion = file.version ?? impliedVersion;
+      return {
+        name,
+        settings,
+        exceedsPolicy,
+        allowMissingTargets,
+        ...fileVersion && { fileVersion },
+      };
     }),
     ...section("topics", ({ name, amqpDeclaration, ...topic }) => {
       const { exceedsPolicy = false, allowMissingTargets = false, ...options } = topic;

@@ -13,13 +13,7 @@ import { chosenSettings } from "../../server/broker/requests/unchanged_queue.ts"
 import { snapshotOfQueue } from "../../server/queue/catalog/catalog.ts";
 import { DEFAULT_LIMITS } from "../../format/limits.ts";
 import type { ShardPart, SnapshotPart } from "../../format/machine_snapshot.ts";
-import {
-  type Command,
-  FEATURE_LEVEL,
-  queueSettings,
-  type Reply,
-  ShardMachine,
-} from "../../server/queue/mod.ts";
+import { type Command, FEATURE_LEVEL, type Reply, ShardMachine } from "../../server/queue/mod.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Step, StepRequest } from "./step.ts";
 
@@ -60,7 +54,7 @@ export class Rehearsal {
     const { shardCount } = this.#state;
     switch (request.kind) {
       case "createQueue": {
-        const settings = queueSettings(request.settings);
+        const settings = this.catalog.withDefaults(request.name, request.settings);
         return { ...request, settings, chosen: chosenSettings(request), shardCount };
       }
       case "editQueue":

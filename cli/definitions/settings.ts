@@ -5,9 +5,11 @@
  * @module
  */
 
+import { NEW_QUEUE_DEFAULTS, newQueueDefaults } from "../../format/new_queue_defaults.ts";
 import type { Policy, QueueInfo } from "../../format/queue_info.ts";
 import {
   isSameSetting,
+  pickSettings,
   PORT_SETTING_NAMES,
   QUEUE_SETTINGS,
   type QueueSettings,
@@ -23,7 +25,7 @@ type SettingName = keyof QueueSettings;
 
 const NAMES = Object.keys(QUEUE_SETTINGS) as SettingName[];
 
-const DEFAULTS = queueSettings();
+const NEW_DEFAULT_NAMES = Object.keys(NEW_QUEUE_DEFAULTS) as SettingName[];
 
 export function policyTable(
   policies: Iterable<Policy>,
@@ -43,14 +45,39 @@ export const NO_POLICIES: Policies = policyTable([]);
  * @param isTarget Whether another queue has this one as its `deadLetterQueue`.
  */
 export function declaredSettings(
-  { name, settings, implied = [], exceedsPolicy }: QueueDefinition,
+  queue: QueueDefinition,
+  allPolicies: Policies,
+  current: QueueSettings | undefined,
+  isTarget: boolean,
+): QueueSettings {
+  const { name, settings, implied = [], fileVersion } = queue;
+  const policies = queue.exceedsPolicy ? NO_POLICIES : allPolicies;
+  const baseline = withBaseline(queue, policies, current, isTarget);
+  if (fileVersion === 1) return baseline;
+  // The default of `maxResults` follows from `resultTtlMs`.
+  const kept = NEW_DEFAULT_NAMES.filter((one) =>
+    fileVersion === undefined && one !== "maxResults" && current?.[one] === baseline[one]
+  );
+  const known = pickSettings(baseline, [...kept, "forDeadLetters", ...PORT_SETTING_NAMES]);
+  const defaults = newQueueDefaults(name, { ...settings, ...known }, policies.of(name));
+  const completed = {
+    name,
+    settings: { ...settings, ...defaults },
+    implied: [...implied, ...Object.keys(defaults)],
+  };
+  return withBaseline(completed, policies, current, isTarget);
+}
+
+/** Like `declaredSettings`, with the baseline instead of the defaults of a new queue. */
+function withBaseline(
+  { name, settings, implied = [] }: QueueDefinition,
   policies: Policies,
   current: QueueSettings | undefined,
   isTarget: boolean,
 ): QueueSettings {
   const given = migratedSettings("queue", queueSettings(settings));
   const chosen = Object.keys(settings).filter((one) => !implied.includes(one));
-  const wanted = { ...(exceedsPolicy ? NO_POLICIES : policies).completed(name, given, chosen) };
+  const wanted = { ...policies.completed(name, given, chosen) };
   if (settings.forDeadLetters === undefined) {
     const passesOn = wanted.deadLetterQueue !== "" || routeTargetOf(wanted) !== undefined;
     wanted.forDeadLetters = !passesOn && (isTarget || current?.forDeadLetters === true);
@@ -77,17 +104,27 @@ export function changedSettings(
   return Object.fromEntries(changed.map((name) => [name, wanted[name]]));
 }
 
-/** The fewest settings with which a new queue gets the `wanted` ones under these policies. */
+/**
+ * The fewest settings with which a new queue gets the `wanted` ones under these policies.
+ *
+ * @param stated The names of settings to include even if they have the default of a new queue.
+ */
 export function shortestSettings(
   name: string,
   wanted: QueueSettings,
   policies: Pick<Policies, "completed" | "of">,
+  stated: readonly string[] = [],
 ): Partial<QueueSettings> {
-  if (policies.of(name).length === 0) return changedSettings(DEFAULTS, wanted);
-  const given: Partial<QueueSettings> = {};
-  // Choosing one setting can change what a policy supplies for another.
+  const differing = changedSettings(policies.completed(name, queueSettings()), wanted);
+  const first = NAMES.filter((one) =>
+    one in differing && (!NEW_DEFAULT_NAMES.includes(one) || stated.includes(one))
+  );
+  const given = pickSettings(wanted, first);
+  // Choosing one setting can change the default of another.
   for (;;) {
-    const supplied = policies.completed(name, queueSettings(given), Object.keys(given));
+    const defaults = newQueueDefaults(name, given, policies.of(name));
+    const requested = queueSettings({ ...given, ...defaults });
+    const supplied = policies.completed(name, requested, Object.keys(given));
     const missing = changedSettings(supplied, wanted);
     if (Object.keys(missing).every((one) => one in given)) return given;
     Object.assign(given, missing);

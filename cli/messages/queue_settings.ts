@@ -9,6 +9,7 @@ import {
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
 } from "../../format/setting_descriptions.ts";
+import { NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
 import {
   isSameSetting,
   type PortSettingName,
@@ -40,9 +41,7 @@ import { topicNameOf } from "../../format/topic.ts";
 /** The ports maintain their settings, so those have no flags. */
 type Name = Exclude<keyof QueueSettings, PortSettingName>;
 
-/**
- * The command-line form of a setting. Its bounds and default come from {@linkcode QUEUE_SETTINGS}.
- */
+/** The command-line form of a setting. Its bounds come from {@linkcode QUEUE_SETTINGS}. */
 interface Row<T> {
   /** The key of its flag, if that differs from the setting's name. */
   readonly flag?: string;
@@ -195,9 +194,7 @@ function showRate(perSecond: number): string {
 }
 
 /** The flags of `queue add`. An omitted flag selects the default. */
-export const settingFlags = flagsWith((name) =>
-  formatFlagValue(name, QUEUE_SETTINGS[name].default)
-);
+export const settingFlags = flagsWith((name) => formatFlagValue(name, NEW_QUEUE_SETTINGS[name]));
 
 /** The flags of `queue edit`. An omitted flag leaves the setting unchanged. */
 export const editFlags = flagsWith(() => "");
@@ -296,7 +293,7 @@ export function settingsFromFlags(
 
 /** Lists the settings that differ from the requested ones: `--lease is 30s, not 5m`. */
 export function flagDifferences(actual: QueueSettings, given: Partial<QueueSettings>): string {
-  const wanted = queueSettings(given);
+  const wanted = queueSettings({ ...actual, ...given });
   return NAMES.filter((name) => !isSameSetting(actual[name], wanted[name]))
     .map((name) =>
       `${flagName(flagKey(name))} is ${formatFlagValue(name, actual[name])}, not ${
@@ -308,7 +305,9 @@ export function flagDifferences(actual: QueueSettings, given: Partial<QueueSetti
 
 /** Summarizes a queue's settings in one line: partitions, lease and every non-default value. */
 export function describeSettings(settings: QueueSettings): string {
-  const defaults = queueSettings();
+  // Without job records, their limit has no effect.
+  const inert = settings.resultTtlMs === 0 && { maxResults: settings.maxResults };
+  const defaults = { ...NEW_QUEUE_SETTINGS, ...inert };
   const show = <N extends Name>(name: N) => ROWS[name].show(settings[name]);
   return NAMES.filter((name) =>
     name === "partitions" || name === "leaseMs" || !isSameSetting(settings[name], defaults[name])

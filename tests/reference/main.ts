@@ -36,6 +36,7 @@ import {
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
 } from "../../format/setting_descriptions.ts";
+import { NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
 import { PORT_SETTING_NAMES, QUEUE_SETTINGS, type QueueSettings } from "../../format/settings.ts";
 import {
   CHARACTERS_MAX as TAG_CHARACTERS_MAX,
@@ -185,7 +186,7 @@ function queueSettingRow(name: keyof QueueSettings): Row {
     : "min" in setting
     ? `${show(setting.min)} to ${show(setting.max)}`
     : "";
-  const value = setting.default;
+  const value = NEW_QUEUE_SETTINGS[name];
   return [
     code(name),
     entry === undefined ? "" : code(flagForm(...entry)),
@@ -209,6 +210,10 @@ function queueSettingsPage(): string {
     "The client (`createQueue()`, `ensureQueue()`, `editQueue()`) and the HTTP API use the setting's name, with " +
       "durations in milliseconds. `flowmq queue add` and `flowmq queue edit` use the flag, with values such as " +
       "`30s`, `256KiB` and `5/m`.",
+    "A new queue gets the settings of its creator, then the defaults of [policies](../operations/policies.md), " +
+      "and then the defaults below. The queues of SQS and AMQP clients, dead-letter queues and reply queues " +
+      'start with `order: "fifo"`, a `backoffMaxMs` of one minute and no job records. An existing or restored ' +
+      "queue keeps its settings.",
     settingsTable(false),
     "## SQS and AMQP compatibility",
     "These settings make a queue behave as SQS and RabbitMQ clients expect. The SQS API and the AMQP port set " +

@@ -144,6 +144,22 @@ export function reappliedState(state: State): State {
   return { ...state, users };
 }
 
+/** The state after a file that an operator wrote is applied: its queues get the new defaults. */
+export function withNewDefaults(state: State): State {
+  const retries = { maxDeliveries: 45, backoffMaxMs: 1_800_000 };
+  const all = { ...retries, order: "key", resultTtlMs: 86_400_000, maxResults: 100_000 };
+  const defaults: Record<string, Facts> = {
+    "defaults": all,
+    "tenant.events": all,
+    // The file states its records, and a policy its deliveries.
+    "shop.reports": { order: "key", backoffMaxMs: retries.backoffMaxMs },
+  };
+  const queues = Object.entries(state.queues).map((
+    [name, queue],
+  ) => [name, { ...queue, settings: { ...queue.settings, ...defaults[name] } }]);
+  return { ...state, queues: Object.fromEntries(queues) };
+}
+
 /** The results of `probePorts()` after a restore. An SQS message ID names the new partition. */
 export function restoredPorts(ports: Facts): Facts {
   const sqsMessages = (ports["sqsMessages"] as Facts[]).map((one) => without(one, "MessageId"));

@@ -21,6 +21,7 @@ import {
   reappliedState,
   restoredPorts,
   restoredState,
+  withNewDefaults,
   without,
   withTimersMoved,
 } from "./expectations.ts";
@@ -160,7 +161,12 @@ for (const { version, level, fixture: fixtureOf } of archives) {
       const client = await cluster.connect();
       // The command's lock is a temporary queue.
       await until("the lock is released", async () => !(await client.queues()).some(isLock));
-      await assertState(client, reappliedState(fixture.state));
+      const state = reappliedState(fixture.state);
+      await assertState(client, file === "written.yaml" ? withNewDefaults(state) : state);
+      // The export's queues are as the release stored them, so neither file finds a change.
+      for (const other of new Set([file, "written.yaml"])) {
+        await cluster.flowmq(["definitions", "diff", "-"], fixture.files.get(other), variables);
+      }
       await cluster.withPorts(async (ports) => {
         assert(await acceptsPassword(ports, "guest", SECRETS.GUEST_PASSWORD));
         assert(!await acceptsPassword(ports, "guest", "another password"));

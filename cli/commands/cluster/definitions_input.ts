@@ -5,6 +5,7 @@
  */
 
 import { type LineFinding, parseText } from "../../definitions/document.ts";
+import { impliedVersion } from "../../definitions/file_version.ts";
 import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
 import { isManagementUrl, readManagementApi } from "../../definitions/rabbitmq/management_api.ts";
 import {
@@ -98,7 +99,7 @@ export async function readInput(
     if (!PLACEHOLDER.test(secret)) return secret;
     throw new Error(`${file ?? env} holds an unexpanded placeholder: set it to the secret itself`);
   };
-  const read = readDefinitions(value, secretOf);
+  const read = readDefinitions(value, secretOf, impliedVersion(text, value));
   const problems = read.problems.map(locate);
   if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";

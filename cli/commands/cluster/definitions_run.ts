@@ -13,6 +13,7 @@ import { readState } from "../../definitions/cluster_state.ts";
 import { type LineFinding, writeText } from "../../definitions/document.ts";
 import { execute, type Execution, readUsage, withLosses } from "../../definitions/execute.ts";
 import { exportDefinitions } from "../../definitions/export.ts";
+import { FILE_VERSION } from "../../definitions/file_version.ts";
 import { takeLock } from "../../definitions/lock.ts";
 import { CONSEQUENCES, type Definitions, type Unmapped } from "../../definitions/model.ts";
 import { makePlan } from "../../definitions/plan.ts";
@@ -97,7 +98,8 @@ export async function runExport(
   const state = await withCluster((client) =>
     readState(client, { names: [], withSchedules: true }, wait)
   );
-  const content = exportDefinitions(state);
+  const sections = exportDefinitions(state);
+  const content = { version: FILE_VERSION, ...sections };
   const notes = [
     state.isAdmin
       ? undefined
@@ -114,7 +116,7 @@ export async function runExport(
     return { json: content, text: [], notes };
   }
   await writeNewFile(path, terminal, (file) => file.write(text()));
-  const counts = Object.entries(content).map(([name, { length }]) => [name, length] as const);
+  const counts = Object.entries(sections).map(([name, { length }]) => [name, length] as const);
   return {
     json: { file: path, ...Object.fromEntries(counts) },
     text: `wrote ${path}: ${

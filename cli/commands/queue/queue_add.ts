@@ -27,14 +27,15 @@ export const queueAdd = clusterCommand({
   summary: "Create a queue",
   synonyms: ["queue create", "queue new", "queue make"],
   description: [
-    "Succeeds if the queue already exists with the same settings, and fails if they differ.",
+    "Succeeds if the queue already exists with the given settings, and fails if one differs.",
   ],
   positionals: [{ name: "QUEUE", help: "Up to 255 bytes of UTF-8 without control characters." }],
   flags: settingFlags,
   examples: {
     "flowmq queue add mail": "Create a queue with the default settings.",
     "flowmq queue add video --partitions 8 --lease 10m": "For long jobs and many consumers.",
-    "flowmq queue add orders --order key": "Deliver each key's messages in order, one at a time.",
+    "flowmq queue add reports --fair-keys":
+      "Let the jobs of a key run in parallel, as for tenants.",
     "flowmq queue add calls --key-rate 10 --key-concurrency 2":
       "Set a rate limit and a concurrency limit per key. Keys do not block each other.",
   },

@@ -60,20 +60,19 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request)) return;
-  const { implied: _, ...command } = request;
-  proposeCreation(call, { ...command, settings: queueSettings(request.settings) }, request);
+  const { implied: _, settings: _given, ...command } = request;
+  proposeCreation(call, command, request);
 }
 
 function createTemporaryQueue(
   call: ShardCall,
   request: RequestOf<"createTemporaryQueue">,
 ): void {
-  const { name, settings: given, sessionId: owner, portTags } = request;
+  const { name, sessionId: owner, portTags } = request;
   if (rejectInvalidSettings(call, request)) return;
   proposeCreation(call, {
     kind: "createQueue",
     name,
-    settings: queueSettings(given),
     owner,
     acceptExisting: false,
     ...(portTags && { portTags }),
@@ -82,7 +81,7 @@ function createTemporaryQueue(
 
 function proposeCreation(
   call: ShardCall,
-  command: Omit<CommandOf<"createQueue">, "shardCount">,
+  command: Omit<CommandOf<"createQueue">, "shardCount" | "settings">,
   request: RequestOf<"createQueue" | "createTemporaryQueue">,
 ): void {
   const { name } = command;
@@ -92,11 +91,13 @@ function proposeCreation(
   if (awaitsLift(call, catalog?.find(name))) {
     return call.rejectWithReply(quarantinedQueueReply(name));
   }
+  // A shard without the catalog rejects the command.
+  const settings = catalog?.withDefaults(name, request.settings) ?? queueSettings(request.settings);
   if (request.settings.maxResults && catalog !== undefined && catalog.find(name) === undefined) {
-    const supplied = catalog.policies.completed(name, queueSettings({}));
+    const supplied = catalog.policies.completed(name, { ...settings, maxResults: 0 });
     if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
   }
-  const creation = { ...command, ...(chosen.length > 0 && { chosen }) };
+  const creation = { ...command, settings, ...(chosen.length > 0 && { chosen }) };
   call.propose({ ...creation, ...placementOf(call) }, ({ reply }) => {
     const created = reply.kind === "queue" && reply.created;
     whenReady(call, name, () => respondWithQueue(call, name, created));

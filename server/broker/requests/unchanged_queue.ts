@@ -47,9 +47,8 @@ export function chosenSettings(
   // The settings of a reply queue are fixed by the client library, so a limit must lower them.
   if (isReplyQueue(name)) return [];
   return Object.entries(settings)
-    .filter(([name, value]) => value !== undefined && !implied.includes(name)).map(([name]) =>
-      name
-    );
+    .filter(([name, value]) => value !== undefined && !implied.includes(name))
+    .map(([name]) => name === "changeTags" ? "tags" : name);
 }
 
 /**
@@ -90,12 +89,11 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
       return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
     }
     const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
-    const wanted = isCreation
-      ? catalog!.policies.tolerated(queue, queueSettings(given), chosenSettings(request))
-      : { ...queue.settings, ...given };
-    const difference = isCreation && request.acceptExisting
+    const difference = !isCreation
+      ? settingsConflict(queue, { ...queue.settings, ...given })
+      : request.acceptExisting
       ? undefined
-      : settingsConflict(queue, wanted);
+      : catalog!.conflict(queue, queueSettings(given), chosenSettings(request));
     if (difference === undefined) {
       call.respond({ kind: "queueReply", queue, created: false });
     } else if (isCreation) call.reject("queueExists", difference);

@@ -55,7 +55,10 @@ export class CatalogModel {
       if (acceptExisting) return { kind: "queue", queue: existing, created: false };
       if (existing.owner !== command.owner) return refused("queueLocked");
       const forDeadLetters = settings.forDeadLetters || existing.settings.forDeadLetters;
-      const supplied = this.policies.supplied(existing, chosen);
+      const omitted = Object.entries(existing.settings).filter(([one]) => !chosen.includes(one));
+      const supplied = this.#shard.level >= 7
+        ? Object.fromEntries(omitted)
+        : this.policies.supplied(existing, chosen);
       if (!sameSettings(existing.settings, { ...settings, ...supplied, forDeadLetters })) {
         return refused("queueExists");
       }

@@ -36,6 +36,7 @@ import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../../../format/limits.ts";
 import type { CatalogCounters, QueueSnapshot } from "../../../format/machine_snapshot.ts";
+import { newQueueDefaults } from "../../../format/new_queue_defaults.ts";
 import { planMoves } from "./moving_queues.ts";
 import { extrasOf } from "./extras.ts";
 import { NO_MAP } from "../structures/empty_collections.ts";
@@ -52,8 +53,11 @@ import { OK, refused, type Reply } from "../../../format/replies.ts";
 import { isStaged, type OpenRestore, RestoreIndex } from "./restore_index.ts";
 import {
   editProblem,
+  type GivenSettings,
   partitionsProblem,
+  pickSettings,
   type QueueSettings,
+  queueSettings,
   queueSettingsProblem,
   settingsConflict,
   settingsDifferences,
@@ -205,7 +209,27 @@ export class Catalog {
     };
   }
 
-  /** Creates a queue. Succeeds if it exists with the same settings. */
+  /** The settings for the command that creates a queue. Policies are applied with the command. */
+  withDefaults(name: string, given: GivenSettings): QueueSettings {
+    if (!hasFeature(this.#shard.level, "newQueueDefaults")) return queueSettings(given);
+    const { forDeadLetters } = this.#links.asTarget(name, queueSettings(given));
+    const defaults = newQueueDefaults(name, { ...given, forDeadLetters }, this.policies.of(name));
+    return queueSettings({ ...given, ...defaults });
+  }
+
+  /** Returns an error message if a queue exists with other settings than a creation chose. */
+  conflict(
+    existing: QueueInfo,
+    settings: QueueSettings,
+    chosen: readonly string[] = NONE,
+  ): string | undefined {
+    const compared = hasFeature(this.#shard.level, "newQueueDefaults")
+      ? { ...existing.settings, ...pickSettings(settings, chosen) }
+      : this.policies.tolerated(existing, settings, chosen);
+    return settingsConflict(existing, compared);
+  }
+
+  /** Creates a queue. Succeeds if it exists with the chosen settings. */
   create(command: CommandOf<"createQueue">): Reply {
     const { name, shardCount, chosen } = command;
     const settings = requestedSettings(this.#shard.level, command);
@@ -222,10 +246,7 @@ export class Catalog {
     if (existing !== undefined) {
       const rejection = ownerRejection(existing, command.owner);
       if (rejection !== undefined) return rejection;
-      const problem = settingsConflict(
-        existing,
-        this.policies.tolerated(existing, settings, chosen),
-      );
+      const problem = this.conflict(existing, settings, chosen);
       if (problem !== undefined) return refused("queueExists", problem);
       this.#ensureDeadLetterQueue(existing.settings.deadLetterQueue, shardCount);
       return found(existing);

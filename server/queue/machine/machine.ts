@@ -573,6 +573,8 @@ export class ShardMachine {
       | "isUpToDate"
       | "tasks"
       | "creationOf"
+      | "withDefaults"
+      | "conflict"
       | "restorations"
       | "sourcesOf"
       | "topics"

@@ -11,7 +11,7 @@
 import type { Policy, PolicyInfo, QueueInfo } from "../../../format/queue_info.ts";
 import { limitReached, refused, type Reply } from "../../../format/replies.ts";
 import { isReplyQueue } from "../../../format/reply_queue.ts";
-import type { QueueSettings } from "../../../format/settings.ts";
+import { pickSettings, type QueueSettings } from "../../../format/settings.ts";
 import { invariant } from "../structures/invariant.ts";
 import {
   aliasOf,
@@ -182,7 +182,7 @@ export class Policies {
         if (magnitude(setting, settings[setting]) > limit) settings[setting] = limit;
       }
     }
-    const wanted = { ...settings, ...pick(given, chosen) };
+    const wanted = { ...settings, ...pickSettings(given, chosen) };
     // AMQP's defaults suit the client's own limits. It did not agree to their effects at others.
     const isSupplied = (setting: LimitName): boolean => wanted[setting] !== given[setting];
     const isImplied = (setting: SettingName): boolean =>
@@ -201,8 +201,8 @@ export class Policies {
   }
 
   /**
-   * The settings to compare with an existing queue when its creation is repeated. Where a policy
-   * may have supplied a value, any value matches, so that it does not matter which came first.
+   * Below feature level 7, the settings to compare with an existing queue when its creation is
+   * repeated. Where a policy may have supplied a value, any value matches.
    */
   tolerated(
     existing: Entry,
@@ -212,7 +212,7 @@ export class Policies {
     const supplied = this.of(existing.name)
       .flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }))
       .filter((setting) => !chosen.includes(setting));
-    return supplied.length === 0 ? given : { ...given, ...pick(existing.settings, supplied) };
+    return { ...given, ...pickSettings(existing.settings, supplied) };
   }
 
   /**
@@ -342,9 +342,4 @@ function exceededLimit(
     return magnitude(name, settings[name]) >
       Math.max(limit, isNew ? 0 : magnitude(name, current[name]));
   });
-}
-
-function pick(settings: QueueSettings, names: readonly string[]): Partial<QueueSettings> {
-  const known = names.filter((name): name is SettingName => Object.hasOwn(settings, name));
-  return Object.fromEntries(known.map((name) => [name, settings[name]]));
 }

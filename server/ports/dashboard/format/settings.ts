@@ -5,6 +5,7 @@
  */
 
 import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
+import { NEW_QUEUE_SETTINGS } from "../../../../format/new_queue_defaults.ts";
 import {
   type PortSettingName,
   QUEUE_SETTINGS,
@@ -112,7 +113,7 @@ export function choicesOf(name: SettingName): readonly string[] {
 }
 
 export function defaultOf(name: SettingName): QueueSettings[SettingName] {
-  return QUEUE_SETTINGS[name].default;
+  return NEW_QUEUE_SETTINGS[name];
 }
 
 /** Formats a value so that {@linkcode parseSetting} can parse it. */

@@ -80,7 +80,7 @@ export const queueOperations = [
     path: "/v1/queues",
     tag,
     summary: "Create a queue",
-    description: "Idempotent: succeeds if the queue already exists with the same settings.",
+    description: "Idempotent: succeeds if the queue already exists with the given settings.",
     json: jsonBody(
       { name: text, ...partial(shapes.settings) },
       { description: shapes.SETTINGS_NOTE },
