@@ -10,7 +10,6 @@
 import { connect } from "http://127.0.0.1:7401/client.js";
 
 await using client = await connect();
-await client.ensureQueue("primes", { resultTtlMs: 3_600_000 });
 const primes = client.queue<{ below: number }>("primes");
 
 Deno.addSignalListener("SIGINT", () => client.close());

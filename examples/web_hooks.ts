@@ -14,15 +14,8 @@ const HookEvent = z.object({ id: z.string(), type: z.string(), order: z.number()
 const Hook = z.object({ url: z.url(), event: HookEvent });
 
 await using client = await connect();
-// Five attempts, with delays of 1, 4, 16 and 64 seconds. After that, the webhook is dead-lettered.
-await client.ensureQueue("hooks", {
-  maxDeliveries: 5,
-  backoffFirstMs: 1_000,
-  backoffFactor: 4,
-  backoffMaxMs: 600_000,
-  // The key is the customer, who gets up to four requests at a time.
-  keyConcurrency: 4,
-});
+// The key is the customer, who gets up to four requests at a time.
+await client.ensureQueue("hooks", { keyConcurrency: 4 });
 const hooks = client.queue("hooks", { schema: Hook });
 
 const end = new AbortController();

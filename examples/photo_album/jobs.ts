@@ -14,7 +14,7 @@ const HOUR_MS = 3_600_000;
 
 export async function createQueues(client: Client): Promise<void> {
   // At most two thumbnail jobs run at a time, however many processes run workers.
-  await client.ensureQueue("thumbnails", { maxConcurrency: 2, resultTtlMs: 24 * HOUR_MS });
+  await client.ensureQueue("thumbnails", { maxConcurrency: 2 });
   // An older banner must not overwrite a newer one.
   await client.ensureQueue("banner", { maxConcurrency: 1 });
 }
