@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { NEW_QUEUE_SETTINGS } from "./new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "./rules/new_queue_defaults.ts";
 import {
   type GivenSettings,
   isSameSetting,

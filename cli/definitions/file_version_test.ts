@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "../../format/rules/new_queue_defaults.ts";
 import { type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { EMPTY } from "./_testing.ts";
 import type { ClusterState } from "./cluster_state.ts";

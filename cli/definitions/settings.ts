@@ -5,7 +5,7 @@
  * @module
  */
 
-import { NEW_QUEUE_DEFAULTS, newQueueDefaults } from "../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_DEFAULTS, newQueueDefaults } from "../../format/rules/new_queue_defaults.ts";
 import type { Policy, QueueInfo } from "../../format/queue_info.ts";
 import {
   isSameSetting,

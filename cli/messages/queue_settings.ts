@@ -9,7 +9,7 @@ import {
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
 } from "../../format/setting_descriptions.ts";
-import { NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "../../format/rules/new_queue_defaults.ts";
 import {
   isSameSetting,
   type PortSettingName,

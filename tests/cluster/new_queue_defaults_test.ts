@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, FEATURES } from "../../format/feature_level.ts";
-import { NEW_QUEUE_DEFAULTS, NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_DEFAULTS, NEW_QUEUE_SETTINGS } from "../../format/rules/new_queue_defaults.ts";
 import { replyQueueOf } from "../../format/reply_queue.ts";
 import { pickSettings, type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { backoffMs } from "../../server/queue/messages/backoff.ts";

@@ -36,7 +36,7 @@ import {
   DEPRECATED_SETTINGS,
   SETTING_DESCRIPTIONS,
 } from "../../format/setting_descriptions.ts";
-import { NEW_QUEUE_SETTINGS } from "../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "../../format/rules/new_queue_defaults.ts";
 import { PORT_SETTING_NAMES, QUEUE_SETTINGS, type QueueSettings } from "../../format/settings.ts";
 import {
   CHARACTERS_MAX as TAG_CHARACTERS_MAX,

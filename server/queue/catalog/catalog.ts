@@ -36,7 +36,7 @@ import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../../../format/limits.ts";
 import type { CatalogCounters, QueueSnapshot } from "../../../format/machine_snapshot.ts";
-import { newQueueDefaults } from "../../../format/new_queue_defaults.ts";
+import { newQueueDefaults } from "../../../format/rules/new_queue_defaults.ts";
 import { planMoves } from "./moving_queues.ts";
 import { extrasOf } from "./extras.ts";
 import { NO_MAP } from "../structures/empty_collections.ts";

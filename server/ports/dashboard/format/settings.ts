@@ -5,7 +5,7 @@
  */
 
 import { SETTING_DESCRIPTIONS } from "../../../../format/setting_descriptions.ts";
-import { NEW_QUEUE_SETTINGS } from "../../../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "../../../../format/rules/new_queue_defaults.ts";
 import {
   type PortSettingName,
   QUEUE_SETTINGS,

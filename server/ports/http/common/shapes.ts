@@ -31,7 +31,7 @@ import { redriveInfo } from "../../../../lib/wire/messages/redrive_messages.ts";
 import { scheduleInfo } from "../../../../lib/wire/messages/schedule_messages.ts";
 import { trendMinute } from "../../../../lib/wire/messages/trend_messages.ts";
 import { verdict } from "../../../../lib/wire/messages/verdicts.ts";
-import { NEW_QUEUE_SETTINGS } from "../../../../format/new_queue_defaults.ts";
+import { NEW_QUEUE_SETTINGS } from "../../../../format/rules/new_queue_defaults.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../../../lib/wire/mod.ts";
 import {
   amount,

@@ -8,15 +8,15 @@
  * @module
  */
 
-import type { Policy } from "./queue_info.ts";
-import { isDeadLetterQueue } from "./queue_name.ts";
-import { isReplyQueue } from "./reply_queue.ts";
+import type { Policy } from "../queue_info.ts";
+import { isDeadLetterQueue } from "../queue_name.ts";
+import { isReplyQueue } from "../reply_queue.ts";
 import {
   type GivenSettings,
   PORT_SETTING_NAMES,
   type QueueSettings,
   queueSettings,
-} from "./settings.ts";
+} from "../settings.ts";
 
 /** The defaults that differ from the baseline. */
 export const NEW_QUEUE_DEFAULTS = {
