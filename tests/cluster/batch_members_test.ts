@@ -96,6 +96,7 @@ Deno.test("the members of a batch", async (t) => {
 
   await t.step("are never left out silently when their records are missing", async () => {
     await client.createQueue("kept", records);
+    await client.createQueue("plain", { resultTtlMs: 0 });
     const id = await runBatch(client, "kept", "plain");
     await assertCode(list(client, id), ErrorCode.noJobRecords);
     await client.editQueue("plain", records);

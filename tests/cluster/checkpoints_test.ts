@@ -57,6 +57,8 @@ Deno.test("a checkpoint survives redrives and restores, but not a copy of the he
   withNode((call, server) =>
     withDirectory(async (directory) => {
       await using client = await connect(server);
+      // With job records, a redrive would add the header with the job's id.
+      await client.createQueue("imports", { resultTtlMs: 0 });
       const queue = client.queue("imports");
       await queue.publish("x", { headers: { own: "1" } });
       await queue.work((job) => job.release({ checkpoint: LARGE }), { maxJobs: 1 });

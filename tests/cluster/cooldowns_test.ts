@@ -58,6 +58,7 @@ Deno.test("the cooldown of a queue pauses every partition of the test broker", a
 Deno.test("a queue that ignores keys delays only the job, with a warning", async () => {
   await using cluster = await TestCluster.start();
   await using client = await cluster.connect();
+  await client.createQueue("plain", { order: "fifo" });
   const queue = client.queue("plain");
   const { id } = await queue.publish("x", { key: "a" });
   await assertRejects(() => queue.cooldown({ key: "a", forMs: 1 }), FlowMQError, "--fair-keys");

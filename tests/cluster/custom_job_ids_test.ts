@@ -92,6 +92,7 @@ Deno.test("a custom id survives redrives, a restore and a move", () =>
 
 Deno.test("custom ids need job records and a valid value", () =>
   withQueue(async (client, queue, call) => {
+    await client.createQueue("plain", { resultTtlMs: 0 });
     await call("pub plain x --job-id a");
     await assertCode(() => client.waitForJob("plain/jobs/a"), ErrorCode.noJobRecords);
     for (const jobId of ["a/b", "..", "x".repeat(129)]) {
