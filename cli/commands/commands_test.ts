@@ -323,7 +323,7 @@ Deno.test("flowmq sub --no-ack stops at the queue's concurrency limit", async ()
 
 Deno.test("flowmq sub --no-ack leases up to its limit, from any partition", async () => {
   await withNode(async (call) => {
-    await call("queue add wide --partitions 4");
+    await call("queue add wide --partitions 4 --order fifo");
     await call("pub wide --key same", Array.from({ length: 30 }, (_, i) => i).join("\n"));
     const printed = async (flags: string) =>
       (await call(`sub wide --no-ack ${flags}`)).stdout.trim().split("\n").length;

@@ -50,7 +50,7 @@ Deno.test("dead letters are routed", async (t) => {
     await reject(client, "mail");
     await until("it arrives", async () => (await info("morgue")).ready === 1);
     assertEquals((await client.queue("morgue").redriveDeadLetters()).moved, 1);
-    assertEquals((await take(client, "mail")).headers, {});
+    assertEquals((await take(client, "mail")).headers, { "flowmq-job-id": "mail/0/1500" });
     const listed = await flowmq(["queue", "dlq", "ls", "mail", "--server", cluster.server()]);
     assertMatch(
       listed.stderr.join(),

@@ -116,6 +116,7 @@ Deno.test("SQS DeleteMessage of a canceled job succeeds, and the job stays cance
 
 Deno.test("the error for a missing record mentions that records were enabled later", async () => {
   await withNode(async (call) => {
+    await call("queue add jobs --result-ttl 0");
     await call("pub jobs first");
     await call("sub jobs --count 1");
     await call("queue edit jobs --result-ttl 1h");

@@ -34,7 +34,7 @@ Deno.test("a queue gets the new defaults, however it is created", async () => {
   await client.createQueue("created");
   await client.ensureQueue("ensured");
   await client.queue("published").publish("x");
-  await using _consumer = await client.queue("consumed").consume();
+  await client.queue("consumed").work(() => {}, { drain: true });
   for (const name of ["created", "ensured", "published", "consumed"]) {
     assertEquals(await defaultsOf(client, name), NEW_QUEUE_DEFAULTS, name);
   }
@@ -79,7 +79,7 @@ Deno.test("the queues of ports, replies and dead letters keep the baseline", asy
   await client.createQueue("sqs", { sqsAttributes: { CreatedTimestamp: "1" } });
   await client.createQueue("amqp", { amqpDeclaration: { durable: "true" } });
   await client.createQueue("jobs", { deadLetterQueue: "failed" });
-  await using _consumer = await client.queue("mails.dead").consume();
+  await client.queue("mails.dead").publish("x");
   for (const name of [replies, "sqs", "amqp", "failed", "mails.dead"]) {
     assertEquals(await defaultsOf(client, name), BASELINE, name);
   }

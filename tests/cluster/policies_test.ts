@@ -277,14 +277,15 @@ Deno.test("a topic's maxPendingBytes above a policy's limit is rejected", async 
   await assertFails(ErrorCode.policyViolation, () => ensure(1_001));
 });
 
-Deno.test("maxResults needs a resultTtlMs, from the client or from a policy", async () => {
+Deno.test("maxResults needs a queue that keeps records", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.policies.set("kept", { pattern: "kept", defaults: { resultTtlMs: 1_000 } });
   await client.policies.set("jobs", { pattern: "jobs", limits: { maxResults: 9 } });
   await client.createQueue("kept", { maxResults: 5 });
-  await assertFails(ErrorCode.settingsInvalid, () => client.createQueue("jobs", { maxResults: 5 }));
-  await client.createQueue("jobs");
+  const unused = { maxResults: 5, resultTtlMs: 0 };
+  await assertFails(ErrorCode.settingsInvalid, () => client.createQueue("jobs", unused));
+  await client.createQueue("jobs", { resultTtlMs: 0 });
   await assertFails(ErrorCode.settingsInvalid, () => client.editQueue("jobs", { maxResults: 5 }));
   await client.editQueue("jobs", { maxResults: 5, resultTtlMs: 1_000 });
   await client.editQueue("jobs", { resultTtlMs: 0 });

@@ -47,7 +47,7 @@ Deno.test("a worker with concurrency 1 leases one job at a time across partition
 Deno.test("an idle worker gets its share, and all concurrent jobs can come from one partition", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await client.createQueue("jobs", { partitions: 4 });
+  await client.createQueue("jobs", { partitions: 4, order: "fifo" });
   const queue = client.queue("jobs");
   const stop = new AbortController();
   const running = [0, 0];

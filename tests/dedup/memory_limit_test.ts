@@ -9,7 +9,7 @@ Deno.test("deduplication windows make only their own queue wait, until they end"
   const settings = { memoryLimitBytes: 1 << 20, limits: { machine: { rememberedBytes: 1 } } };
   await using cluster = await TestCluster.start(1, settings);
   await using client = await cluster.connect();
-  await client.createQueue("large");
+  await client.createQueue("large", { resultTtlMs: 0 });
   await client.createQueue("small");
   const publish = (queue: string, batch: number, count: number) =>
     client.queue(queue).publishBatch(

@@ -302,6 +302,7 @@ Deno.test("the end of the grace period aborts a request and releases its message
 
 Deno.test("the response body is the reply to a request, and an endless body is cut off", () =>
   withNode(async (call) => {
+    await call("queue add jobs --result-ttl 0");
     const json = '{"id":12345678901234567890}';
     await using endpoint = startEndpoint(({ text }) =>
       text === "json"
