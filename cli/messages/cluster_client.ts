@@ -199,10 +199,7 @@ function unreachableError({ server, timeout }: ClientFlagValues, error: Error): 
     ? cause.message
     : /any node: (?:Cannot connect to \S+: )?([^;]+)/.exec(error.message)?.[1];
   const reason = detail === undefined ? "" : ` (${detail})`;
-  const httpAddress = server.find((address) => /^[^/]+:7401$/.test(address));
-  const fix = httpAddress === undefined
-    ? `start one with flowmq serve, ${tryOtherNodes}, or raise --timeout`
-    : `7401 is the default HTTP port, so use port 7400 or -s http://${httpAddress}`;
+  const fix = `start one with flowmq serve, ${tryOtherNodes}, or raise --timeout`;
   return new CommandError(
     `no node responded at ${server.join(", ")} within ${formatMs(timeout)}${reason}: ${fix}`,
     ExitCode.unreachable,

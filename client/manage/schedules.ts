@@ -13,6 +13,7 @@ import {
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
+import { uniqueRefusal } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
@@ -108,6 +109,9 @@ export class Schedules<Body = string | Uint8Array> {
           'as in ensure("daily", { cron: "0 6 * * *" })',
       );
     }
+    if ("id" in schedule && schedule.id !== undefined && schedule.id !== id) {
+      throw argumentTypeError(`Cannot declare schedule ${id} with another id in its options`);
+    }
     const { create = true, ...options } = schedule;
     const checked = checkSchedule(await this.#encode(options), this.#core);
     try {
@@ -148,6 +152,11 @@ export class Schedules<Body = string | Uint8Array> {
   ): Promise<AddedSchedule> {
     if (isForTopic(this.#queue, message)) {
       await findDestination(this.#core, this.#queue, message, false, waitOf(options));
+    }
+    if (message.unique !== undefined) {
+      await this.#core.queues.find(this.#queue, waitOf(options), "publish");
+      const refusal = uniqueRefusal(this.#core, this.#queue, { isUnique: true, time: undefined });
+      if (refusal !== undefined) throw refusal;
     }
     // During a rolling upgrade, the leader may ignore `isUnnamed`, and then needs an id.
     const id = name ?? randomId(this.#core.runtime.random);

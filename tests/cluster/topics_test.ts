@@ -358,6 +358,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
         () => client.topic("t").publish("x", { unique: "order-17" }),
         () => topic.publishBatch([{ body: "first" }, message]),
         () => producer.publish("x", { unique: "order-17" }),
+        () => topic.schedules.add({ everyMs: 1_000, ...message }),
         () =>
           source.settle([{
             leaseId,

@@ -28,7 +28,8 @@ export async function manageSchedules(application: Application, client: Client):
   const { random, workload, world: { counters } } = application;
   const { queues } = workload.settings;
   for (let i = 0; !workload.diligent; i++) {
-    const { schedules } = client.queue(random.pick(queues).name);
+    const { name, feedsOnly } = random.pick(queues);
+    const { schedules } = client.queue(name);
     const id = `schedule-${random.below(3)}`;
     const options = { timeoutMs: 10_000 };
     try {
@@ -49,7 +50,9 @@ export async function manageSchedules(application: Application, client: Client):
           ...(random.chance(0.2) ? { delayMs: random.below(2_000) } : {}),
         };
         const extras = id === "schedule-0" ? { unique: id, ...asked } : asked;
-        const schedule = { body, ...timing, ...extras, ...options };
+        // The client refuses a deduplication key for a queue that keeps no messages.
+        const withoutKey = feedsOnly && { unique: undefined, uniqueUntil: undefined };
+        const schedule = { body, ...timing, ...extras, ...withoutKey, ...options };
         if (what === "add") await schedules.add({ id, ...schedule });
         else await schedules.ensure(id, schedule);
         // A new version of the application changes the body but not the timing.
