@@ -196,7 +196,7 @@ Deno.test("onFailure gets messages that fail the schema, and has the queue's typ
     maxJobs: 2,
     onFailure: (error, job) => failures.push([error instanceof MessageInvalidError, job.value]),
   });
-  assertEquals<unknown>([report.rejected, failures], [2, [[true, "text"]]]);
+  assertEquals<unknown>([report.rejected, failures], [2, [[true, "text"], [false, 7]]]);
 });
 
 Deno.test("an oversized reply dead-letters its job at once, and a reply after the ack causes a warning", async () => {

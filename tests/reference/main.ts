@@ -259,7 +259,7 @@ function limitsPage(): string {
       "Fan-out targets (`feeds`) per queue": formatCount(FEEDS_MAX),
       "Tag name": characters(TAG_NAME_MAX),
       "All tag names and values of a queue": characters(TAG_CHARACTERS_MAX),
-      "Schedules per partition": formatCount(machine.schedulesPerPartition),
+      "Schedules per queue": formatCount(machine.schedulesPerPartition),
       "Size of a scheduled message": size(bounds.scheduledBytesMax),
       "Shortest schedule interval": duration(bounds.everyMsMin),
       "Concurrent redrives per partition": formatCount(bounds.redrivesRunningMax),
