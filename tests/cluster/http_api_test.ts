@@ -87,10 +87,10 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   spreadQueues: ["POST /v1/cluster:spread", 200],
   listDeadLetters: ["GET /v1/queues/orders/dead-letters?max=5&reason=expired", 200],
   searchDeadLetters: ["GET /v1/queues/orders/dead-letters:search?text=timeout", 200],
-  deleteDeadLetters: ["POST /v1/queues/orders/dead-letters:delete", 200, {
+  deleteDeadLetters: ["POST /v1/queues/orders/dead-letters:delete", 409, {
     body: { ids: ["orders.dead/0/99"] },
   }],
-  redriveDeadLetters: ["POST /v1/queues/orders/dead-letters:redrive", 200, {
+  redriveDeadLetters: ["POST /v1/queues/orders/dead-letters:redrive", 409, {
     body: { ids: ["orders/0/99"] },
   }],
   startRedrive: ["POST /v1/queues/orders/redrives", 201, { body: { ratePerSecond: 100 } }],
@@ -178,8 +178,10 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
   /** Values that later requests refer to. */
   const known = { TOKEN: "", LEASE: "", REDRIVE: "" };
   for (const [name, [what, status, asked]] of Object.entries(tries)) {
-    // Every operation accepts a timeout.
-    const timed = `${what}${what.includes("?") ? "&" : "?"}timeout=30s`;
+    // Every operation that ends accepts a timeout.
+    const timed = name === "watch" || what.includes("timeout=")
+      ? what
+      : `${what}${what.includes("?") ? "&" : "?"}timeout=30s`;
     const response = await node.ask(
       timed.replace(/TOKEN|LEASE|REDRIVE/, (name) => known[name as keyof typeof known]),
       { headers, ...asked },

@@ -1,12 +1,17 @@
 /**
- * The HTTP API honors its input, rejects it, or warns. A 2xx status never hides that nothing
- * happened.
+ * The HTTP API honors its input or rejects it. A 2xx status means that all of the work was done.
  */
 
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { Buffer } from "node:buffer";
 import { silentLogger } from "../../server/broker/mod.ts";
-import { LineResults } from "../../server/ports/http/common/line_results.ts";
+import { Exchange } from "../../server/ports/http/transport/exchange.ts";
 import { until, within } from "../waiting.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 
@@ -42,16 +47,16 @@ Deno.test("a bulk publish that stores nothing gets an error status", async () =>
   const good = '{"body":"a"}\n';
   const foreign = '{"level":"info"}\n';
   assertEquals((await publish(good, "?create=false")).outcome, "404");
-  assertMatch((await publish(foreign)).text, /"status":400.*No line was stored.*lines=false/);
+  assertMatch((await publish(foreign)).text, /"status":400.*lines=false.*No line was stored/);
   assertEquals((await publish(new Blob([foreign]).stream())).outcome, "400");
   assertEquals((await publish('{"body":"a","headers":"abc"}')).outcome, "400");
   const gzip = Uint8Array.of(0x1f, 0x8b, 8);
   assertEquals((await publish(gzip, "", { "content-encoding": "gzip" })).outcome, "415");
   assertEquals((await publish(foreign, "?lines=false")).outcome, "201");
-  assertEquals((await publish("")).outcome, "200 nothing-stored");
+  assertEquals((await publish("")).outcome, "200");
   assertEquals((await publish('{"body":"a","headers":[]}')).outcome, "200");
-  assertEquals((await publish(foreign.repeat(3_000) + good)).outcome, "200 partial-failure");
-  assertEquals((await publish('{"offset":1,"body":"a","level":2}')).outcome, "200 field-ignored");
+  assertEquals((await publish(foreign.repeat(3_000) + good)).outcome, "400");
+  assertEquals((await publish('{"offset":1,"body":"a","level":2}')).outcome, "400");
   const nulls = '{"body":"a","bodyBase64":null,"headers":null,"options":{"delayMs":null}}';
   assertEquals((await publish(nulls)).outcome, "200");
   assertMatch((await publish(`${good}\n{"body":{}}`)).text, /"detail":"Line 3: .*tojson/);
@@ -72,72 +77,160 @@ Deno.test("an interactive publisher gets the response before it sends a line", a
   assertEquals((await response.json()).id, "jobs/0/0");
 });
 
-Deno.test("rejected lines do not starve the event loop", async () => {
+Deno.test("a bulk publish reports the lines that were stored after a rejected one", async () => {
+  await using node = await HttpNode.start();
+  await send(node, `PUT ${Q}`, { body: { messageBytesMax: 1_024 } });
+  const bodies = ["a", "x".repeat(2_000), "b", "c"];
+  const body = bodies.map((body) => JSON.stringify({ body })).join("\n");
+  const { status, line, storedLines, maybeStoredLines, maybeApplied } = await node.json(
+    `POST ${Q}/messages`,
+    { body, headers: LINES },
+  );
+  assertEquals([status, line, maybeStoredLines, maybeApplied], [413, 2, [], true]);
+  const { messages } = await node.json(`GET ${Q}/messages`) as { messages: { body: string }[] };
+  const reported = [1, ...storedLines as number[]].map((number) => bodies[number - 1]);
+  assertEquals(messages.map(({ body }) => body), reported);
+});
+
+Deno.test("a rejected line ends a started response with its error, and aborts it", async () => {
+  await using node = await HttpNode.start();
+  for (const endsUpload of [true, false]) {
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const writer = writable.getWriter();
+    const asked = node.ask(`POST ${Q}/messages`, { body: readable, headers: LINES });
+    const response = await within("the response starts", asked);
+    await writer.write(Buffer.from('{"body":"a"}\n{}\n{"body":"b"}\n'));
+    const reader = response.body!.getReader();
+    let text = "";
+    while (!text.includes("error")) text += Buffer.from((await reader.read()).value!);
+    assertMatch(text, /^\{"id":.*\n\{"error":.*"line":2,"storedLines":\[\].*\n$/);
+    const aborted = assertRejects(() => reader.read());
+    await (endsUpload ? writer.close() : node.cluster.advance(12_000));
+    await aborted;
+  }
+  assertEquals([(await node.json(`GET ${Q}`))["ready"], node.errors], [2, []]);
+});
+
+Deno.test("blank lines do not starve the event loop", async () => {
   await using node = await HttpNode.start();
   const count = 9_000;
-  /** The number of lines that each turn of the event loop has rejected. */
+  /** The number of lines that each turn of the event loop has read. */
   const turns = [0];
   using spies = new DisposableStack();
-  const { add } = LineResults.prototype;
-  spies.defer(() => LineResults.prototype.add = add);
-  LineResults.prototype.add = function (result, isStored) {
+  const { step } = Exchange.prototype;
+  spies.defer(() => Exchange.prototype.step = step);
+  Exchange.prototype.step = function () {
     if (turns[0]!++ === 0) setImmediate(() => turns.unshift(0));
     node.cluster.spend(0.01);
-    add.call(this, result, isStored);
+    return step.call(this);
   };
-  const body = "1\n".repeat(count);
-  assertEquals(await outcomeOf(node, `POST ${Q}/messages`, { body, headers: LINES }), "400");
-  assertEquals(turns.reduce((sum, lines) => sum + lines), count);
+  const body = "\n".repeat(count);
+  assertEquals(await outcomeOf(node, `POST ${Q}/messages`, { body, headers: LINES }), "200");
+  assert(turns.reduce((sum, lines) => sum + lines) >= count);
   assert(Math.max(...turns) < count / 3, turns.join());
 });
 
-Deno.test("invalid UTF-8 is read as Latin-1 with a warning, and keeps keys distinct", async () => {
+Deno.test("text is decoded by its byte order mark, and invalid text is rejected", async () => {
+  await using node = await HttpNode.start();
+  const bytes = (text: string, encoding: BufferEncoding) =>
+    new Uint8Array(Buffer.from(text, encoding));
+  const tags = '{"tags":{"city":"Köln"}}';
+  for (const encoding of ["utf8", "utf16le"] as const) {
+    const { text } = await send(node, `PUT ${Q}`, { body: bytes(`\ufeff${tags}`, encoding) });
+    assertEquals(JSON.parse(text).settings.tags, { city: "Köln" });
+  }
+  const publish = `POST ${Q}/messages`;
+  const utf16 = bytes('\ufeff{"body":"a"}\r\n{"body":"b"}\r\n', "utf16le");
+  const cases: [what: string, cause: string, asked?: HttpRequestOptions][] = [
+    [`${publish}?unique=M%FCller`, "percent-encoded UTF-8"],
+    ["GET /v1/queues/M%FCller", "percent-encoded UTF-8"],
+    [`PUT ${Q}`, "is not valid UTF-8", { body: bytes(tags, "latin1") }],
+    [`PUT ${Q}`, "UTF-16 without a byte order mark", { body: bytes("{}", "utf16le") }],
+    [publish, "is not valid UTF-8", { body: bytes('{"body":"ö"}', "latin1"), headers: LINES }],
+    [publish, "is UTF-16", { body: utf16, headers: LINES }],
+    [publish, "is UTF-16", { body: utf16, headers: { "content-type": "application/json" } }],
+  ];
+  for (const [what, cause, asked] of cases) {
+    assertMatch((await send(node, what, asked)).text, RegExp(`"status":400.*${cause}`));
+  }
+  assertEquals(await outcomeOf(node, `${publish}?key=100%+%C3%B6`, { body: utf16 }), "201");
+  const { messages } = await node.json(`GET ${Q}/messages`) as { messages: { key: string }[] };
+  assertEquals(messages.map(({ key }) => key), ["100% ö"]);
+});
+
+Deno.test("input that would have no effect is rejected", async () => {
   const logged: unknown[] = [];
   const log = { ...silentLogger, warn: (message: string) => void logged.push(message) };
   await using node = await HttpNode.start({}, { log });
-  for (const name of ["M%FCller", "M%F6ller"]) {
-    const { outcome, text } = await send(node, `POST ${Q}/messages?unique=${name}`, { body: "x" });
-    assertEquals([outcome, JSON.parse(text).duplicate], ["201 invalid-utf8", false]);
-  }
-  const body = new Uint8Array(Buffer.from('{"tags":{"city":"Köln"}}', "latin1"));
-  const { outcome, text } = await send(node, `PUT ${Q}`, { body });
-  assertEquals([outcome, JSON.parse(text).settings.tags], ["200 invalid-utf8", { city: "Köln" }]);
-  assertStringIncludes((await send(node, "GET /v1/queues/M%FCller")).text, "percent-encoded UTF-8");
-  assertEquals(logged.length, 1);
-});
-
-Deno.test("ignored input causes a warning, and stops a purge", async () => {
-  await using node = await HttpNode.start();
+  const lines = '{"body":"a"}\n{"body":"b"}\n';
+  const pushed = { "flowmq-key": "k", "flowmq-id": "other/0/0" };
   const cases: [what: string, outcome: string, asked?: HttpRequestOptions][] = [
     [`POST ${Q}/messages?create=True&header=a:1&header=b:2`, "201"],
-    [`POST ${Q}/messages?priority=1&priority=2`, "201 parameter-ignored"],
-    [`POST ${Q}/messages?header=a:1&header=a:2`, "201 parameter-ignored"],
+    [`POST ${Q}/messages?priority=1&priority=2`, "400"],
+    [`POST ${Q}/messages?header=a:1&header=a:2`, "400"],
+    [`POST ${Q}/messages`, "400", { headers: { "flowmq-key": "k" } }],
+    [`POST ${Q}/messages`, "201 header-ignored", { headers: pushed }],
+    [`POST ${Q}/messages`, "201 header-ignored", { headers: pushed }],
     [`POST ${Q}/messages:receive`, "200", { body: {} }],
-    [`POST ${Q}/messages:receive`, "200 body-ignored", { body: { max: 10 } }],
+    [`POST ${Q}/messages:receive`, "400", { body: { max: 10 } }],
     [`POST ${Q}:purge`, "400", { body: { key: "a" } }],
     [`POST ${Q}/dead-letters:purge`, "400", { body: { ids: ["jobs/0/0"] } }],
     [`DELETE ${Q}`, "400", { body: { ifEmpty: true } }],
-    [`POST ${Q}:resume`, "204 header-ignored", { headers: { "idempotency-key": "k" } }],
+    [`POST ${Q}/requests`, "400", { headers: { "idempotency-key": "k" } }],
     [`POST ${Q}/messages`, "400", { headers: { "idempotency-key": '""' } }],
-    [`POST ${Q}/messages?lines=true&unique=u`, "200 shared-deduplication-key", {
-      body: '{"body":"a"}\n{"body":"b"}\n',
-    }],
-    [`PUT ${Q}/schedules/s`, "201 field-ignored", {
-      body: { everyMs: 60_000, body: "a", bodyBase64: "Yg==" },
-    }],
+    [`POST ${Q}/messages?lines=true&unique=u`, "400", { body: lines }],
+    [`POST ${Q}/messages?lines=true`, "400", { body: lines, headers: { "ce-id": "1" } }],
+    [`PUT ${Q}/schedules/s`, "400", { body: { everyMs: 60_000, body: "a", bodyBase64: "Yg==" } }],
+    ["GET /v1/watch?timeout=1s", "400"],
   ];
   for (const [what, outcome, asked] of cases) {
     assertEquals(await outcomeOf(node, what, asked), outcome, what);
   }
+  assertEquals([(await node.json(`GET ${Q}`))["ready"], logged.length], [2, 1]);
   const lease = (await send(node, `POST ${Q}/messages:receive`)).headers.get("flowmq-lease");
-  const settle = `POST ${Q}/messages:settle?ack=${lease}`;
-  assertEquals(await outcomeOf(node, `${settle}&delay=1s`), "200 parameter-ignored");
+  assertEquals(await outcomeOf(node, `POST ${Q}/messages:settle?ack=${lease}&delay=1s`), "400");
 
   const day = new Date(Date.now() + 3 * 86_400_000).toISOString().slice(0, 10);
   assertEquals(await outcomeOf(node, `POST ${Q}/messages?at=${day}T10:00:00+01:00`), "201");
   const { text } = await send(node, `GET ${Q}/messages?state=delayed`);
   assertStringIncludes(text, `"atMs":${Date.parse(`${day}T09:00Z`)}`);
   assertStringIncludes((await send(node, `POST ${Q}/messages?at=soon`)).text, "with a time zone");
+});
+
+Deno.test("a partial failure is a 409 that tells what was done", async () => {
+  await using node = await HttpNode.start();
+  const leases: string[] = [];
+  for (const body of ["a", "b"]) {
+    await send(node, `POST ${Q}/messages`, { body });
+    await send(node, `POST ${Q}.dead/messages`, { body });
+    leases.push((await send(node, `POST ${Q}/messages:receive`)).headers.get("flowmq-lease")!);
+  }
+  const settle = `POST ${Q}/messages:settle`;
+  await send(node, `${settle}?release=${leases[0]}`);
+  const { status, results } = await node.json(`${settle}?ack=${leases[0]}&ack=${leases[1]}`);
+  const statuses = (results as { status: string }[]).map(({ status }) => status);
+  assertEquals([status, statuses], [409, ["leaseLost", "ok"]]);
+
+  const missing = "jobs.dead/0/9";
+  const { text: redrive } = await send(node, `POST ${Q}/dead-letters:redrive`, {
+    body: { ids: ["jobs.dead/0/0", missing], to: "jobs" },
+  });
+  assertMatch(redrive, /"status":409.*"moved":1,"left":\[\{"id":"jobs.dead\/0\/9"/);
+  const { text: deletion } = await send(node, `POST ${Q}/dead-letters:delete`, {
+    body: { ids: ["jobs.dead/0/1", missing] },
+  });
+  assertMatch(deletion, /"status":409.*"deleted":1,"left":\[\{"id":"jobs.dead\/0\/9"/);
+});
+
+Deno.test("lists of messages and dead letters are complete unless max limits them", async () => {
+  await using node = await HttpNode.start();
+  const body = '{"body":"a"}\n'.repeat(1_250);
+  await send(node, `POST ${Q}.dead/messages`, { body, headers: LINES });
+  for (const [path, name] of [[".dead/messages", "messages"], ["/dead-letters", "deadLetters"]]) {
+    for (const [query, count] of [["", 1_250], ["?max=7", 7]] as const) {
+      assertEquals(((await node.json(`GET ${Q}${path}${query}`))[name!] as []).length, count);
+    }
+  }
 });
 
 Deno.test("message headers survive HTTP, or a warning names them", async () => {

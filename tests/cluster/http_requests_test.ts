@@ -4,11 +4,6 @@ import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 
 const LINES = { "content-type": "application/jsonl" };
 
-async function linesOf(response: Response): Promise<Record<string, unknown>[]> {
-  const text = await response.text();
-  return text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line));
-}
-
 Deno.test("a message published over HTTP keeps its body and metadata", async () => {
   await using node = await HttpNode.start();
   const body = Uint8Array.from({ length: 100_000 }, (_, i) => i % 256);
@@ -135,7 +130,7 @@ Deno.test("a disconnected receiver gets no message", async () => {
   assertEquals([ready, leased], [1, 0]);
 });
 
-Deno.test("each line of a stream gets a response, even if other lines are invalid", async () => {
+Deno.test("a bulk publish stops at its first rejected line, and can be resumed there", async () => {
   await using node = await HttpNode.start();
   const lines = [
     `{"body":"é","key":"a","headers":{"n":"1"},"options":{"priority":2}}`,
@@ -146,12 +141,15 @@ Deno.test("each line of a stream gets a response, even if other lines are invali
     `{"body":"x","headers":{"n":1}}`,
     `{"body":"last"}`,
   ];
-  const asked: HttpRequestOptions = { headers: LINES, body: lines.join("\n") };
-  const answers = await linesOf(
-    await node.ask("POST /v1/queues/orders/messages?header=m:2", asked),
-  );
-  const outcomes = answers.map(({ id, error }) => id ?? (error as { status: number }).status);
-  assertEquals(outcomes, ["orders/0/0", "orders/0/1", 400, 400, 400, "orders/0/2"]);
+  const rejected: string[] = [];
+  while (lines.length > 0) {
+    const asked: HttpRequestOptions = { headers: LINES, body: lines.join("\n") };
+    const response = await node.ask("POST /v1/queues/orders/messages?header=m:2", asked);
+    const { line = lines.length, storedLines } = await response.json();
+    if (!response.ok) rejected.push(`${response.status} at ${line}, then [${storedLines}]`);
+    lines.splice(0, line);
+  }
+  assertEquals(rejected, ["400 at 4, then []", "400 at 1, then []", "400 at 1, then []"]);
   const { messages } = await node.json("GET /v1/queues/orders/messages") as {
     messages: Record<string, unknown>[];
   };

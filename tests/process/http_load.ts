@@ -110,6 +110,8 @@ export class HttpLoad {
         });
         const text = await response.text();
         if (response.ok) return text === "" ? {} : JSON.parse(text);
+        // An ack of an expired lease is a 409, which has the outcome of each lease.
+        if (response.status === 409 && path === "messages:settle") return JSON.parse(text);
         if (response.status < 500 && response.status !== 429) {
           this.faults.push(`${path}: ${response.status} ${text}`);
         }

@@ -165,7 +165,7 @@ export class Application extends Fixtures implements AsyncDisposable {
     return channel;
   }
 
-  /** Resolves with the unread response, if it reports success. */
+  /** Resolves with the unread response, if it reports success or only skipped dead letters. */
   async fetch(path: string, init: RequestInit = {}): Promise<Response> {
     const pool = await this.once("port http", () => {
       const [client, stop] = [Deno.createHttpClient({}), new AbortController()];
@@ -175,7 +175,8 @@ export class Application extends Fixtures implements AsyncDisposable {
     const headers = { authorization: `Bearer ${this.tenant.token}` };
     const response = await fetch(this.httpUrl + path, { headers, ...pool, ...init });
     if (response.ok) return response;
-    const { name, detail, __type, message } = await response.json();
+    const { name, detail, __type, message, left } = await response.clone().json();
+    if (left !== undefined) return response;
     throw rejectionOf(name ?? __type?.split("#").at(-1), detail ?? message);
   }
 

@@ -26,6 +26,8 @@ export class ApiError extends Error {
     readonly code: string,
     /** Whether the request may have been applied despite the error. */
     readonly maybeApplied: boolean,
+    /** The body of the response, which for some operations tells what was done. */
+    readonly problem: object = {},
   ) {
     super(message);
   }
@@ -147,7 +149,7 @@ export async function send(
     if (name === "") throw new ApiError(PROXY_LOGIN, 407, "", false);
     requireLogin(detail, token);
   }
-  throw new ApiError(detail, response.status, name, maybeApplied);
+  throw new ApiError(detail, response.status, name, maybeApplied, problem);
 }
 
 /** Sends a request whose response is JSON or empty. */

@@ -47,7 +47,11 @@ export function applyToDeadLetters(
   const { template, verb } = ACTIONS[action];
   return applyInRequests(queue, verb, NOUN, [...batchesOf(letters)], async (batch) => {
     const json = { ids: batch.map(({ id }) => id), queueId: batch[0]!.queueId };
-    const result = await fetchJson(endpoint(template, { queue }), { json });
+    const target = endpoint(template, { queue });
+    const result = await fetchJson(target, { json }).catch((error) => {
+      if (!(error instanceof ApiError && "left" in error.problem)) throw error;
+      return error.problem as typeof target.result;
+    });
     const problems = new Map(result.left.map(({ id, error }) => [id, error]));
     // If the response omits some failures, any of the other dead letters may be among them.
     const unknown = "unlisted" in result ? "The outcome is unknown. Refresh the list" : undefined;

@@ -101,8 +101,8 @@ export const batchOperations = [
         ticket: annotate(text, "The secret that adds members and seals the batch."),
       }),
     },
-    async handle({ client, path: { queue }, body, wait, warn }) {
-      const { unique, onFailure, expiresInMs, ...job } = withDecodedBody(body, warn);
+    async handle({ client, path: { queue }, body, wait }) {
+      const { unique, onFailure, expiresInMs, ...job } = withDecodedBody(body);
       const options = { completion: { queue, ...job }, unique, onFailure, expiresInMs, ...wait };
       const created = await client.batches.create(options);
       const { id, duplicate } = created;
@@ -215,7 +215,6 @@ export const batchOperations = [
     id: "cancelBatch",
     method: "POST",
     path: `${path}:cancel`,
-    deletes: true,
     tag,
     summary: "Cancel a job batch, and its waiting and running members",
     answers: { 200: jsonResponseSpec("The batch: canceled, unless it had finished", batch) },

@@ -200,7 +200,6 @@ export const clusterOperations = [
       user: text("The producers of this user, even a removed one."),
       all: booleanParameter("The producers of all users, and those without a user."),
     },
-    deletes: true,
     answers: { 200: jsonResponseSpec("The number of removed producers", { removed: uint }) },
     async handle({ client, query: { user, all }, wait }) {
       return json({ removed: await client.cluster.removeProducers({ user, all, ...wait }) });

@@ -26,17 +26,26 @@ import {
   scanDeadLetters,
 } from "../../../../client/internal.ts";
 import { DEATH_REASONS, deathReason } from "../../../../lib/wire/messages/redrive_messages.ts";
+import type { ErrorName } from "../../../../lib/wire/format/error_codes.ts";
 import { deadLetterQueueOf } from "../../../../format/queue_name.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
-import { describeProblem, RequestError } from "../common/problem.ts";
+import { describeProblem, incompleteResponse, RequestError } from "../common/problem.ts";
 import { bodyOf, deadLetterInfoJson, deadLetterJson } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { max, preview } from "./messages.ts";
-import { json, jsonBody, jsonResponseSpec, operation } from "./operation.ts";
+import {
+  json,
+  jsonBody,
+  type JsonResponse,
+  jsonResponseSpec,
+  operation,
+  problemResponseSpec,
+} from "./operation.ts";
 import { choice, text as textParameter, time } from "./parameters.ts";
 import {
   annotate,
+  partial,
   positive,
   type Serializable,
   text,
@@ -175,6 +184,25 @@ function skippedJson(
   return left.map(({ id, error }) => ({ id, error: describeProblem(error, request, host.log) }));
 }
 
+const redriveOutcome = {
+  moved: uint,
+  left: skippedDeadLetters,
+  "unlisted?": annotate(uint, "The number of skipped dead letters beyond those in left."),
+};
+
+const deletionOutcome = { deleted: uint, left: skippedDeadLetters };
+
+/** Responds with the outcome of an operation, as an error if it has skipped a dead letter. */
+function outcomeResponse<T extends { readonly left: TypeOf<typeof skippedDeadLetters> }>(
+  verb: string,
+  outcome: T,
+): JsonResponse<T> {
+  const { error } = outcome.left[0] ?? {};
+  if (error === undefined) return json(outcome);
+  const detail = `Not all dead letters were ${verb}: see "left". The first error: ${error.detail}`;
+  return incompleteResponse(error.name as ErrorName, detail, outcome);
+}
+
 export const deadLetterOperations = [
   operation({
     id: "listDeadLetters",
@@ -190,7 +218,7 @@ export const deadLetterOperations = [
     answers: {
       200: jsonResponseSpec("Dead letters", { deadLetters: [shapes.deadLetter] }),
     },
-    async handle({ request, client, path, query: { reason, max = 100, preview }, wait }) {
+    async handle({ request, client, path, query: { reason, max = Infinity, preview }, wait }) {
       await requireQueue(client, path.queue, wait);
       const hold = (bytes: number) => request.hold?.(bytes);
       const letters = deadLettersOf(client, path.queue, reason, Math.min(max, 100), wait, hold);
@@ -213,7 +241,7 @@ export const deadLetterOperations = [
       ),
       message: textParameter("Only the dead letter with this original message id."),
       cursor: textParameter("The cursor of the previous response, to continue the search."),
-      max,
+      max: { ...max, description: "The maximum number of matches. Default: 100." },
     },
     answers: {
       200: jsonResponseSpec(
@@ -280,16 +308,10 @@ export const deadLetterOperations = [
     json: jsonBody({ ...selection, ...precondition }),
     isBodyOptional: true,
     answers: {
-      200: jsonResponseSpec(
-        "The number moved, and the dead letters that were skipped",
-        {
-          moved: uint,
-          left: skippedDeadLetters,
-          "unlisted?": annotate(uint, "The number of skipped dead letters beyond those in left."),
-        },
-      ),
+      200: jsonResponseSpec("All selected dead letters were moved", redriveOutcome),
+      409: problemResponseSpec("Dead letters were skipped", partial(redriveOutcome)),
     },
-    async handle({ request, host, client, path, body, wait, warn }) {
+    async handle({ request, host, client, path, body, wait }) {
       await requireQueue(client, path.queue, wait);
       // No signal: the redrive continues if a proxy closes the connection.
       const { queueId, ...options } = { ...body, timeoutMs: wait.timeoutMs };
@@ -299,13 +321,7 @@ export const deadLetterOperations = [
         options,
         { queueId },
       );
-      if (left.length > 0) {
-        warn(
-          "partial-failure",
-          `${left.length + (unlisted ?? 0)} dead letters were not moved: see "left"`,
-        );
-      }
-      return json({ moved, left: skippedJson(left, request, host), unlisted });
+      return outcomeResponse("moved", { moved, left: skippedJson(left, request, host), unlisted });
     },
   }),
   operation({
@@ -377,21 +393,16 @@ export const deadLetterOperations = [
       ...precondition,
     }),
     answers: {
-      200: jsonResponseSpec(
-        "How many were deleted, and the error for each of the others",
-        { deleted: uint, left: skippedDeadLetters },
-      ),
+      200: jsonResponseSpec("All of them were deleted", deletionOutcome),
+      409: problemResponseSpec("Dead letters were skipped", partial(deletionOutcome)),
     },
-    async handle({ request, host, client, path, body, wait, warn }) {
+    async handle({ request, host, client, path, body, wait }) {
       await requireQueue(client, path.queue, wait);
       const { ids, queueId } = body;
       const { deleted, left } = await deleteDeadLetters(coreOf(client), path.queue, ids, wait, {
         queueId,
       });
-      if (left.length > 0) {
-        warn("partial-failure", `${left.length} dead letters were not deleted: see "left"`);
-      }
-      return json({ deleted, left: skippedJson(left, request, host) });
+      return outcomeResponse("deleted", { deleted, left: skippedJson(left, request, host) });
     },
   }),
   operation({
@@ -400,7 +411,6 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/dead-letters:purge",
     tag,
     summary: "Purge the dead letters of a queue",
-    deletes: true,
     query: {
       until: time(
         "Only messages dead-lettered at or before this time. They are deleted one by one.",

@@ -158,7 +158,6 @@ export const jobOperations = [
     id: "cancelCustomJob",
     method: "POST",
     path: "/v1/queues/{queue}/jobs/{jobId}:cancel",
-    deletes: true,
     tag,
     summary: "Cancel the unfinished jobs with an id that their publisher chose",
     answers: { 200: cancellationResponse },
@@ -246,7 +245,6 @@ export const jobOperations = [
       until: time("The end, instead of a duration."),
     },
     // A key in the body would be ignored, and pause the whole queue.
-    deletes: true,
     answers: { 200: jsonResponseSpec("The cooldown", cooldown) },
     async handle({ client, path, query: { key, for: forMs, until }, wait }) {
       if ((forMs === undefined) === (until === undefined)) {
@@ -276,7 +274,6 @@ export const jobOperations = [
     id: "liftCooldowns",
     method: "DELETE",
     path: "/v1/queues/{queue}/cooldowns",
-    deletes: true,
     tag,
     summary: "End the cooldown of a key, or all cooldowns of a queue",
     query: { key: textParameter("Only the cooldown of this key. Default: all.") },

@@ -1,31 +1,26 @@
 /**
- * Bulk publishing: one message per line of JSON, and one result per line in the same order.
+ * Bulk publishing: one message per line of JSON, and one receipt per line in the same order.
  *
- * The response status is delayed so that a request that stores nothing gets an error status. A
- * chunked request may be interactive: its response starts with the first stored message, or when
- * the sender pauses. With a `Content-Length` the response starts after the last line, or earlier if
- * the sender pauses or the result buffer is nearly full. Behind a proxy it never starts early,
- * because nginx stops forwarding a request once its response has started.
+ * The publish stops at its first rejected line. The response is delayed so that this can be an
+ * error status: it starts after the last line, unless the sender pauses, streams its lines or has
+ * nearly filled the result buffer. A response that has started ends with the error and is aborted.
+ * Behind a proxy, a request with a `Content-Length` is never answered early, because nginx stops
+ * forwarding a request once its response has started.
  *
  * @module
  */
 
 import type { Client, PublishMessageOptions, Receipt } from "../../../../client/mod.ts";
+import { decodeText, InvalidTextError } from "../../../../lib/text/decode_text.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
-import {
-  describeProblem,
-  problemResponse,
-  rejectionResponse,
-  RequestError,
-} from "../common/problem.ts";
+import { describeProblem, problemResponse, RequestError } from "../common/problem.ts";
 import type { Problem } from "../common/shapes.ts";
 import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { isProxied } from "../common/public_url.ts";
 import { readLines } from "../common/body.ts";
-import { LineResults } from "../common/line_results.ts";
+import { type LineProblem, LineResults } from "../common/line_results.ts";
 import { streamedResponse } from "./operation.ts";
-import type { Warn } from "./warnings.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Selects the queue or topic to publish to. */
@@ -41,19 +36,17 @@ interface Line {
   error?: Problem;
 }
 
-/** A sender that pauses this long may be waiting for the response. */
+/** A sender that pauses or streams for this long may be waiting for the response. */
 const PAUSE_MS = 1_000;
+
+/**
+ * How long a failed response waits for the end of the upload before it is aborted. Many clients
+ * read a response only after they have sent the whole request, and would miss the error.
+ */
+const LINGER_MS = 10_000;
 
 /** An estimate of the objects that each unconfirmed line holds besides its bytes. */
 const PENDING_LINE_BYTES = 512;
-
-/**
- * The statuses of errors that concern only one line. Any other error would also fail the lines
- * after it.
- */
-const LINE_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);
-
-const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Publishes each line of a request. */
 export function publishLines(
@@ -61,28 +54,25 @@ export function publishLines(
   host: HttpHost,
   destination: Destination,
   options: PublishMessageOptions,
-  warn: Warn,
 ): Promise<HttpResponse> {
-  return new MessageStream(request, host, destination, options, warn).start();
+  return new MessageStream(request, host, destination, options).start();
 }
 
 class MessageStream {
   readonly #response = Promise.withResolvers<HttpResponse>();
   #hasResponded = false;
   readonly #results = new LineResults();
-  /** Lines whose results are not in `#results` yet, in order. */
+  /** Lines whose outcomes have not been collected yet, in order. */
   readonly #pending: Line[] = [];
   #pendingBytes = 0;
   #reservedBytes = 0;
   #lineCount = 0;
   #stored = 0;
-  #rejected = 0;
-  #firstRejected: Line | undefined;
-  /** The first error that is not about a single line. */
-  #requestError: Problem | undefined;
-  #maybeApplied = false;
-  #isUploaded = false;
-  #hasUnreadLines = false;
+  /** Set when any line is rejected, even while earlier lines are pending. */
+  #isStopped = false;
+  /** The first rejected line, followed by the lines that had been sent before its rejection. */
+  readonly #sinceRejection: Line[] = [];
+  #failedAtMs = Infinity;
   #isFinished = false;
   #isCancelled = false;
   #wakePublisher: (() => void) | undefined;
@@ -93,7 +83,6 @@ class MessageStream {
     readonly host: HttpHost,
     readonly destination: Destination,
     readonly options: PublishMessageOptions,
-    readonly warn: Warn,
   ) {}
 
   start(): Promise<HttpResponse> {
@@ -105,45 +94,27 @@ class MessageStream {
     return !this.request.headers.has("content-length");
   }
 
-  get #mayRespondEarly(): boolean {
-    return this.#isChunked || !isProxied(this.request.headers);
-  }
-
-  /** Whether to fail the request without reading the rest of it. */
-  get #isFailing(): boolean {
-    return !this.#hasResponded && this.#stored === 0 &&
-      (this.#requestError !== undefined || this.#results.isNearlyFull);
-  }
-
   async #run(): Promise<void> {
     let seen = 0;
     const { clock } = this.host;
-    const checkPause = (): void => {
-      pauseTimer = clock.setTimeout(checkPause, PAUSE_MS);
+    const check = (): void => {
+      timer = clock.setTimeout(check, PAUSE_MS);
       const isPaused = seen === this.#lineCount && this.#pending.length === 0;
       seen = this.#lineCount;
-      if (isPaused && this.#mayRespondEarly && (this.#isChunked || this.#stored > 0)) {
-        this.#startResults();
-      }
+      const hasStored = this.#stored > 0;
+      if (this.#isChunked ? isPaused || hasStored : isPaused && hasStored) this.#respondEarly();
+      if (clock.monotonic() - this.#failedAtMs >= LINGER_MS) this.#finish();
     };
-    let pauseTimer = clock.setTimeout(checkPause, PAUSE_MS);
+    let timer = clock.setTimeout(check, PAUSE_MS);
     try {
       await this.#publishAll();
     } catch (error) {
-      this.#lineCount++;
-      this.#hasUnreadLines = true;
-      const line = this.#add(0);
-      this.#reject(line, error);
-      line.error = { ...line.error!, detail: `${line.error!.detail}. No later line was read` };
+      if (!this.#isStopped) this.#reject(this.#add(++this.#lineCount, 0), error);
     }
-    clock.clearTimeout(pauseTimer);
-    this.#isUploaded = true;
+    clock.clearTimeout(timer);
     while (this.#pending.length > 0) await this.#progress();
-    if (this.#stored + this.#rejected === 0) this.warn("nothing-stored", "The body has no lines");
-    if (this.#stored === 0 && this.#rejected > 0) this.#fail();
-    else this.#startResults();
-    this.#isFinished = true;
-    this.#wakeReader?.();
+    this.#startResults();
+    this.#finish();
   }
 
   async #publishAll(): Promise<void> {
@@ -152,17 +123,15 @@ class MessageStream {
     const lineBytesMax = 2 * this.host.messageBytesMax + httpLimits.jsonBytesMax;
     for await (const line of readLines(this.request, lineBytesMax)) {
       if (this.#isCancelled) return;
-      this.#lineCount++;
-      this.#hold(line.length);
-      this.#publish(line);
-      // Rejected and blank lines wait for no I/O, and would starve the event loop.
+      const client = await this.host.clientFor(this.request);
+      if (!this.#isStopped) this.#publish(client, line);
+      // Skipped and blank lines wait for no I/O, and would starve the event loop.
       const pause = this.request.step?.();
       if (pause !== undefined) await pause;
       while (
         this.#pending.length >= unconfirmedMax || this.#pendingBytes >= unconfirmedBytesMax ||
-        this.#isFailing && this.#pending.length > 0
+        this.#isStopped && this.#pending.length > 0
       ) await this.#progress();
-      if (this.#isFailing) return;
     }
   }
 
@@ -180,25 +149,31 @@ class MessageStream {
     this.#reservedBytes = bytes;
   }
 
-  #publish(bytes: Uint8Array): void {
+  #publish(client: Client, bytes: Uint8Array): void {
+    this.#hold(bytes.length);
+    const number = ++this.#lineCount;
     try {
-      const text = utf8.decode(bytes);
+      // Lines are split at bytes, so only the first line of UTF-16 could be decoded.
+      if (bytes[0]! >= 0xfe) throw new InvalidTextError("the line", "is UTF-16");
+      const text = decodeText(bytes, "the line");
       if (text.trim() === "") return;
       const message = publishedMessage(JSON.parse(text));
-      void this.#store(
-        this.#add(bytes.length),
-        message.body,
-        withProperties(message, this.options),
-      );
+      const options = withProperties(message, this.options);
+      void this.#store(client, this.#add(number, bytes.length), message.body, options);
     } catch (error) {
       const reason = `Invalid message: ${(error as Error).message}`;
-      this.#reject(this.#add(bytes.length), new RequestError(reason));
+      const hint = number === 1 ? ". To store the body as one message, add lines=false" : "";
+      this.#reject(this.#add(number, bytes.length), new RequestError(reason + hint));
     }
   }
 
-  async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
+  async #store(
+    client: Client,
+    line: Line,
+    body: Uint8Array,
+    options: PublishMessageOptions,
+  ): Promise<void> {
     try {
-      const client = await this.host.clientFor(this.request);
       line.receipt = await this.destination(client).publish(body, options);
       this.#settled(line);
     } catch (error) {
@@ -206,14 +181,15 @@ class MessageStream {
     }
   }
 
-  #add(bytes: number): Line {
-    const line: Line = { number: this.#lineCount, bytes };
+  #add(number: number, bytes: number): Line {
+    const line: Line = { number, bytes };
     this.#pending.push(line);
     this.#pendingBytes += bytes;
     return line;
   }
 
   #reject(line: Line, error: unknown): void {
+    this.#isStopped = true;
     line.error = describeProblem(error, this.request, this.host.log);
     this.#settled(line);
   }
@@ -229,28 +205,16 @@ class MessageStream {
     for (const line of this.#pending) {
       const { receipt, error } = line;
       if (receipt === undefined && error === undefined) break;
-      if (error === undefined) this.#stored++;
-      else {
-        this.#rejected++;
-        this.#firstRejected ??= line;
-        this.#maybeApplied ||= error.maybeApplied === true;
-        if (!LINE_STATUSES.has(error.status)) this.#requestError ??= error;
-      }
-      // Blank lines have no result, so the position of a result does not identify its line.
-      const result = receipt ??
-        { error: { ...error, detail: `Line ${line.number}: ${error!.detail}` } };
-      this.#results.add(result, error === undefined);
+      if (receipt !== undefined) this.#stored++;
+      if (receipt !== undefined && this.#sinceRejection.length === 0) this.#results.add(receipt);
+      else this.#sinceRejection.push(line);
       this.#pendingBytes -= line.bytes;
       count++;
     }
     this.#pending.splice(0, count);
     this.#hold(0);
-    if (!this.#hasResponded && !this.#isUploaded) {
-      if (this.#stored > 0) {
-        const isDue = this.#isChunked || this.#results.isNearlyFull;
-        if (isDue && this.#mayRespondEarly) this.#startResults();
-      } else if (this.#isFailing && this.#pending.length === 0) this.#fail();
-    }
+    if (this.#isStopped && this.#pending.length === 0) this.#fail();
+    if (this.#results.isNearlyFull) this.#respondEarly();
     this.#wakePublisher?.();
     this.#wakeReader?.();
   }
@@ -259,29 +223,20 @@ class MessageStream {
     return new Promise((resolve) => this.#wakePublisher = resolve);
   }
 
-  #warnOfRejections(): void {
-    if (this.#firstRejected === undefined) return;
-    const { number, error } = this.#firstRejected;
-    const counts = `${this.#rejected} of ${this.#rejected + this.#stored} lines were rejected` +
-      (this.#hasUnreadLines ? ", and the rest was not read" : "");
-    this.warn("partial-failure", `${counts}. Line ${number}: ${error!.detail}`);
+  #respondEarly(): void {
+    if (this.#isStopped) return;
+    if (this.#isChunked || !isProxied(this.request.headers)) this.#startResults();
   }
 
   #startResults(): void {
-    this.#warnOfRejections();
     if (this.#hasResponded) return;
     this.#hasResponded = true;
-    if (this.#stored === 0) {
-      this.warn(
-        "nothing-stored",
-        "No line was stored before the response started: check each result line",
-      );
-    }
     this.#response.resolve(streamedResponse("application/jsonl", {
       pull: async (controller) => {
         while (!this.#isCancelled) {
           const chunk = this.#results.take();
           if (chunk !== undefined) return controller.enqueue(chunk);
+          if (this.#isFinished && this.#isStopped) throw new RequestError("A line was rejected");
           if (this.#isFinished) return controller.close();
           await new Promise<void>((resolve) => this.#wakeReader = resolve);
         }
@@ -290,27 +245,31 @@ class MessageStream {
     }));
   }
 
-  /** Responds that nothing was stored. */
-  #fail(): void {
-    if (this.#hasResponded) return this.#isCancelled ? undefined : this.#warnOfRejections();
-    this.#hasResponded = this.#isCancelled = true;
-    this.#response.resolve(this.#failure());
+  #finish(): void {
+    this.#isFinished = true;
+    this.#wakeReader?.();
   }
 
-  #failure(): HttpResponse {
-    if (this.#requestError !== undefined) {
-      const uncertainty = this.#maybeApplied ? { maybeApplied: true as const } : {};
-      return problemResponse({ ...this.#requestError, ...uncertainty });
-    }
-    const { number, error } = this.#firstRejected!;
-    const encoding = this.request.headers.get("content-encoding") ?? "identity";
-    if (encoding !== "identity" && error!.status === 400) {
-      const detail = `No line was stored: Content-Encoding ${encoding} is not supported for JSON ` +
-        "Lines. Send them uncompressed, or add lines=false to store the body as one message";
-      return rejectionResponse(415, "invalidArgument", detail, { "accept-encoding": "identity" });
-    }
-    const hint = error!.status === 400 ? ". To store the body as one message, add lines=false" : "";
-    const detail = `No line was stored. Line ${number}: ${error!.detail}${hint}`;
-    return problemResponse({ ...error!, detail });
+  /** Reports the first rejected line, once the outcome of every line that was sent is known. */
+  #fail(): void {
+    if (this.#failedAtMs !== Infinity) return;
+    this.#failedAtMs = this.host.clock.monotonic();
+    const error = lineProblem(this.#sinceRejection, this.#stored);
+    if (this.#hasResponded) return this.#results.end({ error });
+    this.#hasResponded = this.#isCancelled = true;
+    this.#response.resolve(problemResponse(error));
   }
+}
+
+/** Describes the rejection of `lines[0]`, with all that the caller needs to resume. */
+function lineProblem(lines: readonly Line[], storedCount: number): LineProblem {
+  const { number: line, error } = lines[0]!;
+  const storedLines = lines.filter((one) => one.receipt).map((one) => one.number);
+  const maybeStoredLines = lines.filter((one) => one.error?.maybeApplied).map((one) => one.number);
+  const maybeApplied = storedCount + maybeStoredLines.length > 0;
+  const outcome = maybeApplied
+    ? `Earlier lines are stored: resume at line ${line}, and skip the storedLines`
+    : "No line was stored";
+  const detail = `Line ${line}: ${error!.detail}. ${outcome}`;
+  return { ...error!, detail, maybeApplied, line, storedLines, maybeStoredLines };
 }

@@ -25,7 +25,7 @@ import * as shapes from "../common/shapes.ts";
 const tag = "Messages";
 
 /** The maximum length of a list. */
-export const max = integerParameter("The maximum number of results. Default: 100.", {
+export const max = integerParameter("The maximum number of results. Default: all.", {
   minimum: 1,
   maximum: httpLimits.messagesMax,
 });
@@ -102,7 +102,7 @@ export const messageOperations = [
     },
     answers: { 200: jsonResponseSpec("Messages", { messages: [shapes.message] }) },
     async handle({ request, client, path, query, wait }) {
-      const { state, key, partition, offset, from, to, max = 100, preview } = query;
+      const { state, key, partition, offset, from, to, max = Infinity, preview } = query;
       const pageSize = Math.min(max, 100);
       const which = { state, key, partition, offset, from, to, pageSize };
       const hold = (bytes: number) => request.hold?.(bytes);
@@ -167,7 +167,6 @@ export const messageOperations = [
     id: "cancelJob",
     method: "POST",
     path: `${path}:cancel`,
-    deletes: true,
     tag,
     summary: "Cancel a waiting or running job",
     query: precondition,

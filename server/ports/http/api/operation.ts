@@ -15,6 +15,8 @@ import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { anyJson } from "../common/job_json.ts";
 import {
   annotate,
+  type Fields,
+  fieldsOf,
   isList,
   type JsonSchema,
   jsonSchemaOf,
@@ -31,7 +33,7 @@ import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
 import { countValues } from "../../../../lib/text/lossless_json.ts";
 import { decodePathSegment } from "../../../../lib/text/path_segment.ts";
-import { decodeText } from "../common/text_decoding.ts";
+import { decodeText } from "../../../../lib/text/decode_text.ts";
 import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
 import { type Warn, Warnings } from "./warnings.ts";
 import { type HttpResponse, TextResponse } from "../common/response.ts";
@@ -116,10 +118,8 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   readonly json?: JsonBody<B>;
   /** The size limit of that body. @default {httpLimits.jsonBytesMax} */
   readonly jsonBytesMax?: number;
-  /**
-   * Set for an operation that deletes data. An unexpected request body is then an error instead of
-   * a warning, because it may be meant to limit the operation. @default {true for DELETE}
-   */
+  /** Set for a stream that lasts until its caller leaves, and so takes no `timeout`. */
+  readonly isEndless?: boolean;
   readonly deletes?: boolean;
   readonly answers: A;
   handle(
@@ -154,7 +154,7 @@ export function operation<
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, jsonBytesMax, handle: answer, deletes, ...spec }: OperationSpec<
+  { query, json, jsonBytesMax, handle: answer, isEndless, ...spec }: OperationSpec<
     Method,
     Path,
     Q,
@@ -162,10 +162,10 @@ export function operation<
     A
   >,
 ): TypedOperation<`${Method} ${Path}`, ResultOf<A>> {
-  const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
+  const parameters: Parameters = { ...query, ...!isEndless && { timeout } };
   const names = [...spec.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
   const route = `${spec.method} ${spec.path}`;
-  const ignoresKey = spec.method === "POST" && spec.headers?.["Idempotency-Key"] === undefined;
+  const rejectsKey = spec.method === "POST" && spec.headers?.["Idempotency-Key"] === undefined;
   // A POST with the tag "Messages" is ordinary message traffic. Every other write is audited, so it
   // gets a private client that carries the caller's address.
   const isAdministrative = spec.method !== "GET" &&
@@ -176,12 +176,11 @@ export function operation<
     ...(json === undefined ? {} : { requestBody: { "application/json": json.shape } }),
     async run(request, host, values) {
       const warnings = new Warnings(request, host.log);
-      const { warn } = warnings;
-      const query = readQuery(request.url, parameters, warn);
+      const query = readQuery(request.url, parameters);
       const shared = await host.clientFor(request);
       const text = json === undefined ? "" : decodeText(
         await readBytes(request, jsonBytesMax ?? httpLimits.jsonBytesMax),
-        () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
+        "The request body",
       );
       if (text.length > 2 * FREE_VALUES) await admitValues(text, request, host);
       const body = json === undefined ? undefined : parseBody(text, json.shape);
@@ -189,13 +188,15 @@ export function operation<
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
       const takesBody = json !== undefined || spec.requestBody !== undefined;
       if (!takesBody && await hasBody(request)) {
-        const detail = `${route} takes no request body. Its query parameters are ` +
-          Object.keys(parameters).join(", ");
-        if (deletes ?? spec.method === "DELETE") throw new RequestError(detail);
-        warn("body-ignored", detail);
+        throw new RequestError(
+          `${route} takes no request body. Its query parameters are ` +
+            Object.keys(parameters).join(", "),
+        );
       }
-      if (ignoresKey && request.headers.has("idempotency-key")) {
-        warn("header-ignored", `Idempotency-Key has no effect on ${route}`);
+      if (rejectsKey && request.headers.has("idempotency-key")) {
+        throw new RequestError(
+          `${route} does not support Idempotency-Key, so a retry would run again: remove the header`,
+        );
       }
       await using own = isAdministrative ? await host.ownClientFor(request) : undefined;
       const client = own ?? shared;
@@ -207,7 +208,7 @@ export function operation<
         query as Timed,
         body,
         text,
-        warn,
+        warnings.warn,
       );
       let response: HttpResponse;
       try {
@@ -277,7 +278,7 @@ async function hasBody(request: HttpRequest): Promise<boolean> {
   if (length === 0 && !request.headers.has("transfer-encoding")) return false;
   if (request.method === "GET" || request.method === "HEAD") return length > 0;
   if (length > EMPTY_JSON_BYTES_MAX) return true;
-  const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax));
+  const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax), "The request body");
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
@@ -358,9 +359,10 @@ export function jsonResponseSpec<const S extends Shape>(
   return { description, content: { "application/json": shape } };
 }
 
-/** Declares an error response. */
-export function problemResponseSpec(description: string): ResponseSpec {
-  return { description, content: { "application/problem+json": problem } };
+/** Declares an error response, whose problem can have further `members`. */
+export function problemResponseSpec(description: string, members?: Fields): ResponseSpec {
+  const shape = members === undefined ? problem : { ...fieldsOf(problem), ...members };
+  return { description, content: { "application/problem+json": shape } };
 }
 
 /**

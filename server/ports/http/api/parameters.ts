@@ -16,7 +16,6 @@ import {
 import type { JsonSchema } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
 import { decodeQueryPart } from "../common/text_decoding.ts";
-import type { Warn } from "./warnings.ts";
 
 export interface Parameter<T> {
   readonly description: string;
@@ -167,22 +166,20 @@ export function tags(description: string): Parameter<Readonly<Record<string, str
 /**
  * Reads the query of a URL.
  *
- * @throws {RequestError} If a value is invalid, or a name is unknown.
+ * @throws {RequestError} If a value is invalid, or a name is unknown or repeated.
  */
 export function readQuery<P extends Parameters>(
   url: string,
   parameters: P,
-  warn: Warn,
 ): ValuesOf<P> {
   const start = url.indexOf("?");
   const values: Record<string, unknown> = {};
   if (start === -1) return values as ValuesOf<P>;
   for (const pair of url.slice(start + 1).split("&")) {
     if (pair === "") continue;
-    const onLatin1 = (): void => warn("invalid-utf8", `Not UTF-8, so read as Latin-1: ${pair}`);
     const end = pair.includes("=") ? pair.indexOf("=") : pair.length;
-    const name = decodeQueryPart(pair.slice(0, end), onLatin1);
-    const value = decodeQueryPart(pair.slice(end + 1), onLatin1);
+    const name = decodeQueryPart(pair.slice(0, end));
+    const value = decodeQueryPart(pair.slice(end + 1));
     const parameter = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
     if (parameter === undefined) {
       const names = Object.keys(parameters);
@@ -198,7 +195,7 @@ export function readQuery<P extends Parameters>(
       const before = values[name];
       values[name] = parameter.read(value, before);
       if (before !== undefined && sizeOf(before) === sizeOf(values[name])) {
-        warn("parameter-ignored", `${name}=${value} replaces an earlier ${name} in the query`);
+        throw new SyntaxError(`it would replace an earlier ${name}, so remove one of them`);
       }
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;

@@ -12,11 +12,13 @@ import {
   uniqueForMsMax,
 } from "../../../../lib/wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
+import type { RequestHeaders } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
+import { lineOutcome, lineResult } from "../common/line_results.ts";
 import { RequestError } from "../common/problem.ts";
 import { withRoutingKey } from "../common/published_message.ts";
 import { batchWithOtherRequests } from "../common/request_batching.ts";
-import { readBytes } from "../common/body.ts";
+import { readMessageBody } from "../common/body.ts";
 import { publishOnce } from "./idempotency.ts";
 import { headersFrom } from "./message_headers.ts";
 import { type Destination, publishLines } from "./message_stream.ts";
@@ -27,6 +29,7 @@ import {
   type JsonResponse,
   jsonResponseSpec,
   operation,
+  problemResponseSpec,
 } from "./operation.ts";
 import {
   booleanParameter,
@@ -44,8 +47,8 @@ import { customIdProblem } from "../../../../format/job_record.ts";
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
 /**
- * Headers that look like publish options but have no effect, and so cause a warning. Callers send
- * them by mistake, because receive responses have similar ones.
+ * Headers that look like publish options but have no effect. Callers send them by mistake, because
+ * receive responses have similar ones.
  */
 const OPTION_HEADERS = [
   "flowmq-key",
@@ -136,10 +139,11 @@ const exchange = {
   requestBody: { ...anyContent, "application/jsonl": shapes.outgoing },
   answers: {
     200: {
-      description: "One result per line of the request, in the same order",
-      content: { "application/jsonl": shapes.lineResult },
+      description: "One receipt per line of the request, in the same order",
+      content: { "application/jsonl": lineResult },
     },
     201: jsonResponseSpec("The message is stored", shapes.receipt),
+    400: problemResponseSpec("The request, or one of its lines, is invalid", lineOutcome),
   },
 } as const;
 
@@ -152,8 +156,9 @@ export const publishMessage = operation({
   description: "The request body is stored unchanged as the message body. Content-Type, " +
     "Content-Encoding, traceparent, tracestate and ce-* become message headers. With the " +
     "content type application/jsonl, each line is a message in the format of flowmq sub --json, " +
-    "and the response has one line for each: a receipt, or an object with error. Query " +
-    "parameters apply to every line. A request with an Idempotency-Key header can be retried " +
+    "and the response has one receipt for each. The first rejected line ends the " +
+    "request with an error status, or with a last line that has the error and an aborted " +
+    "response. Query parameters apply to every line. A request with an Idempotency-Key header can be retried " +
     "for five minutes, or for the duration of unique-for: the message is stored once, and each " +
     "retry gets the original response.",
   query,
@@ -195,6 +200,32 @@ export const publishToTopic = operation({
   },
 });
 
+/** Rejects the headers and options that cannot apply to each line. */
+function checkLinesRequest(headers: RequestHeaders, options: PublishMessageOptions): void {
+  if (options.unique !== undefined || headers.has("idempotency-key")) {
+    throw new RequestError(
+      `${options.unique === undefined ? "Idempotency-Key" : "unique"} cannot be used with JSON ` +
+        "Lines, because all lines would have one deduplication key. In each line, set " +
+        "options.unique and options.uniqueForMs",
+    );
+  }
+  const alternative = "or add lines=false to store the body as one message";
+  if (headers.has("ce-id")) {
+    throw new RequestError(
+      `ce-* headers do not apply to JSON Lines. Put the headers into each line, ${alternative}`,
+    );
+  }
+  const encoding = headers.get("content-encoding") ?? "";
+  if (/gzip|deflate|br|zstd|compress/i.test(encoding)) {
+    throw new RequestError(
+      `Content-Encoding ${encoding} is not supported for JSON Lines. Send them uncompressed, ` +
+        alternative,
+      "invalidArgument",
+      415,
+    );
+  }
+}
+
 async function publishBody(
   call: Call<"", { readonly lines?: boolean }, undefined>,
   options: PublishMessageOptions,
@@ -212,25 +243,16 @@ async function publishBody(
   }
   const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
   if (ignored !== undefined) {
-    warn("header-ignored", `${ignored} has no effect: options belong in the query`);
+    const detail = `The header ${ignored} has no effect: pass publish options in the query`;
+    // `flowmq sub --post` adds such headers by itself, together with the message id.
+    if (request.headers.has("flowmq-id")) warn("header-ignored", detail);
+    else throw new RequestError(detail);
   }
   if (lines ?? LINES.test(request.headers.get("content-type") ?? "")) {
-    if (request.headers.has("ce-id")) {
-      warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");
-    }
-    if (options.unique !== undefined) {
-      warn(
-        "shared-deduplication-key",
-        "unique in the query applies to every line, so only one is stored: use options.unique in each line",
-      );
-    }
-    if (key === null) return await publishLines(request, host, destination, options, warn);
-    throw new RequestError(
-      "Idempotency-Key cannot be used with JSON Lines. In each line, set options.unique and " +
-        "options.uniqueForMs",
-    );
+    checkLinesRequest(request.headers, options);
+    return await publishLines(request, host, destination, options);
   }
-  const body = await readBytes(request, host.messageBytesMax);
+  const body = await readMessageBody(request, host.messageBytesMax);
   const headers = headersFrom(request.headers, options.headers);
   await batchWithOtherRequests();
   const publish = (all: PublishMessageOptions): Promise<Receipt> =>

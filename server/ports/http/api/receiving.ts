@@ -7,7 +7,7 @@
 import type { LeasedMessage, LeaseSettle, SettleResult } from "../../../../client/mod.ts";
 import { COMMAND_BOUNDS } from "../../../../lib/wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
-import { rejectionResponse, RequestError } from "../common/problem.ts";
+import { incompleteResponse, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
 import { deliveryHeaders, jobHeaders } from "./message_headers.ts";
 import {
@@ -61,15 +61,15 @@ function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
 }
 
 /** The response to a receiver that no longer has its lease. */
-export function lostLeaseResponse(isCanceled: boolean): ReturnType<typeof rejectionResponse> {
+export function lostLeaseResponse(isCanceled: boolean, outcome: object = {}): Response {
   if (isCanceled) {
-    return rejectionResponse(409, "jobCanceled", "The job was canceled: stop working on it");
+    return incompleteResponse("jobCanceled", "The job was canceled: stop working on it", outcome);
   }
-  return rejectionResponse(
-    409,
+  return incompleteResponse(
     "leaseLost",
     "The lease is no longer valid: stop working on the job. It has already ended, is waiting " +
       "for redelivery, or is leased to another consumer",
+    outcome,
   );
 }
 
@@ -195,13 +195,18 @@ export const receivingOperations = [
         "One result per lease: those in the query first, then those in the body",
         { results: [settleResult] },
       ),
-      409: problemResponseSpec("All of the leases were lost, or their messages are gone"),
+      409: problemResponseSpec("A lease was lost, or its message is gone. The others are settled", {
+        "results?": [settleResult],
+      }),
     },
     async handle({ client, path, query, body, host, bodyText, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
       for (const [name, operations] of SETTLE_OPTIONS) {
         if (query[name] === undefined || operations.some((one) => one in query)) continue;
-        warn("parameter-ignored", `${name} applies only to ${operations.join(", ")} in the query`);
+        throw new RequestError(
+          `${name} applies only to ${operations.join(", ")} in the query: ` +
+            "remove it, or set it in the JSON body",
+        );
       }
       const settles: LeaseSettle[] = [
         ...(query.ack ?? []).map((leaseId) => ({ leaseId, operation: "ack" as const })),
@@ -236,19 +241,20 @@ export const receivingOperations = [
         await warnOfMissingTopics({ client, wait, warn }, queues);
       }
       const lost = results.filter(({ status }) => status !== "ok").length;
+      if (lost === 0) return json({ results });
       if (lost < results.length) {
-        if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
-        return json({ results });
+        const detail = `${lost} of ${results.length} leases were lost: see "results"`;
+        return incompleteResponse("leaseLost", detail, { results });
       }
       if (results.every(({ status }) => status === "gone")) {
-        return rejectionResponse(
-          409,
+        return incompleteResponse(
           "messageGone",
           "The message was already acked, dead-lettered or removed. If an earlier try of this " +
             "request acked it, its messages were published then",
+          { results },
         );
       }
-      return lostLeaseResponse(results.every(({ status }) => status === "canceled"));
+      return lostLeaseResponse(results.every(({ status }) => status === "canceled"), { results });
     },
   }),
 ];

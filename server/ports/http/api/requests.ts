@@ -8,7 +8,7 @@ import { RequestTimeoutError } from "../../../../client/mod.ts";
 import { ReplyHeader, RequestHeader } from "../../../../lib/wire/commands/request_headers.ts";
 import { priorityMax } from "../../../../lib/wire/format/limits.ts";
 import { rejectionResponse } from "../common/problem.ts";
-import { readBytes } from "../common/body.ts";
+import { readMessageBody } from "../common/body.ts";
 import { anyJson } from "../common/job_json.ts";
 import { headersFrom, headersTo } from "./message_headers.ts";
 import { anyContent, operation, problemResponseSpec } from "./operation.ts";
@@ -40,7 +40,7 @@ export const makeRequest = operation({
     504: problemResponseSpec("No reply arrived before the timeout"),
   },
   async handle({ request, host, client, path, query, wait, warn }) {
-    const body = await readBytes(request, host.messageBytesMax);
+    const body = await readMessageBody(request, host.messageBytesMax);
     const { header, key, priority, create } = query;
     const headers = headersFrom(request.headers, header);
     const options = { key, priority, create, headers, ...wait };

@@ -10,7 +10,6 @@ import { scheduleJson } from "../common/json_forms.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
 import { annotate, positive, text, uint, word } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
-import type { Warn } from "./warnings.ts";
 
 const tag = "Schedules";
 
@@ -36,10 +35,9 @@ const fields = {
 /** Replaces `bodyBase64` in a request body with the decoded `body`. */
 export function withDecodedBody<T extends { body?: string; bodyBase64?: string }>(
   { bodyBase64, ...options }: T,
-  warn: Warn,
 ) {
   if (bodyBase64 !== undefined && options.body !== undefined) {
-    warn("field-ignored", "body is ignored because bodyBase64 is set");
+    throw new RequestError("Pass either body or bodyBase64, not both");
   }
   return { ...options, body: bodyBase64 === undefined ? options.body : decoded(bodyBase64) };
 }
@@ -87,10 +85,10 @@ export const scheduleOperations = [
       200: jsonResponseSpec("An identical schedule already existed", shapes.schedule),
       201: jsonResponseSpec("The schedule was created", shapes.schedule),
     },
-    async handle({ client, path, body, wait, warn }) {
+    async handle({ client, path, body, wait }) {
       const { schedules } = client.queue(path.queue);
       const { schedule, created } = await schedules.add({
-        ...withDecodedBody(body, warn),
+        ...withDecodedBody(body),
         ...wait,
       });
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
@@ -112,9 +110,9 @@ export const scheduleOperations = [
       ),
       201: jsonResponseSpec("The schedule was created", shapes.schedule),
     },
-    async handle({ client, path, body, wait, warn }) {
+    async handle({ client, path, body, wait }) {
       const { schedules } = client.queue(path.queue);
-      const options = { ...withDecodedBody(body, warn), ...wait, create: false };
+      const options = { ...withDecodedBody(body), ...wait, create: false };
       const { schedule, created } = await schedules.ensure(path.schedule, options);
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },

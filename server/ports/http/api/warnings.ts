@@ -1,5 +1,6 @@
 /**
- * Warnings about requests that are accepted, but not executed exactly as sent.
+ * Warnings about requests that must not fail, although they are not executed exactly as sent, such
+ * as a retry with recomputed options. Any other input that has no effect is an error.
  *
  * Each warning goes into the `FlowMQ-Warning` response header, a list in the format of RFC 8941.
  * Many callers never read response headers, so it is also logged, at most once per minute for each
@@ -22,16 +23,10 @@ import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/reference/http.md. */
 export type WarningCode =
-  | "body-ignored"
-  | "field-ignored"
   | "header-ignored"
   | "headers-omitted"
-  | "invalid-utf8"
   | "not-a-topic"
-  | "nothing-stored"
   | "parameter-ignored"
-  | "partial-failure"
-  | "shared-deduplication-key"
   | "unmatched";
 
 /** Reports a warning about the current request. */
@@ -57,7 +52,6 @@ export class Warnings {
     this.#log = log;
   }
 
-  /** After a streamed response has started, a warning only reaches the log. */
   readonly warn: Warn = (code, fullDetail) => {
     if (this.#details?.has(code)) return;
     const detail = fullDetail.slice(0, DETAIL_LENGTH_MAX).replace(/[^ -~]/g, "?");

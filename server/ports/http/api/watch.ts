@@ -151,6 +151,7 @@ export const watch = operation({
   tag: "Cluster",
   summary: "Stream live queue counts, rates and node status",
   description: "JSON Lines, or server-sent events if the request accepts text/event-stream.",
+  isEndless: true,
   query: { every: duration("The minimum interval between events. Default: 1s.") },
   answers: {
     200: {
@@ -158,9 +159,8 @@ export const watch = operation({
       content: { "application/jsonl": watchEvent, "text/event-stream": watchEvent },
     },
   },
-  handle({ request, host, query, warn }) {
+  handle({ request, host, query }) {
     const { every = EVERY_MS } = query;
-    if ("timeout" in query) warn("parameter-ignored", "timeout has no effect on a watch");
     const isEventStream = request.headers.get("accept")?.includes("text/event-stream") === true;
     const everyMs = Math.max(EVERY_MS, every);
     const type = isEventStream ? "text/event-stream" : "application/jsonl";

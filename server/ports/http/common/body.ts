@@ -5,7 +5,7 @@
  */
 
 import type { HttpRequest } from "./host.ts";
-import { LimitError } from "./problem.ts";
+import { LimitError, RequestError } from "./problem.ts";
 
 /** Once this much of a body has arrived, memory for its whole `Content-Length` is reserved. */
 const LARGE_BYTES = 64 * 1024;
@@ -24,6 +24,20 @@ export async function readBytes(request: HttpRequest, bytesMax: number): Promise
   if (whole === undefined) return await readChunks(request, announced, bytesMax);
   request.hold?.(whole.length);
   return whole;
+}
+
+/**
+ * Reads a body that becomes a message. Windows PowerShell saves files as UTF-16, which is not JSON
+ * for any consumer. The bytes are not converted, because a body is stored unchanged.
+ *
+ * @throws {RequestError} If the body is labeled as JSON, but starts with the BOM of UTF-16.
+ */
+export async function readMessageBody(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
+  const body = await readBytes(request, bytesMax);
+  const isUtf16 = body[0] === 0xff && body[1] === 0xfe || body[0] === 0xfe && body[1] === 0xff;
+  const type = isUtf16 ? request.headers.get("content-type") ?? "" : "";
+  if (!/^application\/json\b(?!.*utf-16)/i.test(type)) return body;
+  throw new RequestError("The request body is UTF-16, but JSON must be UTF-8: save it as UTF-8");
 }
 
 async function readChunks(

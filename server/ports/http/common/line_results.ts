@@ -9,6 +9,27 @@
  */
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { annotate, fieldsOf, named, partial, type TypeOf, uint } from "./json_schema.ts";
+import * as shapes from "./shapes.ts";
+
+/** The members that the error of a bulk publish adds to a problem. */
+export const lineOutcome = {
+  "line?": annotate(uint, "The first rejected line, counted from 1. All earlier lines are stored."),
+  "storedLines?": annotate([uint], "The later lines that are stored."),
+  "maybeStoredLines?": annotate([uint], "The lines that may or may not be stored."),
+};
+
+export type LineProblem = TypeOf<typeof lineProblem>;
+const lineProblem = { ...fieldsOf(shapes.problem), ...lineOutcome };
+
+export const lineResult = named("LineResult", {
+  ...partial(shapes.receipt),
+  "error?": lineProblem,
+  "omitted?": annotate(
+    { lines: uint, stored: uint },
+    "Replaces the receipts of this many lines, because too many receipts were unread.",
+  ),
+}, "The result of one line: the fields of a receipt, or omitted. An error ends the response.");
 
 /** The limit for buffered results after compression. A receipt compresses to about six bytes. */
 const RESULTS_BYTES_MAX = 4 * 1024 * 1024;
@@ -24,7 +45,7 @@ export class LineResults {
   readonly #blocks: Uint8Array[] = [];
   #bytes = 0;
   #tail = "";
-  #omitted: { lines: number; stored: number } | undefined;
+  #omitted = 0;
 
   constructor(bytesMax: number = RESULTS_BYTES_MAX) {
     this.#bytesMax = bytesMax;
@@ -40,21 +61,22 @@ export class LineResults {
     return this.#bytes >= this.#bytesMax * 0.75;
   }
 
-  add(result: object, isStored: boolean): void {
-    if (this.#bytes >= this.#bytesMax) {
-      this.#omitted ??= { lines: 0, stored: 0 };
-      this.#omitted.lines++;
-      if (isStored) this.#omitted.stored++;
-      return;
-    }
+  add(receipt: object): void {
+    if (this.#bytes >= this.#bytesMax) return void this.#omitted++;
     this.#endOmission();
-    this.#tail += `${JSON.stringify(result)}\n`;
+    this.#tail += `${JSON.stringify(receipt)}\n`;
     if (this.#tail.length < BLOCK_LENGTH) return;
     // The copy releases zlib's larger output buffer.
     const block = new Uint8Array(deflateRawSync(this.#tail));
     this.#blocks.push(block);
     this.#bytes += block.length;
     this.#tail = "";
+  }
+
+  /** Adds the last line, which is never omitted. */
+  end(result: object): void {
+    this.#endOmission();
+    this.#tail += `${JSON.stringify(result)}\n`;
   }
 
   /** Removes and returns the oldest block of lines; `undefined` if there are none. */
@@ -71,8 +93,9 @@ export class LineResults {
   }
 
   #endOmission(): void {
-    if (this.#omitted === undefined) return;
-    this.#tail += `${JSON.stringify({ omitted: this.#omitted })}\n`;
-    this.#omitted = undefined;
+    if (this.#omitted === 0) return;
+    const omitted = { lines: this.#omitted, stored: this.#omitted };
+    this.#tail += `${JSON.stringify({ omitted })}\n`;
+    this.#omitted = 0;
   }
 }

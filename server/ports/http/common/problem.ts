@@ -7,6 +7,7 @@
 import type { Logger } from "../../../broker/mod.ts";
 import { FlowMQError } from "../../../../client/basics.ts";
 import { messageOf } from "../../../../lib/runtime/thrown.ts";
+import { InvalidTextError } from "../../../../lib/text/decode_text.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../../../lib/wire/format/error_codes.ts";
 import { type HttpRequest, pathOf } from "./host.ts";
@@ -179,7 +180,9 @@ export function describeProblem(error: unknown, request: HttpRequest, log: Logge
 
 function knownProblem(error: unknown): Problem | undefined {
   if (error instanceof RequestError) return requestProblem(error);
-  if (isArgumentError(error)) return problem(400, "invalidArgument", error.message);
+  if (isArgumentError(error) || error instanceof InvalidTextError) {
+    return problem(400, "invalidArgument", error.message);
+  }
   if (!(error instanceof FlowMQError)) return undefined;
   const name = errorName(error.code) ?? "internal";
   const status = STATUS[name];
@@ -256,6 +259,15 @@ export function rejectionResponse(
   headers?: Record<string, string>,
 ): Response {
   return problemResponse(problem(status, name, detail), headers);
+}
+
+/**
+ * Builds a 409 response for a request whose work was not all done.
+ *
+ * @param outcome The members that a successful response has, which tell what was done.
+ */
+export function incompleteResponse(name: ErrorName, detail: string, outcome: object): Response {
+  return problemResponse({ ...problem(409, name, detail), ...outcome });
 }
 
 /** Builds a 405 response for a path that can only be read. */

@@ -154,7 +154,7 @@ Deno.test("a proxy that pauses a bulk publish gets no response before the last l
   await until("the line is stored", async () => (await node.json("GET /v1/queues/q")).ready === 1);
   await node.cluster.advance(2_200);
   await raw.send("{}\n");
-  assertMatch(await raw.readHead(), /^HTTP\/1.1 200 [^]*1 of 2 lines were rejected/);
+  assertMatch(await raw.readHead(), /^HTTP\/1.1 400 /);
 });
 
 Deno.test("a presigned SQS URL without an action is rejected instead of getting the index page", async () => {
@@ -165,7 +165,7 @@ Deno.test("a presigned SQS URL without an action is rejected instead of getting 
   }
 });
 
-Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", async () => {
+Deno.test("a bulk publish that is interrupted by a shutdown is told where to resume", async () => {
   await using node = await HttpNode.startOnSockets();
   using raw = await RawHttp.open(node.url);
   await raw.send(
@@ -173,7 +173,7 @@ Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", 
   );
   await until("the line is stored", async () => (await node.json("GET /v1/queues/q")).ready === 1);
   const [, response] = await Promise.all([node.closePorts(), raw.readToEnd()]);
-  assertMatch(response, /partial-failure[^]*"q\/0\/0"[^]*No later line was read/);
+  assertMatch(response, /^HTTP\/1.1 503 [^]*"line":2,"storedLines":\[\]/);
 });
 
 Deno.test("unread lists count against the memory limit, and time out", async () => {
