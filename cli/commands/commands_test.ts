@@ -820,8 +820,8 @@ Deno.test("flowmq queue add reports the differences from an existing queue as fl
     const { code, stderr } = await call("queue add jobs --lease 5m");
     assertEquals(code, ExitCode.refused);
     assertEquals(stderr, [
-      'flowmq: queue "jobs" already exists with different settings: --lease is 30s, not 5m; --max-messages is 10, ' +
-      "not 0 (change them with flowmq queue edit)",
+      'flowmq: queue "jobs" already exists with different settings: --lease is 30s, not 5m ' +
+      "(change them with flowmq queue edit)",
     ]);
   });
 });

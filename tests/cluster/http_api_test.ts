@@ -47,8 +47,8 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   }],
   receiveMessages: ["POST /v1/queues/orders/messages:receive?max=5&wait=1s&lease=1m", 200],
   listJobs: ["GET /v1/queues/orders/jobs?state=waiting", 200],
-  getCustomJob: ["GET /v1/queues/orders/jobs/first", 409],
-  cancelCustomJob: ["POST /v1/queues/orders/jobs/first:cancel", 409],
+  getCustomJob: ["GET /v1/queues/orders/jobs/first", 404],
+  cancelCustomJob: ["POST /v1/queues/orders/jobs/first:cancel", 404],
   getJob: ["GET /v1/queues/orders/messages/0/0/job", 200],
   // An unknown lease. `jobs_test.ts` has the other cases.
   reportProgress: ["POST /v1/queues/orders/messages:progress", 404, {
@@ -57,8 +57,8 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   saveCheckpoint: ["POST /v1/queues/orders/messages:checkpoint", 404, {
     body: { leaseId: "1.0.1", checkpoint: { page: 2 } },
   }],
-  promoteCustomJob: ["POST /v1/queues/orders/jobs/first:promote", 409],
-  explainCustomJob: ["GET /v1/queues/orders/jobs/first/explanation", 409],
+  promoteCustomJob: ["POST /v1/queues/orders/jobs/first:promote", 404],
+  explainCustomJob: ["GET /v1/queues/orders/jobs/first/explanation", 404],
   startCooldown: ["POST /v1/queues/orders/cooldowns?for=1m", 200],
   listCooldowns: ["GET /v1/queues/orders/cooldowns", 200],
   liftCooldowns: ["DELETE /v1/queues/orders/cooldowns", 200],
