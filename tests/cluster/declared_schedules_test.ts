@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { FlowMQError, QueueNotFoundError } from "../../mod.ts";
+import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("declaring a schedule at every startup is idempotent, and a changed declaration updates it", async () => {
@@ -59,6 +60,18 @@ Deno.test("adding a schedule without an id returns an identical one, also for co
 
   const zoned = { everyMs: 1_000, timeZone: "Asia/Tokyo" };
   await assertRejects(() => schedules.add(zoned), TypeError, "an interval has no time zone");
+});
+
+Deno.test("adding a schedule finds one that is stored without a type mark", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("billing");
+  const monthly = { cron: "0 9 1 * *", body: '{"bill":"all"}' };
+  await node.json("PUT /v1/queues/billing/schedules/monthly", { body: monthly });
+  for (const id of [undefined, "monthly"]) {
+    const { schedule, created } = await client.queue("billing").schedules.add({ ...monthly, id });
+    assertEquals([schedule.id, created], ["monthly", false]);
+  }
 });
 
 Deno.test("ensureQueue() keeps the partitions that an operator has added, and applies other settings", async () => {

@@ -16,8 +16,10 @@ import {
 } from "../../queue/mod.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
+import { isSameTiming } from "../../../format/schedule.ts";
 import { ROUTING_KEY_HEADER } from "../../../format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../../lib/wire/mod.ts";
+import { TYPE_HEADER } from "../../../lib/wire/commands/type_header.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import type { scheduleRequests } from "../../../lib/wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
@@ -84,11 +86,15 @@ export function addSchedule(
   const add = (): void => {
     const existing = call.shard.machine.schedules.list(partitionId);
     const candidates = existing.filter((one) =>
-      isUnnamed ? isSameSchedule(one, { timing: one.timing, message }) : one.id === request.id
+      isUnnamed ? hasMessage(one, message) : one.id === request.id
     );
     withNextMs(call, () => timingOf(request.timing, candidates), (nextMs, timing) => {
-      const id = isUnnamed ? idFor({ timing, message }, existing) : request.id;
-      proposeSchedule(call, { ...request, kind: "addSchedule", id, timing, nextMs });
+      const repeated = "replace" in request && request.replace
+        ? undefined
+        : candidates.find((one) => isSameTiming(one.timing, timing) && hasMessage(one, message));
+      const id = repeated?.id ?? (isUnnamed ? generateId(timing, message, existing) : request.id);
+      const command = { ...request, id, timing, message: repeated?.message ?? message, nextMs };
+      proposeSchedule(call, { ...command, kind: "addSchedule" });
     });
   };
   // A new leader may not have applied the command that added an identical schedule.
@@ -96,29 +102,28 @@ export function addSchedule(
   else add();
 }
 
+/** Only some clients add a type mark, so a stored message without one matches too. */
+function hasMessage(schedule: Schedule, message: Schedule["message"]): boolean {
+  const { [TYPE_HEADER]: _, ...headers } = message.headers;
+  return [message, { ...message, headers }]
+    .some((one) => isSameSchedule(schedule, { timing: schedule.timing, message: one }));
+}
+
 /**
- * The id of an unnamed schedule: that of an identical schedule, or else a hash of its content.
- * Concurrent requests therefore propose the same id, and the state machine creates one schedule.
+ * Derives an id from a schedule's content. Concurrent requests therefore propose the same id, and
+ * the state machine creates one schedule.
  */
-function idFor(
-  wanted: Pick<Schedule, "timing" | "message">,
+function generateId(
+  timing: ScheduleTiming,
+  { body, headers, ...options }: Schedule["message"],
   existing: readonly Schedule[],
 ): string {
-  const identical = existing.find((one) => isSameSchedule(one, wanted));
-  if (identical !== undefined) return identical.id;
-  const { timing, message: { body, headers, ...options } } = wanted;
-  const content = JSON.stringify([
-    timing,
-    body.toBase64(),
-    Object.entries(headers).sort(),
-    options,
-  ]);
-  let id = "";
+  const content = [timing, body.toBase64(), Object.entries(headers).sort(), options];
   // A schedule keeps its id when it is updated, so the first hash may be taken.
-  do id = hashToken(id + content).slice(0, GENERATED_ID_LENGTH); while (
-    existing.some((one) => one.id === id)
-  );
-  return id;
+  for (let attempt = 0;; attempt++) {
+    const id = hashToken(JSON.stringify([content, attempt])).slice(0, GENERATED_ID_LENGTH);
+    if (!existing.some((one) => one.id === id)) return id;
+  }
 }
 
 /**
