@@ -41,7 +41,7 @@ import {
   time,
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
-import { warnIfUnmatched, warnOfMissingTopics } from "./warnings.ts";
+import { warnIfUnmatched } from "./warnings.ts";
 import { customIdProblem } from "../../../../format/job_record.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
@@ -158,17 +158,14 @@ export const publishMessage = operation({
     "content type application/jsonl, each line is a message in the format of flowmq sub --json, " +
     "and the response has one receipt for each. The first rejected line ends the " +
     "request with an error status, or with a last line that has the error and an aborted " +
-    "response. Query parameters apply to every line. A request with an Idempotency-Key header can be retried " +
-    "for five minutes, or for the duration of unique-for: the message is stored once, and each " +
-    "retry gets the original response.",
+    "response. Query parameters apply to every line. A request with an Idempotency-Key header " +
+    "can be retried for five minutes, or for the duration of unique-for: the message is stored " +
+    "once, and each retry gets the original response.",
   query,
   ...exchange,
   handle(call) {
     const { queue } = call.path;
-    const publish = () =>
-      publishBody(call, optionsOf(call.query), queue, (client) => client.queue(queue));
-    if (topicNameOf(queue) === undefined) return publish();
-    return warnOfMissingTopics(call, [queue]).then(publish);
+    return publishBody(call, optionsOf(call.query), queue, (client) => client.queue(queue));
   },
 });
 

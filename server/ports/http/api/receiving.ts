@@ -31,7 +31,7 @@ import {
 } from "../common/json_schema.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import * as shapes from "../common/shapes.ts";
-import { type Warn, warnOfMissingTopics } from "./warnings.ts";
+import type { Warn } from "./warnings.ts";
 import { countOwnCommands, readSettles, settleJson, SettleTurns } from "./settling.ts";
 
 /** By the client of a token. */
@@ -199,7 +199,7 @@ export const receivingOperations = [
         "results?": [settleResult],
       }),
     },
-    async handle({ client, path, query, body, host, bodyText, wait, warn }) {
+    async handle({ client, path, query, body, host, bodyText, wait }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
       for (const [name, operations] of SETTLE_OPTIONS) {
         if (query[name] === undefined || operations.some((one) => one in query)) continue;
@@ -236,10 +236,6 @@ export const receivingOperations = [
       const results = commands === 1
         ? await queue.settle(settles, wait)
         : await settleTurns.get(client)!.run(path.queue, commands, wait.timeoutMs!, send);
-      if (body.some(({ publish }) => publish !== undefined)) {
-        const queues = body.flatMap(({ publish = [] }) => publish.map(({ queue }) => queue));
-        await warnOfMissingTopics({ client, wait, warn }, queues);
-      }
       const lost = results.filter(({ status }) => status !== "ok").length;
       if (lost === 0) return json({ results });
       if (lost < results.length) {

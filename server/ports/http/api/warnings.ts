@@ -11,21 +11,14 @@
 
 import type { Logger } from "../../../broker/mod.ts";
 import { type HttpRequest, pathOf } from "../common/host.ts";
-import {
-  type Client,
-  type MessageHeaders,
-  TopicNotFoundError,
-  type WaitOptions,
-} from "../../../../client/mod.ts";
-import { ROUTING_KEY_HEADER, topicNameOf } from "../../../../format/topic.ts";
-import { coreOf } from "../../../../client/internal.ts";
+import type { Client, MessageHeaders } from "../../../../client/mod.ts";
+import { ROUTING_KEY_HEADER } from "../../../../format/topic.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/reference/http.md. */
 export type WarningCode =
   | "header-ignored"
   | "headers-omitted"
-  | "not-a-topic"
   | "parameter-ignored"
   | "unmatched";
 
@@ -69,27 +62,6 @@ export class Warnings {
       // For printable ASCII, JSON and RFC 8941 have the same string syntax.
       headers.append("flowmq-warning", `${code};detail=${JSON.stringify(detail)}`);
     }
-  }
-}
-
-/**
- * Warns if a message goes to `topic:NAME`, and that topic does not exist. It is no error, because a
- * plain queue may have such a name.
- */
-export async function warnOfMissingTopics(
-  { client, wait, warn }: { client: Client; wait: WaitOptions; warn: Warn },
-  queues: readonly string[],
-): Promise<void> {
-  for (const queue of new Set(queues)) {
-    const topic = topicNameOf(queue);
-    if (topic === undefined || coreOf(client).queues.cached(queue)?.topic !== undefined) continue;
-    const error = await client.topic(topic).info(wait).then(() => undefined, (error) => error);
-    if (!(error instanceof TopicNotFoundError)) continue;
-    return warn(
-      "not-a-topic",
-      `Topic ${topic} does not exist, so ${queue} refers to a plain queue, which blocks the topic. ` +
-        "If you meant the topic, delete any such queue and create the topic",
-    );
   }
 }
 

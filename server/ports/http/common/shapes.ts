@@ -120,15 +120,6 @@ export const receipt = named(
   "Confirms that a majority of the nodes has written the message to disk.",
 );
 
-export const lineResult = named("LineResult", {
-  ...partial(receipt),
-  "error?": problem,
-  "omitted?": annotate(
-    { lines: uint, stored: uint },
-    "Replaces the results of this many lines, because too many results were unread.",
-  ),
-}, "The result of one line: the fields of a receipt, or error, or omitted.");
-
 /** What `flowmq sub --json` prints. */
 export type Delivery = TypeOf<typeof delivery>;
 const delivery = {
