@@ -25,7 +25,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "Number of failed deliveries after which a message is dead-lettered. 0 means no limit.",
   backoffFirstMs: "Delay before the first retry of a failed message.",
   backoffMaxMs: "Maximum delay between retries. It never shortens the delay of the first retry.",
-  backoffFactor: "Multiplier applied to the retry delay after each further failure.",
+  backoffFactor: "Integer by which the retry delay is multiplied after each further failure.",
   backoffJitterPercent: "Jitter of the retry delay, in percent above and below it.",
   ttlMs: "Default TTL: a message that is not acked within this time expires. 0 means no TTL.",
   deadLetterExpired: "Dead-letter expired messages instead of dropping them.",

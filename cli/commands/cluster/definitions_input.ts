@@ -4,6 +4,7 @@
  * @module
  */
 
+import { decodeText } from "../../../lib/text/decode_text.ts";
 import { type LineFinding, parseText } from "../../definitions/document.ts";
 import { impliedVersion } from "../../definitions/file_version.ts";
 import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
@@ -19,7 +20,6 @@ import { readDefinitions, type SecretSource } from "../../definitions/read_file.
 import { readFile, readSecret } from "../../node/secret_file.ts";
 import { dirname, resolve } from "../../terminal/paths.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
-import { decodeText } from "../../terminal/text_input.ts";
 
 export interface Input {
   /** The file's name in messages. */
@@ -83,7 +83,9 @@ export async function readInput(
     return imported(convertRabbitMq(value, { choices, withUsers: withUser }), { name, locate });
   }
   const isStdin = path === "-";
-  const text = isStdin ? decodeText(await new Response(terminal.stdin).bytes()) : readFile(path);
+  const text = isStdin
+    ? decodeText(await new Response(terminal.stdin).bytes(), "stdin")
+    : readFile(path);
   const { value, problems: syntaxErrors, isComplete, lastLine, locate } = parseText(text);
   const input = { name: isStdin ? "stdin" : path, locate };
   if (syntaxErrors.length > 0) {
@@ -103,11 +105,6 @@ export async function readInput(
   const problems = read.problems.map(locate);
   if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";
-    problems.push({ line: lastLine, message });
-  } else if (!isComplete && problems.length === 0 && !/[\]}"'\n] *$/.test(text)) {
-    // A cut value is often valid too: `consume=shop.*` becomes `consume`, and `7d` becomes 7 ms.
-    const message =
-      "The file may be truncated in its last value: if it is whole, end it with a newline";
     problems.push({ line: lastLine, message });
   }
   return { ...input, definitions: read.definitions, problems, unmapped: [] };

@@ -424,11 +424,17 @@ Deno.test("pruning reports a subscription that it keeps for another user's queue
     assertMatch(stderr.join(), /Keeping the subscription of "partner" to topic "events"/);
   }));
 
-Deno.test("cut values, placeholders and typographic quotes are rejected", () =>
+Deno.test("a file without a final newline is applied, unless --prune needs its end", () =>
+  withNode(async (call) => {
+    const file = "queues:\n- name: orders\n  leaseMs: 5m";
+    assertEquals((await definitions(call, "apply --prune", file)).code, ExitCode.usage);
+    assertEquals((await definitions(call, "apply", file)).code, ExitCode.ok);
+  }));
+
+Deno.test("placeholders and typographic quotes are rejected", () =>
   withNode(async (call) => {
     const user = (env: string) => `users: [{ name: a, allow: [], password: { env: ${env} } }]`;
     const cases: Record<string, RegExp> = {
-      "users:\n- name: a\n  allow:\n  - consume": /^stdin:4: The file may be truncated/,
       "queues:\n- name: ${ENV}.jobs\n": /^stdin:2: Variables are not expanded/,
       "queues:\n- name: “jobs”\n": /^stdin:2: .*typographic quote/,
       [user("UNSET")]: /UNSET holds an unexpanded placeholder/,

@@ -107,10 +107,10 @@ export const restore = clusterCommand({
     };
     const restorer = await readPlan(file, choice);
     if ((usersOnly || flags.users) && restorer.users.length === 0) {
-      const problem =
-        `${file.name} has no users: it was taken with --queue, or its cluster had none`;
-      if (usersOnly) throw new CommandError(problem);
-      terminal.stderr.line(`warning: ${problem}`);
+      throw new CommandError(
+        `${file.name} has no users: it was taken with --queue, or its cluster had none` +
+          (usersOnly ? "" : ". Omit --users"),
+      );
     }
     const result = await withCluster(async (client) => {
       const cluster = new Restoration(coreOf(client));
