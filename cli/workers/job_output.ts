@@ -13,15 +13,12 @@ export class JobOutput {
   /** Whether the output is the reply to a request. Otherwise it is only the job's result. */
   readonly isReply: boolean;
   readonly #bytesMax: number;
-  readonly #limitName: string;
   readonly #chunks: Uint8Array[] = [];
   #size = 0;
 
-  /** @param limitName Names the limit in the error, such as "the limit for a message". */
-  constructor(isReply: boolean, bytesMax: number, limitName: string) {
+  constructor(isReply: boolean, bytesMax: number) {
     this.isReply = isReply;
     this.#bytesMax = bytesMax;
-    this.#limitName = limitName;
   }
 
   get isOverLimit(): boolean {
@@ -43,16 +40,22 @@ export class JobOutput {
    * Returns a string if the output is valid UTF-8, otherwise bytes.
    *
    * @param isComplete False if reading stopped at the limit, so the full size is unknown.
-   * @throws {UnrecoverableError} If the output exceeds the limit. A retry would repeat the job's
+   * @throws {UnrecoverableError} If a reply exceeds the limit. A retry would repeat the job's
    *   side effects and fail the same way.
    */
-  value(isComplete = true): string | Uint8Array {
+  value(isComplete = true): unknown {
     if (this.isOverLimit) {
-      throw new UnrecoverableError(
-        `the ${this.isReply ? "reply" : "result"} has ${isComplete ? "" : "at least "}` +
-          `${formatCount(this.#size)} bytes, and ${this.#limitName} is ` +
-          formatCount(this.#bytesMax),
-      );
+      const problem = `the ${this.isReply ? "reply" : "result"} has ` +
+        `${isComplete ? "" : "at least "}${formatCount(this.#size)} bytes, and ` +
+        `${this.isReply ? "the limit for a message" : "the queue's --max-result-bytes"} is ` +
+        formatCount(this.#bytesMax);
+      if (this.isReply) throw new UnrecoverableError(problem);
+      // The work is done. The worker acks a job whose result it cannot encode, and records why.
+      return {
+        toJSON(): never {
+          throw new TypeError(problem);
+        },
+      };
     }
     const bytes = this.bytes();
     const json = bodyOf(bytes);

@@ -59,7 +59,8 @@ export async function readResult(response: Response, output: JobOutput): Promise
     return !output.isOverLimit;
   });
   const value = output.value(false);
-  if (value.length === 0) return undefined;
+  if (output.isOverLimit) return value;
+  if (value === "") return undefined;
   const isJson = JSON_TYPE.test(response.headers.get("content-type") ?? "");
   if (!isJson) return value;
   try {

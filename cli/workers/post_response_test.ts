@@ -36,7 +36,7 @@ Deno.test("a response body becomes a JSON value, a string, bytes or nothing", as
   const resultOf = (body: string | Uint8Array<ArrayBuffer>, type: string) =>
     readResult(
       new Response(body, { headers: { "content-type": type } }),
-      new JobOutput(false, 100, "the limit"),
+      new JobOutput(false, 100),
     );
   assertEquals(await resultOf('{"a":[1]}', "application/json; charset=utf-8"), { a: [1] });
   assertEquals(await resultOf("{", "application/json"), "{");

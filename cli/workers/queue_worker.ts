@@ -176,11 +176,8 @@ async function createIfMissing(client: Client, queue: string, signal: AbortSigna
 /** Returns the buffer for a job's reply or result, or `undefined` if it needs neither. */
 function outputOf(client: Client, job: Delivery): JobOutput | undefined {
   const { isRequest, resultBytesMax } = job;
-  if (!isRequest && resultBytesMax === 0) return undefined;
-  const { messageBytesMax } = coreOf(client).cluster;
-  return isRequest && (resultBytesMax === 0 || messageBytesMax < resultBytesMax)
-    ? new JobOutput(true, messageBytesMax, "the limit for a message")
-    : new JobOutput(isRequest, resultBytesMax, "the queue's --max-result-bytes");
+  if (isRequest) return new JobOutput(true, coreOf(client).cluster.messageBytesMax);
+  return resultBytesMax === 0 ? undefined : new JobOutput(false, resultBytesMax);
 }
 
 /**

@@ -111,7 +111,7 @@ function run(handler: JobHandler, terminal: MemoryTerminal, key = ""): Promise<u
     job: { ...message, key, headers: {}, body: new Uint8Array() } as unknown as Delivery,
     signal: never,
     stopping: never,
-    output: new JobOutput(false, 100, "the limit"),
+    output: new JobOutput(false, 100),
     print: (bytes) => terminal.stdout.write(bytes),
   });
 }

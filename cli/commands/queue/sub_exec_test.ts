@@ -170,6 +170,17 @@ Deno.test("a finite run of flowmq sub --exec fails unless each job's last attemp
     assertEquals([code, stderr.at(-1)], [ExitCode.failed, "flowmq: 1 job did not succeed"]);
   }));
 
+Deno.test("in a default queue, a command with large output completes its job, or replies", () =>
+  withNode(async (call) => {
+    const work = () => call(["sub", "jobs", "--exec", "head -c 100000 /dev/zero", "--count", "1"]);
+    await call("pub jobs x");
+    assertEquals((await work()).code, ExitCode.ok);
+    const { stderr } = await call("job wait jobs/0/0");
+    assertMatch(stderr.join(), /was completed, but .*the result has 100,000 bytes/);
+    const [, request] = await Promise.all([work(), call("request jobs x --raw")]);
+    assertEquals(request.stdout.length, 100_000);
+  }));
+
 Deno.test("flowmq sub --exec replies to a request with stdout", async () => {
   await withNode(async (call) => {
     const run = async (command: string) => {
@@ -297,7 +308,7 @@ Deno.test("stdout is printed, and becomes the result if the queue keeps results"
     );
 
     assertEquals((await run("echo large")).stdout, "large\n");
-    const error = "the result has 6 bytes, and the queue's --max-result-bytes is 5";
+    const error = "was completed, but its result is not stored";
     await assertRejects(() => client.waitForJob("jobs/0/2"), Error, error);
 
     const [, request] = await Promise.all([run("echo text"), call("request jobs x")]);

@@ -302,7 +302,6 @@ Deno.test("the end of the grace period aborts a request and releases its message
 
 Deno.test("the response body is the reply to a request, and an endless body is cut off", () =>
   withNode(async (call) => {
-    await call("queue add jobs --result-ttl 0");
     const json = '{"id":12345678901234567890}';
     await using endpoint = startEndpoint(({ text }) =>
       text === "json"
@@ -390,5 +389,5 @@ Deno.test("the response body is the job's result, up to resultBytesMax", () =>
     await call("pub jobs", "small\nlarge\n");
     await call(`sub jobs --post ${endpoint.url} --count 2`);
     assertEquals(await client.waitForJob("jobs/0/0"), { isLast: "true", id: "jobs/0/0" });
-    await assertRejects(() => client.waitForJob("jobs/0/1"), Error, "--max-result-bytes is 100");
+    await assertRejects(() => client.waitForJob("jobs/0/1"), Error, "but its result is not stored");
   }));
