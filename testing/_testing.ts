@@ -20,6 +20,7 @@ export function outboxDatabase(): DatabaseSync {
       CHECK ((body IS NULL) <> (body_bytes IS NULL))
     ) STRICT;
     CREATE INDEX flowmq_outbox_pending ON flowmq_outbox (queue, id) WHERE failed_at IS NULL;
+    CREATE INDEX flowmq_outbox_failed ON flowmq_outbox (queue, key) WHERE failed_at IS NOT NULL;
   `);
   return db;
 }

@@ -5,19 +5,26 @@
  * one of its key. A batch across partitions could be stored in part without reporting which part,
  * and those rows would stay in the table beyond their deduplication window.
  *
+ * The rows that follow an invalid row of their key are left out, and stay pending.
+ *
  * @module
  */
 
-import { argumentTypeError, ErrorCode, partitionOfKey } from "../../lib/wire/mod.ts";
+import {
+  argumentTypeError,
+  ErrorCode,
+  measureMessage,
+  partitionOfKey,
+} from "../../lib/wire/mod.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, MessageTooLargeError } from "../common/errors.ts";
 import { jobIdProblem } from "../common/job_id.ts";
-import { checkMessage } from "../publish/checked_message.ts";
+import { type CheckedMessage, checkMessage } from "../publish/checked_message.ts";
 import { type MessageBody, SerializedBody } from "../typed/message_body.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { Publisher } from "../publish/publisher.ts";
-import { checkedColumn, type ColumnText } from "./column_text.ts";
+import { checkedColumn, type ColumnText, decodeColumn } from "./column_text.ts";
 import { type OutboxHead, type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
 import type { CheckedRelayOptions } from "./relay_options.ts";
 import { findDestination, isForTopic } from "../topics/routing_key.ts";
@@ -46,6 +53,9 @@ export interface StoredRows {
 interface ValidRow {
   readonly row: OutboxRow;
   readonly message: OutgoingMessage<MessageBody>;
+  readonly checked: CheckedMessage;
+  /** Its place among the rows of the round. */
+  readonly position: number;
 }
 
 /** Create it before reading the rows, because it tracks their age. */
@@ -64,6 +74,10 @@ export class OutboxRound {
   readonly #startMs: { readonly wall: number; readonly monotonic: number };
   /** The first row of each partition that must be retried. */
   readonly #errors = new Map<OutboxRow, unknown>();
+  /** By key: the position of its first invalid row. */
+  readonly #stoppedAt = new Map<string | undefined, number>();
+  /** The queue's limit on the size of a message; 0 for none. */
+  #bytesMax = 0;
 
   constructor(host: RoundHost, { queue, storedQueue }: OutboxHead) {
     this.#host = host;
@@ -73,14 +87,16 @@ export class OutboxRound {
   }
 
   async publish(rows: readonly OutboxRow[]): Promise<void> {
-    const valid = rows.flatMap((row) => this.#validate(row));
+    // The key of a row that is too large to read is unknown, so the round ends with that row.
+    const count = rows.findIndex(({ bytes }) => bytes > rowBytesMax) + 1 || rows.length;
+    const valid = rows.slice(0, count).flatMap((row, at) => this.#validate(row, at));
     if (valid.length === 0) return;
     try {
       const parts = await this.#byPartition(valid);
       await Promise.all(parts.map(async ({ partition, rows }) => {
         if (!await this.#send(rows)) return;
-        const invalid = new Set(this.invalid.map(({ token }) => token));
-        const tokens = rows.map(({ row }) => row.token).filter((token) => !invalid.has(token));
+        const published = new Set(this.published);
+        const tokens = rows.flatMap(({ row }) => published.has(row) ? row.token : []);
         this.stored.push({ partition, tokens });
       }));
     } catch (error) {
@@ -94,7 +110,7 @@ export class OutboxRound {
     this.#host.core.queues.evict(this.#queue);
   }
 
-  #validate(row: OutboxRow): ValidRow[] {
+  #validate(row: OutboxRow, position: number): ValidRow[] {
     const { core, options } = this.#host;
     try {
       if (row.bytes > rowBytesMax) {
@@ -102,12 +118,23 @@ export class OutboxRound {
       }
       checkedColumn("queue", this.#storedQueue);
       const message = messageOfRow(row, options.uniqueForMs);
-      checkMessage(core, message.body, message);
-      return [{ row, message }];
+      return [{ row, message, checked: checkMessage(core, message.body, message), position }];
     } catch (error) {
-      this.invalid.push({ token: row.token, error });
+      this.#reject(row, position, error);
       return [];
     }
+  }
+
+  #reject({ token, key }: OutboxRow, position: number, error: unknown): void {
+    this.invalid.push({ token, error });
+    if (key === null) return;
+    const text = decodeColumn(key);
+    this.#stoppedAt.set(text, Math.min(position, this.#stoppedAt.get(text) ?? Infinity));
+  }
+
+  #isTooLarge({ checked: { body, key, headers } }: ValidRow): boolean {
+    const bytesMax = this.#bytesMax;
+    return bytesMax > 0 && measureMessage(body, key, headers, bytesMax) > bytesMax;
   }
 
   async #byPartition(
@@ -116,7 +143,14 @@ export class OutboxRound {
     const { core, options: { create, timeoutMs }, abandoned: signal } = this.#host;
     const { message } = rows.find((one) => isForTopic(this.#queue, one.message)) ?? rows[0]!;
     const wait = { timeoutMs, signal };
-    const { partitions } = await findDestination(core, this.#queue, message, create, wait);
+    const { partitions, settings } = await findDestination(
+      core,
+      this.#queue,
+      message,
+      create,
+      wait,
+    );
+    this.#bytesMax = settings.messageBytesMax;
     const parts = partitions.map((partition) => ({ partition, rows: [] as ValidRow[] }));
     for (const one of rows) {
       parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.rows.push(one);
@@ -125,9 +159,15 @@ export class OutboxRound {
   }
 
   /** Publishes rows of one partition, and returns whether later rows may follow. */
-  async #send(rows: readonly ValidRow[]): Promise<boolean> {
+  async #send(given: readonly ValidRow[]): Promise<boolean> {
     const { options: { create, timeoutMs }, abandoned: signal } = this.#host;
     if (this.#isStale) return false;
+    const rows = given.filter(({ message, position }) =>
+      position < (this.#stoppedAt.get(message.key) ?? Infinity)
+    );
+    if (rows.length === 0) return true;
+    // The cluster would reject a row that is too large, and store the later rows of its key.
+    if (rows.length > 1 && rows.some((one) => this.#isTooLarge(one))) return this.#bisect(rows);
     try {
       const messages = rows.map(({ message }) => message);
       await this.#host.publisher(this.#queue).relayBatch(messages, { create, timeoutMs, signal });
@@ -137,15 +177,19 @@ export class OutboxRound {
       // The cluster rejects single messages with these codes, and stores the rest. Bisection finds
       // them, and deduplication discards the repeats.
       if (rows.length > 1 && hasCode(error, ErrorCode.messageTooLarge, ErrorCode.limitReached)) {
-        const half = rows.length >> 1;
-        return await this.#send(rows.slice(0, half)) && await this.#send(rows.slice(half));
+        return this.#bisect(rows);
       }
-      const { row } = rows[0]!;
+      const { row, position } = rows[0]!;
       const isInvalid = hasCode(error, ErrorCode.messageTooLarge);
-      if (isInvalid) this.invalid.push({ token: row.token, error });
+      if (isInvalid) this.#reject(row, position, error);
       else this.#errors.set(row, error);
       return isInvalid;
     }
+  }
+
+  async #bisect(rows: readonly ValidRow[]): Promise<boolean> {
+    const half = rows.length >> 1;
+    return await this.#send(rows.slice(0, half)) && await this.#send(rows.slice(half));
   }
 
   /**

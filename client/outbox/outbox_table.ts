@@ -55,10 +55,17 @@ export interface RowError {
 /** No cluster accepts a larger message, so the content of a larger row is not even read. */
 export const rowBytesMax = frameBytesMax;
 
+/** The start of the error of a failed row that is not invalid, and so does not stop its key. */
+export const PUBLISHED_ERROR = "The row was published";
+
 const ERROR_LENGTH_MAX = 1_000;
 
 /** From this many failed attempts on, blocked queues take turns regardless of their count. */
 const ATTEMPTS_RANKED_MAX = 8;
+
+/** Whether no invalid row precedes the row `o` in its key. It needs the table `flowmq_stopped`. */
+const IS_KEY_FREE = `(o."key" IS NULL OR NOT EXISTS (SELECT 1 FROM flowmq_stopped AS s
+  WHERE s.queue = o.queue AND s."key" = o."key" AND s.id < o.id))`;
 
 /** The SQL that differs between databases. Arguments are SQL expressions. */
 interface Dialect {
@@ -162,7 +169,8 @@ export class OutboxTable {
       },
     };
     const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
-    return this.#committed(columns, (bind, packed) => `WITH RECURSIVE flowmq_queues (name) AS (
+    return this.#committed(columns, (bind, packed) => `WITH RECURSIVE ${this.#stoppedKeys},
+      flowmq_queues (name) AS (
         SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
@@ -176,7 +184,8 @@ export class OutboxTable {
           ) AS place
         FROM ${this.#name} WHERE ${
           this.#dialect.isAmong(
-            `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
+            `SELECT (SELECT o.token ${pending} AND o.queue = q.name AND ${IS_KEY_FREE}
+            ORDER BY o.id LIMIT 1)
           FROM flowmq_queues AS q`,
           )
         } AND ${this.#isDue}
@@ -235,9 +244,10 @@ export class OutboxTable {
         ttl_ms: row.number(),
       }),
     };
-    return this.#committed(columns, (bind, packed) => `WITH flowmq_oldest AS (
-        SELECT id, token, ${size} AS bytes FROM ${this.#name}
-        WHERE failed_at IS NULL
+    return this.#committed(columns, (bind, packed) => `WITH ${this.#stoppedKeys},
+      flowmq_oldest AS (
+        SELECT id, token, ${size} AS bytes FROM ${this.#name} AS o
+        WHERE failed_at IS NULL AND ${IS_KEY_FREE}
           AND queue = (SELECT queue FROM ${this.#name} WHERE ${this.#isOneOf([head], bind)})
         ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)
       ), flowmq_sizes AS (
@@ -318,6 +328,15 @@ export class OutboxTable {
 
   get #token(): Columns<string> {
     return { fields: [this.#dialect.encoded("token")], read: (row) => row.token() };
+  }
+
+  /** The first invalid row of each key. It is read once, because the table may lack its index. */
+  get #stoppedKeys(): string {
+    return `flowmq_stopped AS MATERIALIZED (
+      SELECT queue, "key", min(id) AS id FROM ${this.#name}
+      WHERE failed_at IS NOT NULL AND coalesce(error, '') NOT LIKE '${PUBLISHED_ERROR}%'
+      GROUP BY queue, "key"
+    )`;
   }
 
   get #isDue(): string {

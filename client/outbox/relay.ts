@@ -27,6 +27,7 @@ import {
   type OutboxHead,
   type OutboxRow,
   OutboxTable,
+  PUBLISHED_ERROR,
   type RowError,
 } from "./outbox_table.ts";
 import {
@@ -313,7 +314,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     for (const { token } of kept) {
       // A row that stays pending would be published again after each deduplication window.
       const error = new Error(
-        `The row was published and must not be retried, but ${noEffect("DELETE")}`,
+        `${PUBLISHED_ERROR} and must not be retried, but ${noEffect("DELETE")}`,
       );
       invalid.push({ token, error });
     }

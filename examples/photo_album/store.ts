@@ -47,6 +47,8 @@ const SCHEMA = `
   ) STRICT;
   CREATE INDEX IF NOT EXISTS flowmq_outbox_pending ON flowmq_outbox (queue, id)
     WHERE failed_at IS NULL;
+  CREATE INDEX IF NOT EXISTS flowmq_outbox_failed ON flowmq_outbox (queue, key)
+    WHERE failed_at IS NOT NULL;
 `;
 
 /** One connection to the database. */

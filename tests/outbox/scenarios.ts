@@ -206,7 +206,7 @@ export const scenarios: Record<string, Scenario> = {
     }
   },
 
-  async "invalid rows are marked and reported, and block nothing"(db, client) {
+  async "invalid rows are marked and reported, and block no other key"(db, client) {
     await client.createQueue("small", { messageBytesMax: 1_024 });
     const invalid: [Parameters<typeof insert>[1], RegExp][] = [
       [{ queue: "", body: "x" }, /name/],
@@ -233,6 +233,21 @@ export const scenarios: Record<string, Scenario> = {
     assertEquals(reported.map((row) => row?.token).sort(), left.map(({ token }) => token).sort());
     await db.run("UPDATE flowmq_outbox SET queue = 'small', failed_at = NULL WHERE queue = ''");
     assertEquals(await client.relay(options), { published: 1, failed: 0 });
+  },
+
+  async "an invalid row stops its key until it is fixed or deleted"(db, client) {
+    await client.createQueue("keyed", { order: "fifo", messageBytesMax: 1_024 });
+    const row = (key: string, body: string) => ({ queue: "keyed", key, body });
+    await insert(db, row("a", "1"), { ...row("a", "4"), priority: 16 }, row("a", "5"));
+    await insert(db, row("b", "x".repeat(2_000)), row("b", "7"), row("c", "2"));
+    const options = relayOf(db, { drain: true, onError: () => {} });
+    assertEquals(await client.relay(options), { published: 2, failed: 2 });
+    await insert(db, row("a", "6"), row("c", "3"));
+    assertEquals(await client.relay(options), { published: 1, failed: 0 });
+    await db.run("UPDATE flowmq_outbox SET priority = NULL, failed_at = NULL WHERE priority = 16");
+    await db.run("DELETE FROM flowmq_outbox WHERE failed_at IS NOT NULL");
+    assertEquals(await client.relay(options), { published: 4, failed: 0 });
+    assertEquals(await takeValues(client, "keyed"), [1, 2, 3, 4, 5, 7, 6]);
   },
 
   async "a full queue keeps its rows in order, and does not delay another queue"(db, client) {
