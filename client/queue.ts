@@ -753,7 +753,6 @@ export class Queue<
    *
    * @param options The duration or the end, and the key.
    * @returns The cooldown, which ends later than requested if a longer one was running.
-   * @throws {FlowMQError} with code `invalidArgument` when the queue ignores keys.
    */
   async cooldown(options: CooldownOptions): Promise<Cooldown> {
     return await startCooldown(this.#host.core, this.name, options);

@@ -185,6 +185,13 @@ export const COMMANDS = {
     level: FEATURES.cooldowns,
     fields: { partitionId: "uint", key: "text?" },
   },
+  /** Free the keys whose dead letters no longer exist. Unknown tokens are ignored. */
+  unblockKeys: {
+    code: 220,
+    from: ["leader"],
+    level: FEATURES.blockedKeys,
+    fields: { partitionId: "uint", tokens: "texts" },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,
@@ -607,6 +614,8 @@ export const COMMANDS = {
       awaitedKeys: "texts?",
       /** With `awaitedKeys`: only these keys still have a message with `unique` there. */
       uniqueKeys: "texts?",
+      /** With `awaitedKeys`: the hashes of further such keys. Needs the feature `blockedKeys`. */
+      awaitedHashes: "uints?",
     },
   },
   /** End the deduplication windows of some keys within `forMs`. Unknown keys are ignored. */

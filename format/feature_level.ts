@@ -337,6 +337,16 @@ export const FEATURES = {
   declaredSettings: 7,
   /** The cap on the retry delay is never below the first delay (`backoff.ts`). */
   backoffFloor: 7,
+  /**
+   * Without fair queuing, keyed and unkeyed messages compete by priority and age (`messages.ts`).
+   */
+  mergedKeys: 7,
+  /** Key order includes debouncing, and a debounced value is its own key (`debounce_order.ts`). */
+  debounceKeys: 7,
+  /** A cooldown whose key a partition cannot tell apart pauses the partition (`cooldowns.ts`). */
+  widenedCooldowns: 7,
+  /** An ordered message that runs out of attempts blocks its key (`blocked_keys.ts`). */
+  blockedKeys: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -25,7 +25,7 @@ import type { PartitionIdentity, PartitionInfo, Policy, QueueInfo } from "./queu
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Subscription } from "./topic.ts";
-import type { DeathCause, Transfer } from "./transfer.ts";
+import type { DeathCause, KeyBlocker, Transfer } from "./transfer.ts";
 
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;
@@ -199,6 +199,8 @@ export type PartitionContent =
   | { readonly kind: "cooldowns"; readonly cooldowns: readonly Cooldown[] }
   /** Ascending: see `debounce_order.ts`. */
   | { readonly kind: "openBursts"; readonly offset: Float64Array }
+  /** Oldest first. */
+  | { readonly kind: "blockedKeys"; readonly blockers: readonly KeyBlocker[] }
   /** In log order: see `checkpoints.ts`. */
   | CheckpointPlaces & {
     readonly kind: "checkpoints";

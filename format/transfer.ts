@@ -118,10 +118,29 @@ export interface DeadLetterRecord {
   readonly origin?: number;
   /** The log entry with the job's checkpoint. Needs the feature `checkpoints`. */
   readonly checkpointIndex?: number;
+  /** Set if it blocks its key: see {@linkcode KeyBlocker}. Needs the feature `blockedKeys`. */
+  readonly blockToken?: string;
   /** Set if the target is a topic or an ordinary queue. Needs the feature `deadLetterRoutes`. */
   readonly route?: DeadLetterRoute;
   /** When it was dead-lettered. */
   readonly atMs: number;
+}
+
+/** A dead letter that blocks its key in the partition that it has left (`blocked_keys.ts`). */
+export interface KeyBlocker {
+  /** The deduplication key of the dead letter, and of the message that its redrive creates. */
+  readonly token: string;
+  readonly hash: number;
+  /** The offset that it had. */
+  readonly offset: number;
+  readonly deadLetterQueue: string;
+}
+
+export const BLOCK_TOKEN_PREFIX = "flowmq-blocks-key/";
+
+/** Whether a deduplication key is the token of a {@linkcode KeyBlocker}. */
+export function isBlockToken(unique: string | undefined): unique is string {
+  return unique?.startsWith(BLOCK_TOKEN_PREFIX) ?? false;
 }
 
 /**

@@ -281,6 +281,11 @@ export class FastForward {
         }
       }
     }
+    // A key is freed by a poll, after its dead letter has left the dead-letter queue.
+    for (const id of machine.withBlockedKeys) {
+      backlog += `blocked ${id}`;
+      for (const one of machine.partition(id)!.keyBlockers()) targets.add(one.deadLetterQueue);
+    }
     if (machine.drainingCount > 0) {
       backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
     }

@@ -35,8 +35,12 @@ export function describeBlock(block: KeyBlockReport, nowMs: number): string {
         formatMs(Math.max(0, block.untilMs - nowMs));
     case "growing":
       return "blocked by its key's messages in other partitions";
-    default:
-      return `blocked by offset ${block.offset} with the same key`;
+    default: {
+      const isDeadLetter = block.by === "returned" && block.isDeadLetter;
+      return `blocked by ${
+        isDeadLetter ? "the dead letter of " : ""
+      }offset ${block.offset} with the same key`;
+    }
   }
 }
 

@@ -37,7 +37,7 @@ export interface CooldownOptions extends CooldownTime, WaitOptions {
 
 /** Options for `Delivery.cooldown()`. */
 export interface JobCooldownOptions extends CooldownTime {
-  /** What to pause. @default {"key", or "queue" for a job without a key} */
+  /** What to pause. A job without a key always pauses the queue. @default {"key"} */
   readonly scope?: "key" | "queue" | undefined;
   /** A string or an error that explains the release of the job. */
   readonly reason?: unknown;
@@ -46,7 +46,7 @@ export interface JobCooldownOptions extends CooldownTime {
 type KeyedJob = MessagePlace & { readonly key: string | undefined };
 
 /**
- * The duration and the key of a job's cooldown. The key is `null` if the job has none to pause.
+ * The duration and the key of a job's cooldown. A job without a key pauses the queue.
  *
  * @throws {TypeError} when an option is invalid.
  */
@@ -54,34 +54,32 @@ export function readCooldown(
   core: ClientCore,
   job: KeyedJob,
   options: JobCooldownOptions,
-): { forMs: number; key: string | null | undefined } {
+): { forMs: number; key: string | undefined } {
   const names = ["forMs", "until", "scope", "reason"] as const;
   checkOptionNames<JobCooldownOptions>("start a cooldown", options, names);
-  const { scope = job.key === undefined ? "queue" : "key" } = options ?? {};
+  const { scope = "key" } = options ?? {};
   if (scope !== "key" && scope !== "queue") {
     throw argumentTypeError(`scope must be "key" or "queue": current value is ${showValue(scope)}`);
   }
   const forMs = cooldownMsOf(options ?? {}, core.runtime.clock.now());
   // A `Retry-After` in the past must not cause a busy loop, which would use no attempts.
-  return { forMs: forMs || 1_000, key: scope === "key" ? job.key ?? null : undefined };
+  return { forMs: forMs || 1_000, key: scope === "key" ? job.key : undefined };
 }
 
-/** Starts the cooldown that a job asks for, and returns its end. If that fails, it only warns. */
+/** Starts the cooldown that a job asks for, and returns its end. If the request fails, it warns. */
 export async function coolDownFor(
   core: ClientCore,
   job: KeyedJob,
-  key: string | null | undefined,
+  key: string | undefined,
   forMs: number,
 ): Promise<number | undefined> {
-  let problem = "The job has no key";
   try {
-    if (key !== null) return (await setCooldown(core, job.queue, key, forMs, {}, job)).untilMs;
+    return (await setCooldown(core, job.queue, key, forMs, {}, job)).untilMs;
   } catch (error) {
     if (!(error instanceof FlowMQError)) throw error;
-    problem = error.message;
+    warnOnce(`cooldown ${job.queue}`, `failed to start a cooldown. ${error.message}.`);
+    return undefined;
   }
-  warnOnce(`cooldown ${job.queue}`, `delays one job instead of starting a cooldown. ${problem}.`);
-  return undefined;
 }
 
 /** The duration of a cooldown in whole milliseconds. Throws a `TypeError` if it is invalid. */

@@ -528,8 +528,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * Pauses the job's key, or the whole queue, for all workers, and releases the job without
    * counting a failure. Use it when an API responds with 429. It never shortens a longer cooldown.
    *
-   * If the cooldown cannot be started, for example because the queue ignores keys, only this job is
-   * delayed, and the client logs a warning.
+   * A queue that ignores keys is paused as a whole. If the request fails, only this job is delayed.
    *
    * @param options How long, and what to pause.
    * @returns The end of the cooldown, and the result of the release.

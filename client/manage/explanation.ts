@@ -32,6 +32,7 @@ import { describeName } from "../../format/topic.ts";
  * - `consumersAway`: the consumers of its partition are disconnected or unresponsive;
  * - `keyLeased`: its key has as many leased messages as the queue allows;
  * - `keyReturned`: an earlier message with its key is waiting for a retry;
+ * - `keyDeadLetter`: an earlier message with its key has run out of attempts;
  * - `keyRate`: its key has reached the per-key rate limit;
  * - `queueRate`: its partition has reached its share of the queue's rate limit;
  * - `keyCooldown`, `queueCooldown`: its key, or its queue, is paused until a time;
@@ -68,6 +69,7 @@ export type ExplanationReason =
   | "consumersAway"
   | "keyLeased"
   | "keyReturned"
+  | "keyDeadLetter"
   | "keyRate"
   | "queueRate"
   | "keyCooldown"
@@ -306,6 +308,11 @@ function explainBlock(
     );
   }
   const other = formatMessageId({ queue, partition, offset: block.offset });
+  if (block.by === "returned" && block.isDeadLetter) {
+    const why = `is ready, but ${other} has the same key and has run out of attempts. ` +
+      `Redrive or delete its dead letter. To list it, run: flowmq queue dlq ls ${queue}`;
+    return because("keyDeadLetter", id, why);
+  }
   if (block.by === "returned") {
     const until = at(block.untilMs, nowMs);
     const why = `is ready, but ${other} has the same key and must be retried first, at`;
@@ -334,7 +341,7 @@ function explainReady(
   );
   const isBlocked = block !== undefined && reason !== "paused" &&
     (block.by === "growing" || block.by === "rate" && block.isCooldown || reason === "noCredit" ||
-      reason === "underWay");
+      reason === "underWay" || block.by === "returned" && block.isDeadLetter);
   return isBlocked ? explainBlock(message, block, nowMs) : because(reason, id, why);
 }
 

@@ -55,8 +55,16 @@ export type KeyBlockView =
 
 /** What blocks the delivery of a ready message, other than a lease. */
 export type KeyWait =
-  /** A message with the same key was requeued with a delay. */
-  | { readonly by: "returned"; readonly offset: number; readonly untilMs: number }
+  /**
+   * A message with the same key was requeued with a delay. With `isDeadLetter`, it has run out of
+   * attempts instead, and `untilMs` has no meaning.
+   */
+  | {
+    readonly by: "returned";
+    readonly offset: number;
+    readonly untilMs: number;
+    readonly isDeadLetter?: boolean;
+  }
   /**
    * The key's rate limit is reached or, with `ofQueue`, the partition's. With `isCooldown`, a
    * cooldown is the cause instead.

@@ -30,7 +30,7 @@ export const explain = clusterCommand({
     "If jobs are retrying, another sentence has their number.",
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
-    "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, keyCooldown, queueCooldown, heldBack, noCredit, underWay, " +
+    "noConsumer, consumersAway, keyLeased, keyReturned, keyDeadLetter, keyRate, queueRate, keyCooldown, queueCooldown, heldBack, noCredit, underWay, " +
     "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, queueFull, limitReached, " +
     "jobRecordsNearlyFull, quarantined, corrupt, noQuorum and noLeader. A topic can also have noSubscription or copiesBlocked.",
   ],

@@ -187,6 +187,7 @@ const commands: EncodableCommand[] = [
   { kind: "arriveCheckpoint", partitionId: 6, revision: 2, offset: 7, value: Uint8Array.of(0x31) },
   { kind: "setCooldown", partitionId: 6, key: "acme", forMs: 500, offset: 7 },
   { kind: "liftCooldowns", partitionId: 6, key: "acme" },
+  { kind: "unblockKeys", partitionId: 6, tokens: ["a"] },
   {
     kind: "reportProgress",
     partitionId: 6,

@@ -253,7 +253,7 @@ const lease: Reader<LeaseReport> = record({ consumer, sinceMs: uint, endsAtMs: u
 
 const keyBlocker = word("leased", "returned", "rate", "growing");
 const leased = readerOf({ offset: uint, lease });
-const returned = readerOf({ offset: uint, untilMs: uint });
+const returned = readerOf({ offset: uint, untilMs: uint, "isDeadLetter?": boolean });
 const rate = readerOf({ untilMs: uint, "ofQueue?": boolean, "isCooldown?": boolean });
 
 export const keyBlock: Reader<KeyBlockReport> = (value, field) => {

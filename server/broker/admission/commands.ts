@@ -40,7 +40,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(IN_PLACE, "attachSession", "tick", "pauseSchedule", "planSchedule", "throttlePartition"),
   ...all(() => WRITE, "promoteMessage", "sealBatch", "resumeSchedule", "reportProgress"),
   moveQueue: () => WRITE,
-  ...all(FREES, "liftCooldowns"),
+  ...all(FREES, "liftCooldowns", "unblockKeys"),
   // The memory of deliveries is limited by the sources `lease`, `record` and `delivery`.
   ...all(CONTINUES, "receive"),
   ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
@@ -57,9 +57,14 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(PACKED, "publish", "settleAndPublish", "createBatch", "fireSchedule"),
   // With the last id 0, it only reads the partition's mark.
   transfer: ({ lastId, partitionId, count, bytes, details }) =>
-    lastId === 0
-      ? undefined
-      : { source: "transfer", partitionId, count, bytes, hasOptions: !!details?.hasOptions },
+    lastId === 0 ? undefined : {
+      source: "transfer",
+      partitionId,
+      count,
+      bytes,
+      hasOptions: !!details?.hasOptions,
+      hasKeys: details !== undefined,
+    },
   inheritTexts: ({ partitionId, texts: { texts: { length: count } } }) =>
     count === 0 ? undefined : { source: "inheritance", partitionId, count, hasOptions: true },
   shortenWindows: ({ partitionId }) => ({ source: "consumption", partitionId }),

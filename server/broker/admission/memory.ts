@@ -39,10 +39,10 @@ export interface MemoryMode {
 
 /** The estimated memory of a demand until it is applied. */
 export function pendingBytesOf({ shard }: Context, demand: Demand): number {
-  const { memoryBytes, partitionId = 0, count = 0, hasOptions = false } = demand;
+  const { memoryBytes, partitionId = 0, count = 0, hasOptions = false, hasKeys = true } = demand;
   if (memoryBytes !== undefined || count === 0) return memoryBytes ?? 0;
   const settings = shard.machine.identity(partitionId)?.settings;
-  return settings === undefined ? 0 : batchBytes(settings, count, hasOptions);
+  return settings === undefined ? 0 : batchBytes(settings, count, hasOptions, hasKeys);
 }
 
 /** The last defense, for memory that no owner is charged for. */

@@ -40,15 +40,29 @@ export const InternalFrameType = {
   command: 90,
   /** Request: the last use of some partitions. `{partitionIds}` in CBOR. */
   lastUses: 91,
+  /** Request: the dead letters that block keys. A {@linkcode BlockerQuery} in CBOR. */
+  findBlockers: 95,
   /** Reply, once the command is applied: a {@linkcode CommandResponse} in CBOR. */
   commandReply: 190,
   /** Reply: `{lastUses}` in CBOR, in the order of the request. See {@linkcode LastUse}. */
   lastUsesReply: 191,
+  /** Reply: `{tokens}` in CBOR, with those that the shard may have. */
+  blockersReply: 193,
 } as const;
 
 /** Whether only a node may send a request. */
 export function isInternal({ type }: Frame): boolean {
-  return type === InternalFrameType.command || type === InternalFrameType.lastUses;
+  const { command, lastUses, findBlockers } = InternalFrameType;
+  return type === command || type === lastUses || type === findBlockers;
+}
+
+/** A search of one shard for the dead letters that block keys of `queue`. */
+export interface BlockerQuery {
+  readonly queue: string;
+  readonly deadLetterQueue: string;
+  /** The partitions of the dead-letter queue in that shard. */
+  readonly partitionIds: readonly number[];
+  readonly tokens: readonly string[];
 }
 
 /**
@@ -218,6 +232,16 @@ export class InternalClient implements ClientLink {
     const frame = await this.#request(shardId, (id) => encodeFrame(lastUses, shardId, id, query));
     if (frame.type !== lastUsesReply) throw new Error(`Shard ${shardId} is not available`);
     return decodeCborMap(frame.payload).lastUses as readonly LastUse[];
+  }
+
+  /** Returns the tokens whose dead letters a shard may have. */
+  async findBlockers(shardId: number, query: BlockerQuery): Promise<readonly string[]> {
+    const { findBlockers, blockersReply } = InternalFrameType;
+    const payload = encodeCbor({ ...query });
+    const encode = (id: number) => encodeFrame(findBlockers, shardId, id, payload);
+    const frame = await this.#request(shardId, encode);
+    if (frame.type !== blockersReply) throw new Error(`Shard ${shardId} is not available`);
+    return decodeCborMap(frame.payload).tokens as readonly string[];
   }
 
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */

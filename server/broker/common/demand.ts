@@ -42,8 +42,10 @@ export interface Demand {
   /** The number of messages, and their size. */
   readonly count?: number;
   readonly bytes?: number;
-  /** Whether they have keys or options. */
+  /** Whether they have options. */
   readonly hasOptions?: boolean;
+  /** Whether they may have keys. @default {true} */
+  readonly hasKeys?: boolean;
   /** The memory of anything but messages. It counts only until the real size is charged. */
   readonly memoryBytes?: number;
   /** Reads the use of the table of fixed size that gets a row. */

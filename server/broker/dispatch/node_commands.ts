@@ -9,7 +9,9 @@ import {
   commandPartitionId,
   decodeCborMap,
   decodeCommand,
+  encodeCbor,
   encodeCommand,
+  encodeFrame,
   type Frame,
 } from "../../../lib/wire/mod.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
@@ -17,11 +19,14 @@ import { demandOfNode } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
+  type BlockerQuery,
   type CommandResponse,
   encodeCommandReply,
   encodeLastUses,
+  InternalFrameType,
 } from "../cluster/internal_client.ts";
 import { type Demand, refusalMessage } from "../common/demand.ts";
+import { findBlockers } from "../reconcilers/blocked_key_reconciler.ts";
 import { placementOf, type ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 
@@ -131,6 +136,16 @@ function responseOf(reply: Reply): CommandResponse {
   const { takenId, grownTo, capacity } = reply;
   if (capacity !== undefined) return { takenId, capacity };
   return grownTo === undefined ? { takenId } : { takenId, grownTo };
+}
+
+/** Reports which of the dead letters that block keys are in a shard that this node leads. */
+export function serveBlockers(link: ClientLink, frame: Frame, shard: Shard): void {
+  const query = decodeCborMap(frame.payload) as unknown as BlockerQuery;
+  shard.read((isCurrent) => {
+    if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
+    const payload = encodeCbor({ tokens: findBlockers(shard.machine, query) });
+    link.send(encodeFrame(InternalFrameType.blockersReply, 0, frame.correlationId, payload));
+  });
 }
 
 /** Reports when clients last consumed from partitions of a shard that this node leads. */

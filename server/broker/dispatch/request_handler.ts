@@ -18,7 +18,7 @@ import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";
 import type { ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
-import { proposeForNode, serveLastUses } from "./node_commands.ts";
+import { proposeForNode, serveBlockers, serveLastUses } from "./node_commands.ts";
 import { RequestDispatcher } from "./request_dispatcher.ts";
 import { LOCAL_KINDS } from "./request_table.ts";
 
@@ -89,6 +89,7 @@ export class RequestHandler {
     if (frame.type === InternalFrameType.command) {
       return proposeForNode(link, frame, shard, this.#host);
     }
+    if (frame.type === InternalFrameType.findBlockers) return serveBlockers(link, frame, shard);
     if (isFromNode) return serveLastUses(link, frame, shard);
     const request = readRequest(link, frame);
     if (request !== undefined) this.#dispatcher.serve(link, frame, shard, request);

@@ -44,6 +44,8 @@ interface Task {
 interface UndrainedKeys {
   readonly identity: PartitionIdentity;
   readonly keys: readonly string[];
+  /** Further such keys, of which only the hashes are known. */
+  readonly hashes: readonly number[];
   /** The only keys that still have a message with `unique` there, if they are known. */
   readonly uniqueKeys: readonly string[] | undefined;
 }
@@ -155,16 +157,18 @@ export class GrowthReconciler extends Reconciler<Task> {
     if (identity.settings.ratePerSecond > 0) return [];
     const keys = machine.partition(identity.id)?.undrainedKeys();
     const uniqueKeys = keys && machine.partition(identity.id)?.uniqueKeys();
+    const hashes = machine.partition(identity.id)?.stalledHashes ?? [];
     const last = this.#undrained.get(identity.id);
     const isReported = last?.identity.growingFrom === identity.growingFrom &&
+      last?.hashes.length === hashes.length &&
       last?.keys.length === keys?.length && last?.uniqueKeys?.length === uniqueKeys?.length;
     return !keys || isReported
       ? []
-      : [{ partitionId: identity.id, undrained: { identity, keys, uniqueKeys } }];
+      : [{ partitionId: identity.id, undrained: { identity, keys, hashes, uniqueKeys } }];
   }
 
   async #reportUndrained(undrained: UndrainedKeys): Promise<void> {
-    const { identity, keys, uniqueKeys } = undrained;
+    const { identity, keys, hashes, uniqueKeys } = undrained;
     const homeOf = (key: string) => partitionOfKey(key, identity.settings.partitions);
     const byPartition = Map.groupBy(keys, homeOf);
     const uniqueByPartition = uniqueKeys && Map.groupBy(uniqueKeys, homeOf);
@@ -178,6 +182,7 @@ export class GrowthReconciler extends Reconciler<Task> {
           isLast: false,
           texts: columnsOf([]),
           awaitedKeys: byPartition.get(number) ?? [],
+          ...hashes.length > 0 && { awaitedHashes: hashes },
           ...uniqueByPartition && { uniqueKeys: uniqueByPartition.get(number) ?? [] },
         })
       ),

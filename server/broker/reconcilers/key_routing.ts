@@ -10,6 +10,7 @@
  */
 
 import type { Transfer, TransferLane, TransferTarget } from "../../queue/mod.ts";
+import { isBlockToken } from "../../../format/transfer.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
 import { nextPartitionOfKey, readMessageDetails } from "../../../lib/wire/mod.ts";
 import { StepReader } from "../common/message_reader.ts";
@@ -88,11 +89,15 @@ export class KeyRouting {
 }
 
 /**
- * The next partition that a transfer's key moves to as the queue grows; `Infinity` without a key.
+ * The next partition that a transfer's key moves to as the queue grows; `Infinity` without a key,
+ * or if its key waits for it in its target.
  */
 function nextPartition(reader: StepReader, { target, entryIndex, position }: Transfer): number {
-  const { key } = readMessageDetails(reader.read(entryIndex, position), reader.bounds.start);
-  return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);
+  const data = reader.read(entryIndex, position);
+  const { key, unique } = readMessageDetails(data, reader.bounds.start);
+  return key === undefined || isBlockToken(unique)
+    ? Infinity
+    : nextPartitionOfKey(key, target.partition);
 }
 
 /**

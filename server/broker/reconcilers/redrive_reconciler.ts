@@ -19,6 +19,7 @@ import type {
   SkipCause,
   SkippedDeadLetters,
 } from "../../queue/mod.ts";
+import { isBlockToken } from "../../../format/transfer.ts";
 import { queueNameProblem } from "../../../format/queue_name.ts";
 import {
   belongsTo,
@@ -53,6 +54,8 @@ const FULL_WAIT_MS = 1_000;
 interface SelectedDeadLetter {
   readonly offset: number;
   readonly key: string | undefined;
+  /** The partition of its target in which its key waits for it, if any. */
+  readonly home: number | undefined;
   /** Its size without the dead-letter headers. */
   readonly bytes: number;
   /** Its target queue, or why it has none. */
@@ -142,7 +145,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     awaited: boolean | undefined,
     fullSince: Map<string, number>,
   ): boolean {
-    const { offset, key, bytes, target: queue } = letter;
+    const { offset, key, home = -1, bytes, target: queue } = letter;
     if (step.isFull && awaited) return false;
     if (typeof queue !== "string") return step.skip(letter, queue);
     const target = targets.get(queue);
@@ -163,7 +166,8 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       return step.skip(letter, { cause: "queueFull", queue, maxMessages, maxBytes });
     }
     const count = partitions.length;
-    const partition = key === undefined ? offset % count : partitionOfKey(key, count);
+    const partition = partitions[home]?.number ??
+      (key === undefined ? offset % count : partitionOfKey(key, count));
     if (!step.move(letter, queue, partition)) return false;
     if (fullSince.get(queue) !== -Infinity) fullSince.delete(queue);
     target.messages--;
@@ -205,7 +209,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       }
       const data = reader.read(entryIndex, position);
       readBytes += bounds.end - bounds.start;
-      const { key, headers } = decodeMessage(data, bounds.start, bounds.end);
+      const { key, headers, options } = decodeMessage(data, bounds.start, bounds.end);
       const death = parseDeadLetterHeaders(headers);
       if (!belongsTo(diedIn, death, queueName)) continue;
       if (deathReason !== undefined && death?.reason !== deathReason) continue;
@@ -220,7 +224,9 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       const bytes = messageContentBytes(data, bounds.start, bounds.end) -
         headerBytes(headers) + headerBytes(withoutDeadLetterHeaders(headers));
       const target = state === "leased" ? LEASED : this.#targetOf(redrive, death?.queue);
-      letters.push({ offset, key, bytes, target, ids });
+      const isAwaited = isBlockToken(options.unique) && target === death?.queue;
+      const home = isAwaited ? death.partition : undefined;
+      letters.push({ offset, key, home, bytes, target, ids });
     }
     return { letters, endOffset: Math.min(seen.nextOffset ?? endOffset, endOffset) };
   }

@@ -6,7 +6,12 @@
 
 import { batchIdOfTicket, JobBatchHeader, parseMembership } from "../../../format/job_batch.ts";
 import { TOPIC_HEADER } from "../../../format/topic.ts";
-import { originOf, type Transfer, type TransferKind } from "../../../format/transfer.ts";
+import {
+  isBlockToken,
+  originOf,
+  type Transfer,
+  type TransferKind,
+} from "../../../format/transfer.ts";
 import { declarationOf, isReplyQueue } from "../../queue/mod.ts";
 import { requestedDelayMs, withAppliedDelay } from "../../../format/rules/exchange_delay.ts";
 import {
@@ -129,7 +134,10 @@ export function addTransferred(
       break;
     }
     case "deadLetter": {
-      const { ttlMs, unique } = original;
+      const { ttlMs } = original;
+      const unique = isBlockToken(original.unique) ? undefined : original.unique;
+      const { blockToken } = origin.from;
+      if (blockToken !== undefined) options = { ...options, unique: blockToken };
       const publishedAtMs = movedPublishTime(data, transfer.position) ??
         source.dateOf(commandTimestampMs(data));
       const before = { ttlMs, publishedAtMs, unique, partitionId: partitionIdOf(data) };
@@ -148,6 +156,7 @@ export function addTransferred(
     case "redrive": {
       const ttlMs = parseDeadLetterHeaders(headers)?.ttlMs;
       if (ttlMs !== undefined) options = { ...options, ttlMs };
+      if (isBlockToken(original.unique)) options = { ...options, unique: original.unique };
       headers = redrivenHeaders(headers, queue, firstPartitionId);
       break;
     }

@@ -67,6 +67,7 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     count: publishCount(frame.payload),
     bytes: frame.payload.length,
     hasOptions: publishDetails(frame.payload)?.hasOptions ?? false,
+    hasKeys: publishDetails(frame.payload) !== undefined,
     command: frame.payload,
   };
   if (!admit(link, frame, shard, demand)) return advanceLogTime(shard, partitionId);

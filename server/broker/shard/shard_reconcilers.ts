@@ -6,6 +6,7 @@
  */
 
 import { AccessReconciler } from "../reconcilers/access_reconciler.ts";
+import { BlockedKeyReconciler } from "../reconcilers/blocked_key_reconciler.ts";
 import { CatalogReconciler } from "../reconcilers/catalog_reconciler.ts";
 import { FinishedBatchReconciler } from "../reconcilers/finished_batch_reconciler.ts";
 import { GrowthReconciler } from "../reconcilers/growth_reconciler.ts";
@@ -80,6 +81,7 @@ export class ShardReconcilers {
       new JobBatchReconciler(shard, host),
       new FinishedBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
+      new BlockedKeyReconciler(shard, host),
       this.retirements,
       this.moves,
       this.members,

@@ -106,10 +106,23 @@ export class DispatcherModel {
       return undefined;
     }
     const inLine = messages.filter((one) => one.state !== "ready" || !awaitsGrowth(one));
+    const free = ready.filter((message) => message.key === undefined && !awaitsGrowth(message));
+    if (!holdsAllKeys && !keys.isFair) return this.#chooseAmongKeys(inLine, free);
     const turn = holdsAllKeys ? { key: undefined } : keys.next(inLine, this.#shard.nowMs);
     if (turn === "nobody") return undefined;
-    const free = ready.filter((message) => message.key === undefined && !awaitsGrowth(message));
     return turn.key === undefined ? this.#choose(free) : keys.first(ready, turn.key);
+  }
+
+  /** Without fair queuing, unkeyed messages compete with two keyed ones by priority and age. */
+  #chooseAmongKeys(messages: ModelMessage[], unkeyed: ModelMessage[]): ModelMessage | undefined {
+    const { keys } = this.#partition;
+    const { inLine, urgent } = keys.candidates(messages);
+    const [mostUrgent] = urgent.sort((a, b) => b.priority - a.priority || a.offset - b.offset);
+    const all = [...unkeyed, inLine, mostUrgent].filter((one) => one !== undefined);
+    if (all.length === 0) return undefined;
+    const chosen = this.#choose(all.sort((a, b) => a.offset - b.offset));
+    if (chosen === inLine) keys.turns.shift();
+    return chosen;
   }
 
   dispatch(): void {

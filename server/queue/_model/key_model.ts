@@ -46,6 +46,8 @@ export class KeyModel {
   readonly cooldowns = new Map<Key, number>();
   /** The only keys that a growth holds back, once every old partition has reported its own. */
   awaited: readonly string[] | undefined;
+  /** The dead letters that block their keys, oldest first. */
+  blockers: { readonly token: string; readonly key: string; readonly offset: number }[] = [];
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
   /** The delivered messages that belong to their key's run. */
@@ -63,6 +65,32 @@ export class KeyModel {
   get usesKeys(): boolean {
     const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
     return order === "key" || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
+  }
+
+  /** Whether unkeyed messages share one turn with the keys. */
+  get isFair(): boolean {
+    const { fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
+    return this.#shard.level < 7 || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
+  }
+
+  /**
+   * Without fair queuing: the next message of the key whose turn it is, and those of all
+   * deliverable keys that have a priority.
+   */
+  candidates<T extends KeyedMessage>(messages: readonly T[]): { inLine?: T; urgent: T[] } {
+    const isDeliverable = (key: Key) => key !== undefined && this.#isDeliverable(messages, key);
+    while (this.turns.length > 0 && !isDeliverable(this.turns[0])) this.turns.shift();
+    const ready = messages.filter(({ state }) => state === "ready");
+    const heads = this.turns.filter(isDeliverable).map((key) => this.first(ready, key!));
+    return { ...heads[0] && { inLine: heads[0] }, urgent: heads.filter((one) => one.priority > 0) };
+  }
+
+  /** Removes the chosen blockers, oldest first. */
+  unblock(messages: Messages, isChosen: (token: string) => boolean): void {
+    for (const blocker of this.blockers.filter(({ token }) => isChosen(token))) {
+      this.blockers = this.blockers.filter((other) => other !== blocker);
+      this.wake(messages, blocker.key);
+    }
   }
 
   update(messages: Messages, settings: QueueSettings): void {
@@ -246,6 +274,7 @@ export class KeyModel {
     const own = messages.filter((message) => message.key === key);
     const { concurrency, order } = this.#limits;
     if (this.cooldowns.has(key) || this.awaited?.includes(key)) return false;
+    if (this.blockers.some((blocker) => blocker.key === key)) return false;
     if (this.begun(messages, key)[0]?.state === "ready") return true;
     const isBlocked = order === "key" &&
       own.some(({ state, deliveryCount }) => state === "delayed" && deliveryCount > 0);

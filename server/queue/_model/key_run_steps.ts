@@ -75,6 +75,20 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   },
 );
 
+/** Key order in which messages soon run out of attempts. */
+export const blockingSettings: fc.Arbitrary<QueueSettings> = fc.record({
+  settings: orderedSettings,
+  maxDeliveries: fc.constantFrom(1, 1, 2),
+  starvationLimit: fc.constantFrom(0, 2),
+}).map(({ settings, ...others }) => ({ ...settings, ...others }));
+
+export const endBlockStep: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant("endBlock"),
+  pickBlocker: fc.nat(3),
+  isRedriven: fc.boolean(),
+  passMs,
+});
+
 export const keyRunStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 5,

@@ -33,7 +33,7 @@ export interface ModelMessage {
   isUniqueUntilDelivery: boolean;
   /** If it is debounced: when its burst began. */
   burstAtMs?: number | undefined;
-  /** With `orderedDebounce`: it is debounced, and no later message has its key. */
+  /** With key order: it is debounced, and no later message has its key. */
   isOpenBurst?: boolean;
   term: number;
   /** The due time, if delayed. */

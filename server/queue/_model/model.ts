@@ -371,6 +371,13 @@ export class Model implements ModelShard {
         partition.inherit(command);
         return { kind: "ok" };
       }
+      case "unblockKeys": {
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        const { keys, messages } = partition;
+        for (const token of command.tokens) keys.unblock(messages, (one) => one === token);
+        return { kind: "ok" };
+      }
       case "shortenWindows": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
@@ -719,7 +726,10 @@ export class Model implements ModelShard {
     if (firstId <= takenId) return { kind: "transferred", takenId };
     const homes = Array.from(
       { length: count },
-      (_, at) => this.#movedTo(partition, at, command.keys),
+      (_, at) =>
+        command.details?.at(at).unique?.startsWith("flowmq-blocks-key/")
+          ? undefined
+          : this.#movedTo(partition, at, command.keys),
     );
     if (homes.some((home) => home !== undefined)) {
       return { kind: "transferred", takenId, grownTo: partition.settings.partitions };

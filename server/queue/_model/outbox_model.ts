@@ -130,7 +130,7 @@ export class OutboxModel {
     this.done([id]);
     if (!this.takesNotice(queue)) return;
     const { id: _, ...letter } = transfer;
-    const { checkpointIndex: __, ...death } = { ...letter.death! };
+    const { checkpointIndex: __, blockToken: ___, ...death } = { ...letter.death! };
     this.put({ ...letter, ...letter.death && { death }, target: { queue, partition: 0 } });
   }
 

@@ -100,6 +100,9 @@ export class OutcomesModel {
    */
   fail(message: ModelMessage, detail?: string, delayMs?: number, isSpared = false): void {
     const { id, settings } = this.#owner;
+    // A key that is blocked at once must not join the line in between.
+    const { turns } = this.#owner.keys;
+    const turnCount = turns.length;
     this.takeOut(message);
     const { offset, deliveryCount, unfailed = 0 } = message;
     if (this.isLate(message)) return this.expire(message, deliveryCount);
@@ -110,7 +113,7 @@ export class OutcomesModel {
       this.#delay(message, delayMs ?? backoffMs(settings, id, offset, failures, this.#shard.level));
     } else if (!this.#deadLetter(message, deliveryCount, "maxDeliveries", detail)) {
       this.#delay(message, 1_000);
-    }
+    } else if (this.#block(message)) turns.length = turnCount;
   }
 
   reject(message: ModelMessage, detail?: string): void {
@@ -161,12 +164,30 @@ export class OutcomesModel {
       for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
         const isSliceFull = this.#owner.settings.discardDeadLetters && count >= discardedMax;
         if (isSliceFull || !this.#canSend()) return count;
+        const { turns } = this.#owner.keys;
+        const turnCount = turns.length;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
+        if (cause.reason === "maxDeliveries" && this.#block(message)) turns.length = turnCount;
         count++;
       }
     }
     return count;
+  }
+
+  #blockTokenOf({ key, offset }: ModelMessage): string | undefined {
+    const { id, settings: { order, deadLetterTopic, deadLetterForward } } = this.#owner;
+    const blocks = this.#shard.level >= 7 && order === "key" && key !== undefined &&
+      !deadLetterTopic && !deadLetterForward;
+    return blocks ? `flowmq-blocks-key/${id}/${offset}/${this.#shard.nowMs}` : undefined;
+  }
+
+  /** Blocks the key of a message that has run out of attempts, if it has left for its queue. */
+  #block(message: ModelMessage): boolean {
+    const token = this.#blockTokenOf(message);
+    if (token === undefined || message.state !== "dead") return false;
+    this.#owner.keys.blockers.push({ token, key: message.key!, offset: message.offset });
+    return true;
   }
 
   wakeKey({ key }: ModelMessage): void {
@@ -235,6 +256,7 @@ export class OutcomesModel {
       ...(routingKey === "{routingKey}" ? {} : { routingKey }),
       ...(deadLetterForward.endsWith("{routingKey}") ? { byKey: true as const } : {}),
     };
+    const blockToken = cause.reason === "maxDeliveries" ? this.#blockTokenOf(message) : undefined;
     outbox.put({
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
@@ -249,6 +271,7 @@ export class OutcomesModel {
         atMs,
         ...this.#owner.jobs.originOf(offset),
         ...checkpoint && { checkpointIndex: checkpoint.entryIndex },
+        ...blockToken && { blockToken },
       },
     }, this.#owner.bytesOf(message) + (checkpoint?.bytes ?? 0));
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });

@@ -116,6 +116,8 @@ export type Step =
     growth: "same" | "over" | "more";
     passMs: number;
   }
+  /** A dead letter that blocks its key is redriven, or found to be gone. */
+  | { kind: "endBlock"; pickBlocker: number; isRedriven: boolean; passMs: number }
   /** The reconciler performs one catalog task. */
   | { kind: "reconciler"; pickItem: number }
   /** A partition reports that it drained, for the current or an earlier growth. */
@@ -242,6 +244,19 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
           ...publishDetails(step.details),
         }
         : { kind: "resumeSchedule", partitionId, id, number, nextMs };
+    }
+    case "endBlock": {
+      const all = model.partitions.flatMap((partition) =>
+        partition.keys.blockers.map((blocker) => ({ partition, ...blocker }))
+      );
+      if (all.length === 0) return undefined;
+      const { partition: { id: partitionId, taken }, token, key } =
+        all[step.pickBlocker % all.length]!;
+      if (!step.isRedriven) return { kind: "unblockKeys", partitionId, tokens: [token, "unknown"] };
+      const id = (taken.get(2) ?? 0) + 1;
+      const details = { hasOptions: true, at: () => ({ key, unique: token }) };
+      const ids = { sourceShard: 2, firstId: id, lastId: id };
+      return { kind: "transfer", partitionId, ...ids, count: 1, bytes: 5, details };
     }
     case "jobBatch":
       return jobBatchCommand(step, model, (other) => commandOf(other, model, index));

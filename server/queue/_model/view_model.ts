@@ -59,6 +59,10 @@ function blockOf(
   if (cooldowns.has(undefined)) {
     return { by: "rate", untilMs: cooldowns.get(undefined)!, ofQueue: true, isCooldown: true };
   }
+  const blocker = partition.keys.blockers.find((one) => one.key === key);
+  if (blocker && (cooldowns.has(key) || !partition.awaitsGrowth({ key, isInOrder }))) {
+    return { by: "returned", offset: blocker.offset, untilMs: nowMs, isDeadLetter: true };
+  }
   if (cooldowns.has(key)) return { by: "rate", untilMs: cooldowns.get(key)!, isCooldown: true };
   if (partition.awaitsGrowth({ key, isInOrder })) return { by: "growing" };
   const queueMs = partition.dispatcher.freeAtMs;

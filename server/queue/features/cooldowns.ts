@@ -63,7 +63,7 @@ export class Cooldowns {
     this.memoryBytes += cooldownBytes(cooldown.key) - (before ? cooldownBytes(before.key) : 0);
     this.#byHash.set(hash, cooldown);
     this.#ends.set(hash, cooldown.untilMs);
-    this.#messages.keyed?.setCooldowns(this.#byHash);
+    this.#messages.ensureKeyed()?.setCooldowns(this.#byHash);
     return cooldown.untilMs;
   }
 
@@ -85,9 +85,8 @@ export class Cooldowns {
 
   /** Ends the cooldowns of keys if the queue now ignores keys. */
   applySettings(): void {
-    const { keyed, usesKeys } = this.#messages;
-    keyed?.setCooldowns(this.#byHash);
-    for (const { key } of usesKeys ? [] : this.list()) {
+    this.#messages.ensureKeyed()?.setCooldowns(this.#byHash);
+    for (const { key } of this.#messages.usesKeys ? [] : this.list()) {
       if (key !== undefined) this.#end(hashOf(key));
     }
   }

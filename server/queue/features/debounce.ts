@@ -8,17 +8,21 @@
  * at the burst's maximum wait: a replacement joins the back of the queue, so a key that is
  * published often would otherwise never reach the front.
  *
+ * A message that was published with a delay has no place in its key's order. Its replacement only
+ * moves the due time, and has no such place either.
+ *
  * @module
  */
 
 import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { DedupKeyOwner } from "../messages/dedup_key_table.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
-import { DEBOUNCE_ORDER } from "./debounce_order.ts";
+import { DEBOUNCE_ORDER, ordersBursts } from "./debounce_order.ts";
 import { DEDUPLICATION } from "./deduplication.ts";
 import type { FeatureHost } from "./feature.ts";
-import { LargeMap } from "../structures/large_collections.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The current form of a replacement's stored id: a restore may have renamed its queue. */
 export function replacementId({ queueName, number }: PartitionIdentity, stored: string): string {
@@ -31,6 +35,8 @@ export class Debouncer {
   readonly #nowMs: number;
   /** By the offset of a replaced message: the offset of its replacement. */
   readonly replacements = new LargeMap<number, number>();
+  /** The replacements that only move the due time of a keyed message. */
+  readonly rescheduled = new LargeSet<number>();
 
   constructor(host: FeatureHost, nowMs: number) {
     this.#host = host;
@@ -52,6 +58,7 @@ export class Debouncer {
     const nowMs = this.#nowMs;
     const earlier = this.#replacedBy(options);
     if (earlier !== undefined) this.replacements.set(earlier.offset, offset);
+    if (earlier !== undefined && this.#isOutsideBurst(earlier.offset)) this.rescheduled.add(offset);
     const burstAtMs = earlier?.burstAtMs ?? nowMs;
     const dedup = this.#host.features.ensure(DEDUPLICATION);
     dedup.assign(unique!, { offset, term, endsAtDelivery: true, burstAtMs }, nowMs);
@@ -60,16 +67,22 @@ export class Debouncer {
 
   /** The message that a new one replaces, if any. */
   #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): DedupKeyOwner | undefined {
-    const { features, messages, identity } = this.#host;
+    const { features, messages, identity, shard } = this.#host;
     const nowMs = this.#nowMs;
     const earlier = features.get(DEDUPLICATION)?.undelivered(unique!, nowMs);
     if (earlier === undefined || this.#host.isParked(earlier.offset)) return undefined;
-    if (
-      identity.settings.orderedDebounce && messages.table.hashOf(earlier.offset) !== NO_KEY &&
-      !features.get(DEBOUNCE_ORDER)?.offsets.has(earlier.offset)
-    ) return undefined;
-    const isDue = (messages.table.dueMsOf(earlier.offset) ?? nowMs) <= nowMs;
+    const dueMs = messages.table.dueMsOf(earlier.offset) ?? nowMs;
+    const isScheduled = dueMs > nowMs + identity.settings.delayMs &&
+      hasFeature(shard.level, "debounceKeys");
+    if (this.#isOutsideBurst(earlier.offset) && !isScheduled) return undefined;
     const isBurstOver = nowMs >= (earlier.burstAtMs ?? nowMs) + debounceMaxMs;
-    return isDue && isBurstOver ? undefined : earlier;
+    return dueMs <= nowMs && isBurstOver ? undefined : earlier;
+  }
+
+  /** Whether a message is subject to key order, and is not the open burst of its key. */
+  #isOutsideBurst(offset: number): boolean {
+    const { features, messages } = this.#host;
+    return ordersBursts(this.#host) && messages.table.hashOf(offset) !== NO_KEY &&
+      !features.get(DEBOUNCE_ORDER)?.offsets.has(offset);
   }
 }

@@ -1,23 +1,31 @@
 /**
- * The setting `orderedDebounce`: a later message of a key ends the burst of the key's debounced
- * message (`debounce.ts`). That message becomes ready, so it precedes the later one. It is no
- * longer replaced either, because its replacement would follow the later message.
+ * Debouncing in a queue with key order: a later message of a key ends the burst of the key's
+ * debounced message (`debounce.ts`). That message becomes ready, so it precedes the later one. It
+ * is no longer replaced either, because its replacement would follow the later message.
  *
  * A key thus has at most one burst that can continue: that of its last message.
  *
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import type { PartitionFeature } from "./feature.ts";
+import type { FeatureHost, PartitionFeature } from "./feature.ts";
 
 /** The memory of an entry in the map. */
 const ENTRY_BYTES = 80;
+
+/** Whether debounced messages keep their place in their key's order. */
+export function ordersBursts({ identity: { settings }, shard }: FeatureHost): boolean {
+  return hasFeature(shard.level, "debounceKeys")
+    ? settings.order === "key"
+    : settings.orderedDebounce;
+}
 
 /** The live debounced messages that are the last of their key. */
 export class OpenBursts {
@@ -64,8 +72,8 @@ export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> 
   create: (host) => new OpenBursts(host.messages),
   isEnabled: null,
   needsSetting: false,
-  applySettings(bursts, { identity }) {
-    if (!identity.settings.orderedDebounce) bursts.clear();
+  applySettings(bursts, host) {
+    if (!ordersBursts(host)) bursts.clear();
   },
   isUnused: (bursts) => bursts.offsets.size === 0,
   isIdle: (bursts) => bursts.offsets.size === 0,

@@ -21,7 +21,7 @@ import type {
 } from "../../../format/machine_snapshot.ts";
 import type { PartitionIdentity, RetainedBytes } from "../../../format/queue_info.ts";
 import type { Duplicate } from "../../../format/replies.ts";
-import type { DeathReason } from "../../../format/transfer.ts";
+import type { DeathReason, KeyBlocker } from "../../../format/transfer.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
@@ -231,6 +231,7 @@ export interface FeatureHost {
   releasesOf(offset: number): number;
   releaseGated(offset: number): void;
   replace(offset: number, byOffset: number): void;
+  takePlaceOf(blocker: KeyBlocker, offset: number): void;
   route(offset: number, isMatched: boolean): void;
   cancel(offset: number): unknown;
   sendParked(nowMs: number, discardedMax?: number): number;

@@ -15,15 +15,24 @@ export interface KeyLimits {
   /** The rate limit per key, possibly fractional; 0 for none. */
   readonly ratePerSecond: number;
   readonly rate: TokenBucket;
+  /** Whether the settings ask for fair queuing, in which unkeyed messages share one turn. */
+  readonly isFair: boolean;
 }
 
 /** Derives the limits from the settings; `undefined` if the queue ignores keys. */
 export function keyLimits(settings: QueueSettings, level: number): KeyLimits | undefined {
   const { order, fairKeys, keyConcurrency, keyRatePerSecond: ratePerSecond } = settings;
   const holds = order === "key";
-  if (!holds && !fairKeys && keyConcurrency === 0 && ratePerSecond === 0) return undefined;
+  const isFair = fairKeys || keyConcurrency > 0 || ratePerSecond > 0;
+  if (!holds && !isFair) return undefined;
   const rate = new TokenBucket(ratePerSecond, settings.rateBurst, level);
-  return { concurrency: holds ? 1 : keyConcurrency || Infinity, holds, ratePerSecond, rate };
+  return {
+    concurrency: holds ? 1 : keyConcurrency || Infinity,
+    holds,
+    ratePerSecond,
+    rate,
+    isFair,
+  };
 }
 
 const SECOND_MS = 1_000;
@@ -77,4 +86,5 @@ export const NO_LIMITS: KeyLimits = {
   holds: false,
   ratePerSecond: 0,
   rate: new TokenBucket(0, 0, 0),
+  isFair: false,
 };

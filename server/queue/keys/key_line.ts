@@ -13,7 +13,8 @@
  * A key's rate limit is checked on its turn: if it is exhausted, the key is throttled until it
  * refills.
  *
- * All unkeyed messages share one turn.
+ * With fair queuing (`next`), all unkeyed messages share one turn. Otherwise (`first`) they are not
+ * in the line, and `messages.ts` compares them with the key whose turn it is.
  *
  * @module
  */
@@ -33,14 +34,19 @@ export const UNKEYED = -1;
 
 /**
  * Why a key is blocked: by its concurrency limit (`leased`), a delayed retry (`returned`), one
- * message of its run, its rate limit, or a cooldown.
+ * message of its run, its rate limit, a cooldown, or a dead letter.
  */
 export type KeyBlock =
   | { readonly by: "leased" }
   | { readonly by: "returned" }
   /** This earlier message of the key's run (`key_runs.ts`) is still leased or delayed. */
   | { readonly by: "message"; readonly offset: number }
+  /** The message that had this offset is a dead letter (`blocked_keys.ts`). */
+  | { readonly by: "deadLetter"; readonly offset: number }
   | { readonly by: "rate"; readonly untilMs: number; readonly isCooldown?: true };
+
+/** By key hash: the dead letters that block the key. */
+export type KeyBlockers = ReadonlyMap<number, readonly { readonly offset: number }[]>;
 
 /** The keys of a partition that are in the line or throttled. */
 export class KeyLine {
@@ -50,6 +56,8 @@ export class KeyLine {
    * The hashes of keys with older messages in another partition. Call `wake` after removing one.
    */
   awaited: ReadonlySet<number> | undefined;
+  /** Call `wake` after removing a key. */
+  blockers: KeyBlockers | undefined;
   readonly #keys: KeyTable;
   readonly #runs: KeyRuns;
   /** Key hashes, by turn number. */
@@ -86,14 +94,14 @@ export class KeyLine {
     return this.#throttled.size === 0 ? undefined : this.#throttled.firstRank;
   }
 
-  /** Applies new limits to all keys. */
-  setLimits(limits: KeyLimits): void {
+  /** Applies new limits to all keys, and returns whether they differ. */
+  setLimits(limits: KeyLimits): boolean {
     const { concurrency, holds, ratePerSecond } = this.#limits;
     this.#rate = limits.rate;
     if (
       limits.concurrency === concurrency && limits.holds === holds &&
       limits.ratePerSecond === ratePerSecond
-    ) return;
+    ) return false;
     // Refill the token buckets if the limit is removed, or if the old rate was below one per
     // second, which could block a key for a long time.
     const isRateNew = limits.ratePerSecond === 0 ||
@@ -106,10 +114,9 @@ export class KeyLine {
       if (isRateNew) restedAtMs[key] = 0;
       if (places[key] !== Place.turns) places[key] = Place.none;
     }
-    const free = this.#sortedHashes((key) =>
-      places[key] === Place.none && this.#isDeliverable(key)
-    );
+    const free = this.#sortedHashes((key) => places[key] === Place.none && this.isDeliverable(key));
     for (const hash of free) this.#enqueue(this.#keys.find(hash));
+    return true;
   }
 
   /**
@@ -138,6 +145,32 @@ export class KeyLine {
     return NO_SLOT;
   }
 
+  /**
+   * The deliverable key whose turn it is, or `NO_SLOT`. Its turn lasts until `endTurn`. Only for
+   * keys without a rate limit.
+   */
+  first(): number {
+    while (this.#turns.size > 0) {
+      const hash = this.#turns.firstId;
+      const key = hash === NO_KEY ? NO_SLOT : this.#keys.find(hash);
+      if (key !== NO_SLOT && this.isDeliverable(key)) return key;
+      this.endTurn();
+    }
+    return NO_SLOT;
+  }
+
+  /** Removes the first key from the line. */
+  endTurn(): void {
+    const hash = this.#turns.firstId;
+    this.#turns.pop();
+    if (hash === NO_KEY) this.#unkeyedHaveTurn = false;
+    else {
+      const key = this.#keys.find(hash);
+      this.#keys.places[key] = Place.none;
+      this.#keys.freeIfUnused(key);
+    }
+  }
+
   /** Records a delivery for a key. */
   use(key: number, nowMs: number): void {
     const { refilledAtMs: restedAtMs } = this.#keys;
@@ -147,7 +180,7 @@ export class KeyLine {
 
   /** Adds a deliverable key to the line, unless it is there already or throttled. */
   wake(key: number): void {
-    if (this.#keys.places[key] === Place.none && this.#isDeliverable(key)) this.#enqueue(key);
+    if (this.#keys.places[key] === Place.none && this.isDeliverable(key)) this.#enqueue(key);
   }
 
   /** Resumes the throttled keys that are due. */
@@ -164,6 +197,8 @@ export class KeyLine {
 
   /** What blocks a key, if anything. */
   blockOf(key: number, nowMs: number): KeyBlock | undefined {
+    const blocker = this.blockers?.get(this.#keys.hashes[key]!)?.[0];
+    if (blocker !== undefined) return { by: "deadLetter", offset: blocker.offset };
     const cooldown = this.#cooldownOf(key);
     if (cooldown !== undefined) return { by: "rate", untilMs: cooldown.untilMs, isCooldown: true };
     if (this.#isBlocked(key)) return { by: this.isFull(key) ? "leased" : "returned" };
@@ -231,7 +266,7 @@ export class KeyLine {
     const { places } = this.#keys;
     for (const key of this.#keys.slots()) {
       invariant(
-        places[key] !== Place.none || !this.#isDeliverable(key),
+        places[key] !== Place.none || !this.isDeliverable(key),
         "A deliverable key is in the line or throttled",
       );
     }
@@ -261,9 +296,11 @@ export class KeyLine {
     invariant(count === 0, "A key has exactly one heap entry");
   }
 
-  #isDeliverable(key: number): boolean {
+  /** Whether a key has a ready message that nothing but its rate limit holds back. */
+  isDeliverable(key: number): boolean {
+    const hash = this.#keys.hashes[key]!;
     return this.#keys.ready[key]! > 0 && !this.#isBlocked(key) && !this.#cooldownOf(key) &&
-      !this.awaited?.has(this.#keys.hashes[key]!);
+      !this.awaited?.has(hash) && !this.blockers?.has(hash);
   }
 
   #cooldownOf(key: number): Cooldown | undefined {
@@ -279,7 +316,7 @@ export class KeyLine {
 
   /** Whether a key may deliver on its turn. Throttles it if only its rate limit prevents that. */
   #isReady(key: number, nowMs: number): boolean {
-    if (!this.#isDeliverable(key)) return false;
+    if (!this.isDeliverable(key)) return false;
     const freeAtMs = this.freeAtMs(key);
     if (freeAtMs <= nowMs) return true;
     this.#throttle(key, freeAtMs);

@@ -15,6 +15,7 @@ import type { MessageKeys } from "../../../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { type ScopedDetails, withScopedKeys } from "../messages/member_keys.ts";
 import { topicNameOf } from "../../../format/topic.ts";
+import { isBlockToken } from "../../../format/transfer.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { type Duplicate, refused, type Reply } from "../../../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -125,6 +126,7 @@ export function hasMovedKey(
   { identity: { number, settings: { partitions } }, isDeadLetterPartition: isForDead }: Partition,
   count: number,
   keys: MessageKeys | undefined,
+  details?: PublishDetails,
 ): boolean {
   if (keys === undefined || number === partitions - 1 || isForDead) return false;
   if (!hasFeature(level, "keyRouting")) return false;
@@ -132,7 +134,9 @@ export function hasMovedKey(
     const home = keys.partitionOf(position, partitions) ?? number;
     // A named producer may put any key into any partition. Such a key never mapped to this one, so
     // it has not moved.
-    if (home > number && keys.partitionOf(position, number + 1) === number) return true;
+    if (home <= number || keys.partitionOf(position, number + 1) !== number) continue;
+    // A redriven message returns to the partition in which its key waits for it.
+    if (!isBlockToken(details?.at(position).unique)) return true;
   }
   return false;
 }

@@ -82,6 +82,7 @@ import {
   shortenWindows,
   skipPublish,
   throttlePartition,
+  unblockKeys,
   updatePartition,
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
@@ -704,6 +705,11 @@ export class ShardMachine {
     return Array.from(this.#tables.draining, ({ identity }) => identity);
   }
 
+  /** The ids of the partitions with keys that wait for a dead letter. */
+  get withBlockedKeys(): ReadonlySet<number> {
+    return this.#tables.withBlockedKeys;
+  }
+
   /**
    * Lists the old partitions of growing queues whose messages from before the growth are gone. The
    * caller reports them to the catalog with a `partitionDone` of action `drain`. `reported` maps
@@ -965,6 +971,7 @@ const HANDLERS: {
   saveCheckpoint,
   setCooldown,
   liftCooldowns,
+  unblockKeys,
   replay,
   createPartition,
   updatePartition,

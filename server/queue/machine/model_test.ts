@@ -26,13 +26,19 @@ import type { Reply } from "../../../format/replies.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { movePartition, type Port } from "../_model/partition_mover.ts";
-import { keyRunStep, orderedSettings } from "../_model/key_run_steps.ts";
+import {
+  blockingSettings,
+  endBlockStep,
+  keyRunStep,
+  orderedSettings,
+} from "../_model/key_run_steps.ts";
 import { isLive, isParked } from "../_model/message_model.ts";
 import { Model } from "../_model/model.ts";
 import type { ModelReply } from "../_model/model_reply.ts";
 import type { ModelEffects } from "../_model/model_shard.ts";
 import type { PartitionModel } from "../_model/partition_model.ts";
 import { settings } from "../_model/random_settings.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import { columnsOf } from "../messages/dedup_windows.ts";
 import { step } from "../_model/random_steps.ts";
 import { setUp } from "../_model/set_up.ts";
@@ -567,11 +573,24 @@ Deno.test("ShardMachine.apply() matches the reference model with cooldowns and c
   );
 });
 
+Deno.test("ShardMachine.apply() matches the reference model with blocked keys", async () => {
+  const command = { kind: "raiseLevel", level: FEATURE_LEVEL } as const;
+  const upgraded = fc.constant<Step[]>([{ kind: "command", command, passMs: 0 } as const]);
+  for (const arbitrary of [step, keyRunStep]) {
+    const steps = fc.oneof({ weight: 8, arbitrary }, endBlockStep);
+    await compare(blockingSettings, steps, Math.ceil(RUNS / 10), upgraded);
+  }
+});
+
 Deno.test("ShardMachine.apply() matches the reference model with awaited keys", async () => {
   const stepOf = (command: Command): Step => ({ kind: "command", command, passMs: 0 });
   const report = (from: number) =>
     fc.record(
-      { awaitedKeys: fc.subarray(["a", "b", "c"]), uniqueKeys: fc.subarray(["a", "b", "u"]) },
+      {
+        awaitedKeys: fc.subarray(["a", "b", "c"]),
+        uniqueKeys: fc.subarray(["a", "b", "u"]),
+        awaitedHashes: fc.subarray(["a", "b"].map(hashKey)),
+      },
       { requiredKeys: ["awaitedKeys"] },
     ).map((keys) => {
       const empty = { atMs: 0, isLast: false, texts: columnsOf([]) };

@@ -194,7 +194,7 @@ export function transfer(tables: ShardTables, given: TransferCommand, meta: Comm
   // If the batch overlaps transfers that are already stored, nothing is stored: the reconciler
   // resends the ones after `takenId`.
   if (firstId <= takenId) return { kind: "transferred", takenId };
-  if (hasMovedKey(tables, partition, count, command.keys)) {
+  if (hasMovedKey(tables, partition, count, command.keys, details)) {
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
   }
   const { batchMembers } = command;
@@ -249,7 +249,7 @@ export function earlyTransferRejection(
   if (!partition?.isFull) return undefined;
   const { partitionId, sourceShard, firstId, count, keys } = withScopedKeys(given, tables.level);
   const isNew = firstId > tables.transferMarks.get(partitionId, sourceShard);
-  if (!isNew || hasMovedKey(tables, partition, count, keys)) return undefined;
+  if (!isNew || hasMovedKey(tables, partition, count, keys, given.details)) return undefined;
   return queueFull(partition.identity);
 }
 

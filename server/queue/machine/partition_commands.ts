@@ -22,6 +22,7 @@ import {
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
 import { hashKey } from "../structures/key_hash.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
 import { extrasOf } from "../catalog/extras.ts";
@@ -383,10 +384,20 @@ export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTex
   else {
     partition.growth?.awaitOnly(
       from,
-      command.awaitedKeys.map(hashKey),
+      [...command.awaitedKeys.map(hashKey), ...command.awaitedHashes ?? []],
       command.uniqueKeys?.map(hashKey),
     );
   }
+  tables.touch(partition);
+  return OK;
+}
+
+/** Frees the keys whose dead letters no longer exist. */
+export function unblockKeys(tables: ShardTables, command: CommandOf<"unblockKeys">): Reply {
+  const partition = tables.partition(command.partitionId);
+  if (partition === undefined) return tables.absentRejection(command.partitionId);
+  for (const token of command.tokens) partition.features.get(BLOCKED_KEYS)?.delete(token);
+  partition.features.discardUnused();
   tables.touch(partition);
   return OK;
 }

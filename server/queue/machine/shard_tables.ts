@@ -32,6 +32,7 @@ import {
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
 import { firstTurn, sliceOf } from "../structures/work.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
@@ -138,6 +139,8 @@ export class ShardTables {
   readonly #draining = new Set<Partition>();
   readonly #moving = new Set<Partition>();
   readonly #waitingForOutbox = new Set<Partition>();
+  /** The ids of the partitions with keys that wait for a dead letter. */
+  readonly withBlockedKeys = new Set<number>();
 
   constructor(shard: number, limits: MachineLimits) {
     this.shard = shard;
@@ -349,6 +352,7 @@ export class ShardTables {
     this.#draining.delete(partition);
     this.#moving.delete(partition);
     this.#waitingForOutbox.delete(partition);
+    this.withBlockedKeys.delete(id);
     this.#watch.unwatch(partition);
     this.transferMarks.deletePartition(id);
     this.redrives.deletePartition(id);
@@ -603,6 +607,8 @@ export class ShardTables {
     if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
     if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);
+    if (partition.features.get(BLOCKED_KEYS)) this.withBlockedKeys.add(partition.identity.id);
+    else if (this.withBlockedKeys.size > 0) this.withBlockedKeys.delete(partition.identity.id);
     if (this.partitions.quiesce(partition)) this.#watch.unwatch(partition);
     else this.#watch.watch(partition);
   }

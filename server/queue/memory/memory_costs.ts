@@ -4,7 +4,9 @@
  * @module
  */
 
+import { FEATURE_LEVEL } from "../../../format/feature_level.ts";
 import type { QueueSettings } from "../../../format/settings.ts";
+import { keyLimits } from "../keys/key_limits.ts";
 
 /** The memory of a row in the tables whose rows have about the same size. */
 export const ROW_BYTES = {
@@ -24,9 +26,13 @@ const BATCH_BYTES = 64;
 const MESSAGE_BYTES = 300;
 
 /** The most that a typical batch adds to a partition. */
-export function batchBytes(settings: QueueSettings, count: number, hasOptions: boolean): number {
+export function batchBytes(
+  settings: QueueSettings,
+  count: number,
+  hasOptions: boolean,
+  hasKeys: boolean,
+): number {
   const hasRows = hasOptions || settings.delayMs > 0 || settings.resultTtlMs > 0 ||
-    settings.historyMs > 0 || settings.order === "key" || settings.fairKeys ||
-    settings.keyConcurrency > 0 || settings.keyRatePerSecond > 0;
+    settings.historyMs > 0 || hasKeys && keyLimits(settings, FEATURE_LEVEL) !== undefined;
   return BATCH_BYTES + (hasRows ? count * MESSAGE_BYTES : 0);
 }

@@ -170,6 +170,12 @@ export class Deduplicator {
       : this.#checkWindow(offset, text, options, batch);
   }
 
+  /** Whether the owner of a key without a window is live. */
+  isLive(text: string): boolean {
+    const owner = this.#liveKeys?.find(text);
+    return owner !== undefined && this.#isLive(owner);
+  }
+
   /** The owner of a key without a window, if it still waits for its first delivery. */
   undelivered(text: string, nowMs: number): DedupKeyOwner | undefined {
     const owner = this.#liveKeys?.find(text);

@@ -11,7 +11,7 @@
 import { invariant } from "../structures/invariant.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeyLimits } from "../keys/key_limits.ts";
-import { type KeyBlock, KeyLine, UNKEYED } from "../keys/key_line.ts";
+import { type KeyBlock, type KeyBlockers, KeyLine, UNKEYED } from "../keys/key_line.ts";
 import { KeyLinks } from "../keys/key_links.ts";
 import { KeyRuns } from "../keys/key_runs.ts";
 import { KeyTable } from "../keys/key_table.ts";
@@ -20,7 +20,7 @@ import { MessageState, type MessageTable } from "./message_table.ts";
 import type { KeyCountsPage, KeyRange } from "../../../format/views/key_counts.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
-import { PRIORITY_MAX } from "./ready_lists.ts";
+import { PRIORITY_MAX, ReadyLists } from "./ready_lists.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { LargeMap, sortedNumbers } from "../structures/large_collections.ts";
 
@@ -51,6 +51,8 @@ export type VisibleKeys = Pick<
   | "hasUnusedKeys"
   | "freeUnusedKeys"
   | "setCooldowns"
+  | "setBlockers"
+  | "isRetrying"
   | "wake"
   | "hasMessages"
 >;
@@ -67,6 +69,11 @@ export class KeyedMessages {
   #size = 0;
   #ready = 0;
   readonly #returned = new OffsetSet();
+  /**
+   * The next message of every deliverable key, if it has a priority. Messages that no longer
+   * qualify are dropped when they reach the front, so this is not part of the replicated state.
+   */
+  readonly #urgent = new ReadyLists();
   /** A lower bound for the ready offsets. */
   #oldest = 0;
 
@@ -83,7 +90,7 @@ export class KeyedMessages {
 
   get memoryBytes(): number {
     return this.#keys.memoryBytes + this.#links.memoryBytes + this.#keys.size * 8 +
-      this.#runs.memoryBytes;
+      this.#runs.memoryBytes + this.#urgent.memoryBytes;
   }
 
   /** The number of ready messages, including those blocked by their key. */
@@ -127,12 +134,18 @@ export class KeyedMessages {
 
   /** Sets the per-key limits. They also apply to waiting messages. */
   setLimits(limits: KeyLimits): void {
-    this.#line.setLimits(limits);
+    if (!this.#line.setLimits(limits)) return;
+    for (const key of this.#keys.slots()) this.#noteUrgent(key);
   }
 
   /** Sets the table of blocked keys, by hash. Call `wake` for each key that leaves it. */
   setCooldowns(cooldowns: ReadonlyMap<number, Cooldown>): void {
     this.#line.cooldowns = cooldowns;
+  }
+
+  /** Sets the keys that dead letters block. Call `wake` for each key that leaves the table. */
+  setBlockers(blockers: KeyBlockers): void {
+    this.#line.blockers = blockers;
   }
 
   /** Sets the hashes of the keys that a growth holds back, and wakes those that it releases. */
@@ -149,10 +162,18 @@ export class KeyedMessages {
     return key !== NO_SLOT && ready[key]! + leased[key]! + delayed[key]! > 0;
   }
 
+  /** Whether a message of a key waits for its retry. */
+  isRetrying(hash: number): boolean {
+    const key = this.#keys.find(hash);
+    return key !== NO_SLOT && this.#keys.returned[key]! > 0;
+  }
+
   /** Queues a key for a turn, if it is deliverable. */
   wake(hash: number): void {
     const key = this.#keys.find(hash);
-    if (key !== NO_SLOT) this.#line.wake(key);
+    if (key === NO_SLOT) return;
+    this.#line.wake(key);
+    this.#noteUrgent(key);
   }
 
   /**
@@ -176,6 +197,7 @@ export class KeyedMessages {
       if (offset < this.#oldest) this.#oldest = offset;
       keys.ready[key]!++;
       if (wakes) this.#line.wake(key);
+      this.#noteUrgent(key);
     } else if (state === MessageState.leased) keys.leased[key]!++;
     else {
       keys.delayed[key]!++;
@@ -194,7 +216,7 @@ export class KeyedMessages {
     const state = table.stateOf(offset);
     this.#size--;
     if (this.#runs.size > 0) this.#runs.delete(hash, offset);
-    if (state === MessageState.ready) this.#unlink(key, table.linkOf(offset));
+    if (state === MessageState.ready) this.#unlink(key, offset, table.linkOf(offset));
     else if (state === MessageState.leased) keys.leased[key]!--;
     else {
       keys.delayed[key]!--;
@@ -204,6 +226,7 @@ export class KeyedMessages {
       }
     }
     this.#line.wake(key);
+    this.#noteUrgent(key);
     keys.freeIfUnused(key);
   }
 
@@ -217,6 +240,28 @@ export class KeyedMessages {
     const key = this.#line.next(unkeyed, nowMs);
     if (key === NO_SLOT) return undefined;
     return key === UNKEYED ? UNKEYED : this.#links.first(key);
+  }
+
+  /** Without fair queuing: the next message of the key whose turn it is, or else `Infinity`. */
+  firstInLine(): number {
+    const key = this.#line.first();
+    return key === NO_SLOT ? Infinity : this.#links.first(key);
+  }
+
+  /** Call before the result of `firstInLine` is leased. */
+  endTurn(): void {
+    this.#line.endTurn();
+  }
+
+  /** The oldest deliverable message of the highest priority above 0, or else `Infinity`. */
+  mostUrgent(): number {
+    while (this.#urgent.size > 0) {
+      const offset = this.#urgent.next(Infinity, 0);
+      const key = this.#keys.find(this.#table.hashOf(offset));
+      if (this.#line.isDeliverable(key) && this.#links.first(key) === offset) return offset;
+      this.#urgent.delete(offset, this.#table.priorityOf(offset));
+    }
+    return Infinity;
   }
 
   /** The number of messages of a key that can be received together, starting at `offset`. */
@@ -243,10 +288,11 @@ export class KeyedMessages {
   lease(offset: number, link: number, nowMs: number): void {
     const hash = this.#table.hashOf(offset);
     const key = this.#keys.find(hash);
-    this.#unlink(key, link);
+    this.#unlink(key, offset, link);
     if (this.#runs.size > 0) this.#runs.add(hash, offset);
     this.#keys.leased[key]!++;
     this.#line.use(key, nowMs);
+    this.#noteUrgent(key);
   }
 
   /** Resumes the throttled keys that are due. */
@@ -261,7 +307,7 @@ export class KeyedMessages {
     const hash = table.hashOf(offset);
     if (hash === NO_KEY) return undefined;
     const block = this.#line.blockOf(this.#keys.find(hash), nowMs);
-    if (block?.by === "rate" && block.isCooldown) return block;
+    if (block?.by === "deadLetter" || block?.by === "rate" && block.isCooldown) return block;
     const blocking = this.#runs.firstBlocking(hash);
     if (blocking !== undefined && (offset > blocking || table.deliveryCountOf(offset) === 0)) {
       return { by: "message", offset: blocking };
@@ -313,6 +359,7 @@ export class KeyedMessages {
     this.#links.clear();
     this.#line.clear();
     this.#returned.clear();
+    this.#urgent.clear();
     this.#size = this.#ready = 0;
     this.#line.restoreRates(rates);
   }
@@ -414,8 +461,18 @@ export class KeyedMessages {
     return blocking === undefined ? this.#keys.ready[key]! : this.#runs.countBefore(hash, blocking);
   }
 
+  /** Call when a key may have become deliverable, or has another next message. */
+  #noteUrgent(key: number): void {
+    if (this.#keys.ready[key] === 0) return;
+    const offset = this.#links.first(key);
+    const priority = this.#table.priorityOf(offset);
+    if (priority > 0 && !this.#urgent.has(offset, priority)) this.#urgent.add(offset, priority);
+  }
+
   /** Removes a ready message from its key's list. */
-  #unlink(key: number, link: number): void {
+  #unlink(key: number, offset: number, link: number): void {
+    const priority = this.#table.priorityOf(offset);
+    if (this.#urgent.has(offset, priority)) this.#urgent.delete(offset, priority);
     this.#links.remove(key, link);
     this.#ready--;
     this.#keys.ready[key]!--;

@@ -33,7 +33,7 @@ import type { SettingChange } from "./expiry_index.ts";
 import { FreshMessages } from "./fresh_messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
-import { keyLimits, NO_LIMITS } from "../keys/key_limits.ts";
+import { type KeyLimits, keyLimits, NO_LIMITS } from "../keys/key_limits.ts";
 import { UNKEYED } from "../keys/key_line.ts";
 import {
   KeyedMessages,
@@ -142,16 +142,18 @@ export class Messages {
   /** Add messages only through `#ownDelayed`. */
   #delayed = NO_DELAYED;
   /**
-   * The keyed messages. Set while round-robin by key is on, and afterward at least until they are
-   * all gone.
+   * The keyed messages. Set while keys are used, and afterward at least until they are all gone.
+   * Without fair queuing, the first key creates it (`#ownKeyed`).
    */
   #keyed: KeyedMessages | undefined;
-  #usesKeys = false;
+  #keyLimits: KeyLimits = NO_LIMITS;
+  readonly #shard: { readonly level: number };
   #isHolding = false;
   /** While holding: the hashes of the only keys that must still wait, once they are known. */
   #awaited: ReadonlySet<number> | undefined;
 
-  constructor(ranges: MessageRanges) {
+  constructor(ranges: MessageRanges, shard: { readonly level: number }) {
+    this.#shard = shard;
     this.#ranges = ranges;
   }
 
@@ -249,10 +251,15 @@ export class Messages {
 
   /** Whether new keyed messages are delivered round-robin by key. */
   get usesKeys(): boolean {
-    return this.#usesKeys;
+    return this.#keyLimits !== NO_LIMITS;
   }
 
-  /** The keyed messages; `undefined` if the queue does not deliver round-robin by key. */
+  /** Like `keyed`, but always set if the queue uses keys. */
+  ensureKeyed(): VisibleKeys | undefined {
+    return this.usesKeys ? this.#ownKeyed : this.#keyed;
+  }
+
+  /** The keyed messages; `undefined` if the queue ignores keys, or has had none. */
   get keyed(): VisibleKeys | undefined {
     return this.#keyed;
   }
@@ -282,13 +289,14 @@ export class Messages {
   /** Whether `next` would return a message, unless the queued keys turn out to be blocked. */
   get hasTurns(): boolean {
     if (this.#isHolding) return this.available > 0;
-    return this.ready > 0 && this.#keyed?.hasTurns !== false;
+    return this.#readyUnkeyed > 0 || this.ready > 0 && this.#keyed!.hasTurns;
   }
 
   /** The number of fresh messages, if `next` would return them one after the other; otherwise 0. */
   get freshInLine(): number {
     const { size, passedOver } = this.#lines;
-    const areOthersAhead = size + passedOver > 0 || this.#keyed !== undefined || this.#isHolding;
+    const haveKeysTurns = this.#keyed !== undefined && (this.#keyed.hasTurns || this.#isFair);
+    const areOthersAhead = size + passedOver > 0 || haveKeysTurns || this.#isHolding;
     return areOthersAhead ? 0 : this.#fresh.size;
   }
 
@@ -318,14 +326,15 @@ export class Messages {
    * Applies the queue's key settings. Messages published while keys were ignored count as unkeyed.
    */
   setKeyLimits(settings: QueueSettings, level: number): void {
-    const limits = keyLimits(settings, level);
-    if (!this.#usesKeys && (this.#keyed?.size ?? 0) === 0) {
-      this.#keyed = limits === undefined
-        ? undefined
-        : new KeyedMessages(this.#table, this.#awaited);
-    }
-    this.#usesKeys = limits !== undefined;
-    this.#keyed?.setLimits(limits ?? NO_LIMITS);
+    if (!this.usesKeys && this.#keyed?.size === 0) this.#keyed = undefined;
+    this.#keyLimits = keyLimits(settings, level) ?? NO_LIMITS;
+    if (this.#isFair) this.ensureKeyed();
+    this.#keyed?.setLimits(this.#keyLimits);
+  }
+
+  /** Whether unkeyed messages share one turn with the keys, whatever their priority and age. */
+  get #isFair(): boolean {
+    return this.#keyLimits.isFair || !hasFeature(this.#shard.level, "mergedKeys");
   }
 
   /** Whether a message is live. */
@@ -440,9 +449,11 @@ export class Messages {
   ): void {
     if (this.#keyed !== undefined) this.#keyed.nowMs = nowMs;
     countStep(this.nextOffset - firstOffset);
+    // Two bursts of one debounced value must not run at once, so the value stands in for a key.
+    const keysBursts = settings.order === "key" && hasFeature(level, "debounceKeys");
     for (let offset = firstOffset; offset < this.nextOffset; offset++) {
       const options = details?.at(offset - firstOffset) ?? NO_DETAILS;
-      const { key, delayMs = settings.delayMs, atMs, ttlMs = 0, priority: wanted = 0 } = options;
+      const { delayMs = settings.delayMs, atMs, ttlMs = 0, priority: wanted = 0 } = options;
       const { unique, debounceMs } = options;
       if (
         unique !== undefined && debounceMs === undefined && isDuplicate(offset, unique, options)
@@ -468,8 +479,10 @@ export class Messages {
       if (ttlMs > 0 && settings.retroactiveTtl) {
         this.#ranges.ownExpiries.append(offset, ttlFromMs + effectiveTtlMs, true);
       } else this.expireAfter(offset, effectiveTtlMs, ttlFromMs);
-      const hasKey = this.#usesKeys && key !== undefined;
+      const key = options.key ?? (debounceMs === undefined || !keysBursts ? undefined : unique);
+      const hasKey = this.usesKeys && key !== undefined;
       if (hasKey) {
+        this.ensureKeyed();
         this.#table.setHash(offset, hashKey(key));
         keyed?.(offset, options);
       }
@@ -488,16 +501,34 @@ export class Messages {
    */
   next(starvationLimit: number, nowMs: number): number | undefined {
     const lines = this.#lines;
+    const keyed = this.#isHolding ? this.#releasedKeys : this.#keyed;
+    if (keyed !== undefined && !this.#isFair) return this.#nextByAge(keyed, starvationLimit);
     if (this.#isHolding) {
-      const turn = this.#releasedKeys?.next(lines.size, nowMs) ?? UNKEYED;
+      const turn = keyed?.next(lines.size, nowMs) ?? UNKEYED;
       if (turn !== UNKEYED) return turn;
       return lines.size === 0 ? undefined : lines.next(Infinity, starvationLimit);
     }
-    if (this.#keyed !== undefined) {
-      const turn = this.#keyed.next(this.#readyUnkeyed, nowMs);
+    if (keyed !== undefined) {
+      const turn = keyed.next(this.#readyUnkeyed, nowMs);
       if (turn !== UNKEYED) return turn;
     }
     return lines.next(this.#fresh.oldest, starvationLimit);
+  }
+
+  /**
+   * Chooses by priority and age, as if no message had a key. The keyed candidates are the most
+   * urgent deliverable message, and the next message of the key whose turn it is.
+   */
+  #nextByAge(keyed: KeyedMessages, starvationLimit: number): number | undefined {
+    const inLine = keyed.firstInLine();
+    const oldest = Math.min(inLine, this.#isHolding ? Infinity : this.#fresh.oldest);
+    if (oldest === Infinity && this.#lines.size === 0) return undefined;
+    const urgent = keyed.mostUrgent();
+    const next = urgent === Infinity
+      ? this.#lines.next(oldest, starvationLimit)
+      : this.#ownLines.next(oldest, starvationLimit, urgent, this.#table.priorityOf(urgent));
+    if (next === inLine) keyed.endTurn();
+    return next;
   }
 
   /**
@@ -533,11 +564,11 @@ export class Messages {
   }
 
   /**
-   * Ends the listed deliveries up to the first that the consumer does not hold, and returns their
-   * number. Ends none if there are keyed messages.
+   * Ends the listed deliveries up to the first that has a key or that the consumer does not hold,
+   * and returns their number.
    */
   endLeases(consumer: Consumer, offsets: ArrayLike<number>, counts: ArrayLike<number>): number {
-    if (this.#keyed !== undefined) return 0;
+    const hasKeys = this.#keyed !== undefined;
     const { leases, nextOffset } = this;
     const { sizes } = this.#ranges;
     const table = this.#table;
@@ -546,6 +577,7 @@ export class Messages {
       const offset = offsets[at]!;
       const slot = offset < nextOffset ? table.leaseOfDelivery(offset, counts[at]!) : NO_SLOT;
       if (slot === NO_SLOT || leases.holderAt(slot) !== consumer) break;
+      if (hasKeys && table.hashOf(offset) !== NO_KEY) break;
       countStep();
       sizes.countUnready(offset, -1);
       leases.release(slot);
@@ -565,6 +597,15 @@ export class Messages {
     this.#table.set(offset, MessageState.ready, deliveryCount, priority);
     if (this.#table.hashOf(offset) === NO_KEY) this.#ownLines.add(offset, priority);
     else this.#keyed!.enter(offset);
+  }
+
+  /** Makes a new message the next of a key, as its redelivery. */
+  putFirst(offset: number, hash: number): void {
+    const priority = this.#table.priorityOf(offset);
+    this.#leave(offset);
+    this.#table.setHash(offset, hash);
+    this.#table.set(offset, MessageState.ready, 1, priority);
+    this.#ownKeyed.enter(offset);
   }
 
   /** Makes a leased or delayed message ready. Its wait for a consumer starts now. */
@@ -701,7 +742,7 @@ export class Messages {
 
   capture(nowMs: number): MessagesState {
     if (this.count === 0 && this.#keyed === undefined) return NO_MESSAGES;
-    const areKeysUnused = !this.#usesKeys && this.#keyed?.size === 0;
+    const areKeysUnused = !this.usesKeys && this.#keyed?.size === 0;
     const table = this.#table.capture();
     return {
       table,
@@ -735,11 +776,10 @@ export class Messages {
       case "passed":
         return this.#fresh.ownPassed.restore(part);
       case "keyed":
-        this.#keyed ??= new KeyedMessages(this.#table, this.#awaited);
         for (const [at, hash] of part.hash.entries()) {
           const offset = this.#restoreRow(part, at, part.state[at] as MessageState);
           this.#table.setHash(offset, hash);
-          this.#keyed.enter(offset, false);
+          this.#ownKeyed.enter(offset, false);
         }
         return;
       case "returned":
@@ -756,7 +796,7 @@ export class Messages {
       case "dated":
         return this.#ownDelayed.restoreDated(part);
       default:
-        return this.#keyed!.restore(part);
+        return this.#ownKeyed.restore(part);
     }
   }
 
@@ -817,6 +857,13 @@ export class Messages {
   get #ownDelayed(): DelayedMessages {
     if (this.#delayed === NO_DELAYED) this.#delayed = new DelayedMessages(this.#table);
     return this.#delayed;
+  }
+
+  get #ownKeyed(): KeyedMessages {
+    if (this.#keyed !== undefined) return this.#keyed;
+    this.#keyed = new KeyedMessages(this.#table, this.#awaited);
+    this.#keyed.setLimits(this.#keyLimits);
+    return this.#keyed;
   }
 
   get #ownLines(): ReadyLists {

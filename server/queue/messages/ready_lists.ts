@@ -34,6 +34,10 @@ export class ReadyLists {
     this.#size++;
   }
 
+  has(offset: number, priority: number): boolean {
+    return this.#lines[priority]?.has(offset) ?? false;
+  }
+
   delete(offset: number, priority: number): void {
     this.#lines[priority]!.delete(offset);
     this.#size--;
@@ -47,15 +51,16 @@ export class ReadyLists {
   /**
    * Returns the first message of the highest priority, or the oldest one after `starvationLimit`
    * consecutive skips (0 is no limit). Fresh messages have priority 0; `freshOffset` is the oldest
-   * one, or `Infinity`.
+   * one, or `Infinity`. `rival` is a message outside these lists with a priority above 0.
    */
-  next(freshOffset: number, starvationLimit: number): number {
-    let oldest = freshOffset;
-    let next = Infinity;
+  next(freshOffset: number, starvationLimit: number, rival = Infinity, rivalPriority = 0): number {
+    let oldest = Math.min(freshOffset, rival);
+    let next = rival;
     for (let priority = 0; priority < this.#lines.length; priority++) {
       const { lowest } = this.#lines[priority]!;
       if (lowest < oldest) oldest = lowest;
-      if (lowest < Infinity && priority > 0) next = lowest;
+      if (lowest === Infinity || priority === 0 || priority < rivalPriority) continue;
+      next = priority === rivalPriority ? Math.min(lowest, rival) : lowest;
     }
     const isStarved = starvationLimit > 0 && this.passedOver >= starvationLimit;
     if (next === Infinity || isStarved) next = oldest;

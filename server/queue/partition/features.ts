@@ -5,6 +5,7 @@
  */
 
 import { BATCHES } from "../features/batches.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
@@ -49,6 +50,7 @@ const TABLE = [
   // It ends when no other work is due.
   { feature: BULK_CHANGE, deadlines: Number.MAX_SAFE_INTEGER },
   { feature: DEBOUNCE_ORDER },
+  { feature: BLOCKED_KEYS },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

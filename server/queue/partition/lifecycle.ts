@@ -15,11 +15,12 @@
 
 import { MemberOutcome } from "../batches/member_counts.ts";
 import { BATCHES } from "../features/batches.ts";
+import { BLOCKED_KEYS, blockTokenOf } from "../features/blocked_keys.ts";
 import { BULK_CHANGE } from "../features/bulk_change.ts";
 import { CANCELLATIONS, recordCancellation } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { Debouncer } from "../features/debounce.ts";
-import { DEBOUNCE_ORDER } from "../features/debounce_order.ts";
+import { DEBOUNCE_ORDER, ordersBursts } from "../features/debounce_order.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
 import type {
   EndDetails,
@@ -48,7 +49,12 @@ import { COMMAND_BOUNDS, rowsMaxOf } from "../../../format/limits.ts";
 import type { PartitionPart } from "../../../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { countsOnlyBodies, type QueueSettings } from "../../../format/settings.ts";
-import type { DeadLetterRecord, DeathCause, DeathReason } from "../../../format/transfer.ts";
+import type {
+  DeadLetterRecord,
+  DeathCause,
+  DeathReason,
+  KeyBlocker,
+} from "../../../format/transfer.ts";
 import { backoffMs } from "../messages/backoff.ts";
 import type { Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
@@ -159,6 +165,7 @@ interface Owner {
   readonly isDeadLetterPartition: boolean;
   readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
   readonly limits: { readonly isOverfull: boolean; readonly hasExcessReady: boolean } | undefined;
+  readonly growth: { extendDrain(from: number, to: number): void } | undefined;
   readonly tally: Tally;
   stats(): { readonly acked: number };
 }
@@ -346,7 +353,7 @@ export class Lifecycle implements FeatureHost {
       isDuplicate,
       debounce,
       startsTtlWhenDue,
-      settings.orderedDebounce
+      ordersBursts(this)
         ? (offset, options) => this.#endPreviousBurst(offset, options, nowMs, debouncer)
         : undefined,
     );
@@ -358,6 +365,7 @@ export class Lifecycle implements FeatureHost {
    * otherwise overtake.
    */
   #endPreviousBurst(offset: number, options: MessageDetails, nowMs: number, by?: Debouncer): void {
+    if (by?.rescheduled.has(offset)) return;
     const last = this.features.get(DEBOUNCE_ORDER)?.endForKeyOf(offset);
     if (options.debounceMs !== undefined) this.features.ensure(DEBOUNCE_ORDER).add(offset);
     if (last === undefined || by?.replacements.has(last)) return;
@@ -370,6 +378,16 @@ export class Lifecycle implements FeatureHost {
   replace(offset: number, byOffset: number): void {
     const { queueName, number } = this.identity;
     this.#end(offset, ENDINGS.replaced, { detail: `${queueName}/${number}/${byOffset}` });
+  }
+
+  /**
+   * Puts a redriven message before the other messages of its key. Redeliveries go first, so it
+   * counts as delivered and released once.
+   */
+  takePlaceOf({ hash, offset: formerOffset }: KeyBlocker, offset: number): void {
+    this.messages.putFirst(offset, hash);
+    this.#countRelease(offset);
+    this.#partition.growth?.extendDrain(formerOffset, offset);
   }
 
   /**
@@ -659,7 +677,9 @@ export class Lifecycle implements FeatureHost {
     if (
       isCauseUnknown && failures >= maxDeliveries - 1 && this.#hasFreeRow(this.poisonCandidates)
     ) this.#markPoisonCandidate(offset);
-    if (canDeadLetter && failures >= maxDeliveries && !isSpared) {
+    // While the table of blocked keys is full, further retries keep the keys in order.
+    const canBlock = this.#hasFreeRow(this.features.get(BLOCKED_KEYS)?.byToken ?? NO_SET);
+    if (canDeadLetter && failures >= maxDeliveries && !isSpared && canBlock) {
       if (this.#deadLetter(offset, deliveryCount, "maxDeliveries", nowMs, detail, stack)) return;
       waitMs = FULL_RETRY_MS;
     }
@@ -875,6 +895,7 @@ export class Lifecycle implements FeatureHost {
     const route = routeOf(settings, this.shard.level);
     const jobs = this.features.get(JOBS);
     const checkpoint = this.features.get(CHECKPOINTS)?.get(offset);
+    const token = cause.reason === "maxDeliveries" ? blockTokenOf(this, offset) : undefined;
     const isTaken = outbox.deadLetter(
       {
         ...this.#placeOf(offset),
@@ -884,11 +905,16 @@ export class Lifecycle implements FeatureHost {
         ...route && { route },
         ...jobs && { origin: jobs.noteOf(offset)?.origin ?? jobOrigin(number, offset) },
         ...checkpoint && { checkpointIndex: checkpoint.entryIndex },
+        ...token && { blockToken: token },
       },
       target,
       this.#bytesOf(offset) + (checkpoint?.bytes ?? 0),
     );
     if (!isTaken) return false;
+    if (token !== undefined) {
+      const hash = this.messages.table.hashOf(offset);
+      this.features.ensure(BLOCKED_KEYS).add({ token, hash, offset, deadLetterQueue: target });
+    }
     const details = { deliveryCount, attempts: deliveryCount, detail: cause.reason };
     this.#end(offset, ENDINGS.deadLettered, details);
     return true;

@@ -96,7 +96,7 @@ export class Partition {
 
   readonly #consumers = new PartitionConsumers();
   readonly #ranges = new MessageRanges();
-  readonly #messages = new Messages(this.#ranges);
+  readonly #messages: Messages;
   readonly lifecycle: Lifecycle;
   readonly dispatcher: Dispatcher;
   readonly #shard: PartitionShard;
@@ -108,6 +108,7 @@ export class Partition {
   constructor(identity: PartitionIdentity, shard: PartitionShard) {
     this.#identity = identity;
     this.#shard = shard;
+    this.#messages = new Messages(this.#ranges, shard);
     const [ranges, messages, consumers] = [this.#ranges, this.#messages, this.#consumers];
     const lifecycle = this.lifecycle = new Lifecycle(this, { ranges, messages, consumers }, shard);
     this.dispatcher = new Dispatcher(this, { ranges, messages, consumers, lifecycle });

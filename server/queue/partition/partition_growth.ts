@@ -6,12 +6,15 @@
  * same key may be elsewhere. The new partitions also inherit the deduplication windows of the old
  * ones.
  *
- * A cooldown can keep an old partition from draining for a day. Once each old partition has drained
- * except for its paused keys, the new ones therefore hold back only those keys.
+ * A cooldown or the retries of a message can keep an old partition from draining for a day, and a
+ * dead letter that blocks its key can do so forever. Once each old partition has drained except for
+ * such keys, the new ones therefore hold back only those keys.
  *
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
 import { DEBOUNCE_ORDER } from "../features/debounce_order.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
@@ -74,6 +77,7 @@ export class PartitionGrowth {
   /** The progress of `undrainedKeys`, and the paused keys that it found. Not replicated. */
   #scannedBelow = 0;
   readonly #pausedKeys = new LargeSet<string>();
+  readonly #stalledHashes = new LargeSet<number>();
 
   constructor(partition: FeatureHost) {
     this.#partition = partition;
@@ -101,6 +105,7 @@ export class PartitionGrowth {
     this.isScanning = false;
     if (end === undefined) return false;
     const { messages, features, shard: { nowMs } } = this.#partition;
+    if (!this.#blockedHashes(end).next().done) return false;
     if (messages.lowOffset >= end) return true;
     if (messages.oldestReady < end) return false;
     if (features.get(DEDUPLICATION)?.hasLiveKeysBelow(end, nowMs)) return false;
@@ -116,6 +121,25 @@ export class PartitionGrowth {
     return true;
   }
 
+  /** Makes the drain wait for a redriven message, if it waited for the dead letter. */
+  extendDrain(formerOffset: number, offset: number): void {
+    if (formerOffset < (this.#drainTo ?? 0)) this.#drainTo = offset + 1;
+  }
+
+  /** The hashes of the keys that are blocked by a message from below an offset. */
+  *#blockedHashes(end: number): Generator<number> {
+    const blockers = this.#partition.features.get(BLOCKED_KEYS)?.byToken.values() ?? [];
+    for (const { hash, offset } of blockers) if (offset < end) yield hash;
+  }
+
+  /**
+   * The keys that the last list of `undrainedKeys` omits, because only their hashes are known: they
+   * have waited for a retry or a dead letter.
+   */
+  get stalledHashes(): number[] {
+    return [...this.#stalledHashes];
+  }
+
   /**
    * In an old partition that has drained except for keys with a cooldown: those keys. A key stays
    * listed until its messages are gone, even if its cooldown ends, so the list only shrinks. Each
@@ -123,15 +147,26 @@ export class PartitionGrowth {
    */
   undrainedKeys(): string[] | undefined {
     const end = this.#drainTo;
-    const { messages, features } = this.#partition;
+    const { messages, features, shard } = this.#partition;
     if (end === undefined || !messages.usesKeys || messages.oldestFresh < end) return undefined;
     const paused = this.#pausedKeys;
+    const stalled = this.#stalledHashes;
+    const blocked = new LargeSet(this.#blockedHashes(end).take(AWAITED_KEYS_MAX + 1));
+    for (const hash of blocked) stalled.add(hash);
+    if (stalled.size > AWAITED_KEYS_MAX) return void this.#restartScan();
     let count = 0;
     for (const offset of messages.table.offsets(this.#scannedBelow, end)) {
       this.#scannedBelow = offset;
       if (count++ === SCAN_COUNT_MAX) return undefined;
       if (this.#isExempt(offset)) continue;
       const key = features.get(COOLDOWNS)?.keyOf(offset);
+      const hash = messages.table.hashOf(offset);
+      const isStalled = stalled.has(hash) || stalled.size < AWAITED_KEYS_MAX &&
+          messages.keyed?.isRetrying(hash) && hasFeature(shard.level, "blockedKeys");
+      if (key === undefined && isStalled) {
+        stalled.add(hash);
+        continue;
+      }
       if (key === undefined || paused.size === AWAITED_KEYS_MAX && !paused.has(key)) {
         return undefined;
       }
@@ -142,7 +177,15 @@ export class PartitionGrowth {
     for (const key of [...paused]) {
       if (!messages.keyed?.hasMessages(hashKey(key))) paused.delete(key);
     }
+    for (const hash of [...stalled]) {
+      if (!blocked.has(hash) && !messages.keyed?.hasMessages(hash)) stalled.delete(hash);
+    }
     return [...paused];
+  }
+
+  #restartScan(): void {
+    this.#stalledHashes.clear();
+    this.#scannedBelow = 0;
   }
 
   /**

@@ -42,6 +42,8 @@ import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
 import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
+import type { KeyBlocker } from "../../../format/transfer.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { COOLDOWNS, type Cooldowns } from "../features/cooldowns.ts";
@@ -110,6 +112,21 @@ export class PartitionView {
   /** See `PartitionGrowth.undrainedKeys()`. */
   undrainedKeys(): string[] | undefined {
     return this.#partition.growth?.undrainedKeys();
+  }
+
+  /** See `PartitionGrowth.stalledHashes`. */
+  get stalledHashes(): number[] {
+    return this.#partition.growth?.stalledHashes ?? [];
+  }
+
+  /** The dead letters that block its keys, oldest first. */
+  keyBlockers(): Iterable<KeyBlocker> {
+    return this.features.get(BLOCKED_KEYS)?.byToken.values() ?? [];
+  }
+
+  /** Whether a live message has a deduplication key that has no window. */
+  hasLiveUnique(text: string): boolean {
+    return this.features.get(DEDUPLICATION)?.isLive(text) ?? false;
   }
 
   /** See `PartitionGrowth.uniqueKeys()`. */
@@ -548,6 +565,9 @@ export class PartitionView {
     const block = keyed?.blockOf(offset, this.#nowMs);
     if (keyed === undefined || block === undefined) return this.#blockOfQueue;
     if (block.by === "rate") return block;
+    if (block.by === "deadLetter") {
+      return { by: "returned", offset: block.offset, untilMs: this.#nowMs, isDeadLetter: true };
+    }
     if (block.by === "message") return this.#waitFor(block.offset);
     const blocks = block.by === "leased"
       ? this.#leased ??= this.#longestHeld()

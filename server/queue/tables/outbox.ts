@@ -238,6 +238,7 @@ export class Outbox {
         ...(stack === undefined ? {} : { stack }),
         ...(origin === undefined ? {} : { origin }),
         ...(checkpointIndex === undefined ? {} : { checkpointIndex }),
+        ...(death.blockToken === undefined ? {} : { blockToken: death.blockToken }),
         ...(route === undefined ? {} : { route }),
         atMs,
       },
@@ -384,7 +385,7 @@ export class Outbox {
     if (transfer.death === undefined) return this.#add(forwarded);
     // Omit the stack trace and the checkpoint: they reveal the worker's code and data, and the
     // requester may have no permission to read dead letters.
-    const { stack: _, checkpointIndex: __, ...death } = transfer.death;
+    const { stack: _, checkpointIndex: __, blockToken: ___, ...death } = transfer.death;
     this.#add({ ...forwarded, death });
   }
 

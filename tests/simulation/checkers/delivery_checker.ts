@@ -249,6 +249,29 @@ export class DeliveryChecker {
     this.#host.count("queue: poison candidates delivered");
   }
 
+  /** Without fair queuing, a keyed message overtakes an unkeyed one only by its priority. */
+  #checkMerged(
+    entry: Entry,
+    partition: ModelPartition,
+    message: ModelMessage,
+    what: string,
+    together?: readonly ModelMessage[],
+  ): void {
+    partition.hasMergedKeys ||= partition.keys.isUsed;
+    const first = partition.ready.first();
+    if (first === undefined || !partition.keys.has(message.offset) || together?.length) return;
+    const isStarved = partition.settings.starvationLimit > 0 &&
+      message.offset < partition.ready.oldest()!.offset;
+    if (isStarved || (message.priority - first.priority || first.offset - message.offset) > 0) {
+      return;
+    }
+    this.#host.violated(
+      "keys do not delay unkeyed messages",
+      entry,
+      `${what}; ${first.offset} waits`,
+    );
+  }
+
   #isReceiving({ attached, unresponsive, sessionId }: ModelConsumer): boolean {
     return attached && !unresponsive && this.#sessions.isAttached(sessionId);
   }
@@ -287,14 +310,19 @@ export class DeliveryChecker {
     if (disorder !== undefined) {
       this.#host.violated("a key's messages are delivered in order", entry, `${what}: ${disorder}`);
     }
+    if (partition.mergesKeys) this.#checkMerged(entry, partition, message, what, together);
     if (partition.keys.has(message.offset)) {
       const broken = partition.keys.delivered(message, this.#host.nowMs, together);
       if (together?.at(-1)?.key === message.key) this.#host.count("queue: runs of a key continued");
       if (broken !== undefined) this.#host.violated(broken[0], entry, `${what}: ${broken[1]}`);
       return this.#host.count("queue: round-robin deliveries across keys");
     }
-    const next = partition.ready.next(partition.settings.starvationLimit)!;
+    const { ready, settings: { starvationLimit } } = partition;
+    const next = ready.next(starvationLimit)!;
     if (next === message) return;
+    // Keyed messages count toward the limit too, in an order that only `model_test.ts` predicts.
+    const mayBeStarved = partition.hasMergedKeys && starvationLimit > 0;
+    if (mayBeStarved && (message === ready.first() || message === ready.oldest())) return;
     this.#host.violated(
       "in order of priority, then first in, first out",
       entry,

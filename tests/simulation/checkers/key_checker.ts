@@ -18,10 +18,19 @@ import { RateChecker } from "./rate_checker.ts";
 export interface KeyedMessage {
   readonly offset: number;
   readonly key: string | undefined;
+  /** Replaces `key`. */
+  readonly orderKey?: string | undefined;
   readonly priority: number;
   readonly state: string;
   readonly deliveryCount: number;
   readonly parked?: { readonly deliveryCount: number } | undefined;
+}
+
+/** The key by which a message is scheduled. */
+export function orderKeyOf(
+  { key, orderKey }: Pick<KeyedMessage, "key" | "orderKey">,
+): string | undefined {
+  return orderKey ?? key;
 }
 
 /** A violated invariant and its details. */
@@ -34,6 +43,8 @@ export class KeyChecker {
   readonly #messages = new Map<string, KeyedMessage[]>();
   readonly #rates = new Map<string, RateChecker>();
   readonly #keyed = new Set<number>();
+  /** By token: the key that a dead letter blocks. */
+  readonly blockers = new Map<string, string>();
 
   constructor(settings: QueueSettings) {
     this.#settings = settings;
@@ -43,6 +54,7 @@ export class KeyChecker {
   update(settings: QueueSettings): void {
     for (const rate of this.#rates.values()) rate.update(settings.keyRatePerSecond);
     this.#settings = settings;
+    if (settings.order !== "key") this.blockers.clear();
   }
 
   /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
@@ -54,7 +66,7 @@ export class KeyChecker {
   published(message: KeyedMessage): void {
     const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
     const matters = order === "key" || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
-    const { offset, key } = message;
+    const [{ offset }, key] = [message, orderKeyOf(message)];
     if (key === undefined || !matters) return;
     this.#keyed.add(offset);
     if (!this.#messages.has(key)) this.#messages.set(key, []);
@@ -66,8 +78,14 @@ export class KeyChecker {
     return this.#keyed.has(offset);
   }
 
+  /** Whether it has had keyed messages. */
+  get isUsed(): boolean {
+    return this.#keyed.size > 0;
+  }
+
   /** Whether other messages with the same key have been delivered and are still live. */
-  areOthersUnderWay({ offset, key }: KeyedMessage): boolean {
+  areOthersUnderWay(message: KeyedMessage): boolean {
+    const [{ offset }, key] = [message, orderKeyOf(message)];
     if (!this.#keyed.has(offset)) return false;
     return this.#messages.get(key!)!.some((other) =>
       other.offset !== offset && other.deliveryCount > 0 &&
@@ -86,7 +104,10 @@ export class KeyChecker {
   ): KeyViolation | undefined {
     const { order, keyConcurrency } = this.#settings;
     const isInOrder = order === "key";
-    const key = message.key!;
+    const key = orderKeyOf(message)!;
+    if (this.blockers.values().some((blocked) => blocked === key)) {
+      return ["a key waits for its dead letter", key];
+    }
     const own = this.#messages.get(key)!.filter(({ state }) =>
       state === "ready" || state === "delayed" || state === "leased"
     );

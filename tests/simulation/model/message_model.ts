@@ -105,6 +105,8 @@ export interface ModelMessage
   isDated: boolean;
   /** Set while it is a dead letter that waits for outbox capacity. It then counts as delayed. */
   parked?: { readonly reason: DeathReason; readonly deliveryCount: number } | undefined;
+  /** The key by which it is scheduled, if that is its debounced value instead of `key`. */
+  orderKey?: string | undefined;
   /** Whether key order applies to it: it has a key, no delay and no priority. */
   readonly isInOrder: boolean;
   /** The application that received each delivery, by delivery count. */

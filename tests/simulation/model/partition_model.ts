@@ -18,7 +18,8 @@ import { backoffMs } from "../../../server/queue/messages/backoff.ts";
 import type { DeathReason } from "../../../format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
 import { JobRecordModel } from "./job_record_model.ts";
-import { KeyChecker } from "../checkers/key_checker.ts";
+import { hashKey } from "../../../server/queue/structures/key_hash.ts";
+import { KeyChecker, orderKeyOf } from "../checkers/key_checker.ts";
 import { RateChecker } from "../checkers/rate_checker.ts";
 import {
   isAlive,
@@ -144,8 +145,14 @@ export class ModelPartition {
    * be in another partition.
    */
   readonly #heldBack = new ReadyLists<ModelMessage>();
-  /** By old partition: the only keys that have yet to drain there. */
-  readonly #awaitedKeys = new Map<number, readonly string[]>();
+  /** By key: its debounced message, if no later message has the key. */
+  readonly #openBursts = new Map<string, ModelMessage>();
+  /** Whether keyed and unkeyed messages have shared the count of the starvation limit. */
+  hasMergedKeys = false;
+  /** The tokens whose dead letters the leader has declared gone. */
+  readonly unblocked = new Set<string>();
+  /** By old partition: the hashes of the only keys that have yet to drain there. */
+  readonly #awaitedKeys = new Map<number, readonly number[]>();
   /** The keys whose cooldowns were lifted while it was being added; `undefined` stands for all. */
   readonly lifted = new Set<string | undefined>();
   readonly keys: KeyChecker;
@@ -234,7 +241,53 @@ export class ModelPartition {
   /** Whether a batch needs no capacity, because it only replaces messages. */
   onlyReplaces(batch: readonly NewMessage[]): boolean {
     return this.#liveBytes < this.#most.bytes &&
-      batch.every((one) => this.texts.replacedBy(one, this.#host.nowMs) !== undefined);
+      batch.every((one) => this.#replacedBy(one) !== undefined);
+  }
+
+  /** Whether keyed and unkeyed messages compete by priority and age. */
+  get mergesKeys(): boolean {
+    const { fairKeys, keyConcurrency, keyRatePerSecond } = this.settings;
+    return this.#host.level >= 7 && !fairKeys && keyConcurrency + keyRatePerSecond === 0;
+  }
+
+  /** Whether key order includes debounced messages and dead letters. */
+  get #isStrictlyOrdered(): boolean {
+    return this.#host.level >= 7 && this.settings.order === "key";
+  }
+
+  #isOutsideBurst(message: ModelMessage): boolean {
+    return this.#isStrictlyOrdered && this.keys.has(message.offset) &&
+      this.#openBursts.get(orderKeyOf(message)!) !== message;
+  }
+
+  /** A message that has a place in its key's order is replaced only while it is the key's last. */
+  #replacedBy(message: NewMessage): ModelMessage | undefined {
+    const { nowMs } = this.#host;
+    const earlier = this.texts.replacedBy(message, nowMs);
+    if (earlier === undefined || !this.#isOutsideBurst(earlier)) return earlier;
+    return earlier.dueMs > nowMs + this.settings.delayMs ? earlier : undefined;
+  }
+
+  /** Makes the debounced message ready that a new message of its key would overtake. */
+  #followBurst(message: ModelMessage): void {
+    const key = orderKeyOf(message);
+    if (key === undefined || !this.#isStrictlyOrdered) return;
+    const last = this.#openBursts.get(key);
+    if (message.debounceMs === undefined) this.#openBursts.delete(key);
+    else this.#openBursts.set(key, message);
+    if (last?.state !== "delayed" || last.deliveryCount > 0 || last.parked) return;
+    if (last.expiresAtMs <= this.#host.nowMs) return;
+    this.#become(last, "ready");
+    this.#host.count("queue: bursts ended by a later message");
+  }
+
+  /** The key that a cooldown pauses; `undefined` if it pauses the partition. */
+  cooldownKeyOf(key: string | undefined, offset = -1): string | undefined {
+    const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.settings;
+    const usesKeys = order === "key" || fairKeys || keyConcurrency + keyRatePerSecond > 0;
+    const job = this.messageAt(offset);
+    const isUnkeyed = job !== undefined && isAlive(job) && !this.keys.has(offset);
+    return this.#host.level >= 7 && (!usesKeys || isUnkeyed) ? undefined : key;
   }
 
   /** Whether the partition was just added, so that keyed messages must wait. */
@@ -251,14 +304,16 @@ export class ModelPartition {
   }
 
   /** Whether a message must wait because older messages with its key may be in other partitions. */
-  awaitsGrowth({ offset, key, isInOrder }: ModelMessage): boolean {
+  awaitsGrowth(message: ModelMessage): boolean {
+    const { offset, isInOrder } = message;
     if (!this.isHolding || !this.keys.has(offset)) return this.isHolding && isInOrder;
     return this.#awaitedKeys.size < this.growingFrom! ||
-      this.#awaitedKeys.values().some((keys) => keys.includes(key!));
+      this.#awaitedKeys.values().some((keys) => keys.includes(hashKey(orderKeyOf(message)!)));
   }
 
   /** Records that an old partition has drained, except for some keys. */
-  awaitOnly(from: number, keys: readonly string[]): void {
+  awaitOnly(from: number, texts: readonly string[], hashes: readonly number[] = []): void {
+    const keys = [...texts.map(hashKey), ...hashes];
     const ready = this.messages.filter(({ state }) => state === "ready");
     for (const message of ready) this.#leave(message);
     const before = this.#awaitedKeys.get(from) ?? keys;
@@ -307,6 +362,7 @@ export class ModelPartition {
     if (order !== "key" && !fairKeys && keyConcurrency + keyRatePerSecond === 0) {
       for (const key of this.cooldowns.keys()) if (key !== undefined) this.cooldowns.delete(key);
     }
+    if (order !== "key") this.#openBursts.clear();
     this.jobs.update(settings.resultTtlMs, this.#host.nowMs);
     this.#limitRate();
     if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
@@ -345,7 +401,8 @@ export class ModelPartition {
   store(message: NewMessage): FirstWithDedupKey | undefined {
     const { uniqueForMs, debounceMs, debounceMaxMs = Infinity } = message;
     const { nowMs } = this.#host;
-    const replaced = this.texts.replacedBy(message, nowMs);
+    const replaced = this.#replacedBy(message);
+    const isRescheduled = replaced !== undefined && this.#isOutsideBurst(replaced);
     const burstAtMs = (replaced && this.texts.bursts.get(replaced)) ?? nowMs;
     const dueMs = debounceMs === undefined
       ? message.dueMs
@@ -353,6 +410,9 @@ export class ModelPartition {
     if (replaced !== undefined) {
       this.#host.count(`queue: messages replaced by debouncing: ${replaced.state}`);
       this.#become(replaced, "repeated");
+    }
+    if (this.unblocked.has(message.unique ?? "")) {
+      throw new Error(`The key of ${message.id} was freed while its dead letter existed`);
     }
     const first = this.texts.find(message, nowMs);
     const isRepeat = first !== undefined;
@@ -381,6 +441,17 @@ export class ModelPartition {
     this.#byOffset.set(stored.offset, stored);
     if (debounceMs !== undefined) this.texts.bursts.set(stored, burstAtMs);
     this.#bytesPublished += message.bytes;
+    if (debounceMs !== undefined && this.#isStrictlyOrdered) {
+      stored.orderKey = message.key ?? message.unique;
+    }
+    if (!isRepeat && !isRescheduled) this.#followBurst(stored);
+    const blockedKey = this.keys.blockers.get(message.unique ?? "");
+    if (blockedKey !== undefined) {
+      this.keys.blockers.delete(message.unique!);
+      const place = { orderKey: blockedKey, state: "ready", dueMs: 0 };
+      Object.assign(stored, place, { deliveryCount: 1, unfailed: 1 });
+      this.#host.count("queue: keys freed by a redrive");
+    }
     if (!isRepeat) this.keys.published(stored);
     this.#enter(stored);
     if (isRepeat) {
@@ -711,6 +782,7 @@ export class ModelPartition {
       isAlive(message) && (leased || message.state !== "leased")
     );
     for (const message of taken) this.#become(message, "purged");
+    this.#openBursts.clear();
     if (this.settings.purgeDeduplication) this.texts.forgetRemembered();
     this.#host.count("queue: messages purged", taken.length);
     return taken.length;
@@ -760,7 +832,8 @@ export class ModelPartition {
     if (message.parked !== undefined) return false;
     const overtakes = this.settings.order === "key" && this.keys.has(offset) &&
       [...this.#delayed].some((other) =>
-        other.offset < offset && this.keys.has(other.offset) && other.key === message.key &&
+        other.offset < offset && this.keys.has(other.offset) &&
+        orderKeyOf(other) === orderKeyOf(message) &&
         other.dueMs <= message.dueMs && other.deliveryCount + message.deliveryCount === 0
       );
     if (overtakes) return false;
@@ -849,6 +922,15 @@ export class ModelPartition {
       return this.#host.count("queue: dead letters parked");
     }
     this.#become(message, "dead");
+    const { deadLetterTopic, deadLetterForward } = this.settings;
+    if (
+      reason === "maxDeliveries" && this.#isStrictlyOrdered && this.keys.has(message.offset) &&
+      !deadLetterTopic && !deadLetterForward
+    ) {
+      const token = `flowmq-blocks-key/${this.id}/${message.offset}/${this.#host.nowMs}`;
+      this.keys.blockers.set(token, orderKeyOf(message)!);
+      this.#host.count("queue: keys blocked by a dead letter");
+    }
     this.#host.count(`queue: messages dead-lettered: ${reason}`);
     this.#host.died(this, message, reason, deliveryCount);
   }

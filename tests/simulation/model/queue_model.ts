@@ -494,7 +494,9 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "inheritTexts": {
         const partition = this.partition(entry, command.partitionId);
         const { isHolding, texts: known } = partition;
-        if (command.awaitedKeys) return partition.awaitOnly(command.from, command.awaitedKeys);
+        if (command.awaitedKeys) {
+          return partition.awaitOnly(command.from, command.awaitedKeys, command.awaitedHashes);
+        }
         // Ignore a late duplicate of the command, whose deduplication windows may have expired
         // since.
         if (!isHolding || known.inheritedFrom.has(command.from)) return;
@@ -632,23 +634,32 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.left(command);
       case "saveCheckpoint":
         return this.#settles.saveCheckpoint(entry, command, reply);
+      case "unblockKeys": {
+        const { keys, unblocked } = this.partition(entry, command.partitionId);
+        for (const token of command.tokens) if (keys.blockers.delete(token)) unblocked.add(token);
+        return this.count("queue: keys freed because their dead letter is gone");
+      }
       case "setCooldown": {
-        const { cooldowns, isHolding, lifted } = this.partition(entry, command.partitionId);
+        const partition = this.partition(entry, command.partitionId);
+        const { cooldowns, isHolding, lifted } = partition;
+        const key = partition.cooldownKeyOf(command.key, command.offset);
         const isLifted = lifted.has(undefined) || lifted.has(command.key);
         if (command.isInherited && (isLifted || !isHolding)) {
           if (reply.kind === "ok") return;
           return this.violated("a lifted cooldown stays lifted", entry, JSON.stringify(reply));
         }
-        const untilMs = Math.max(cooldowns.get(command.key) ?? 0, this.nowMs + command.forMs);
-        cooldowns.set(command.key, untilMs);
+        const untilMs = Math.max(cooldowns.get(key) ?? 0, this.nowMs + command.forMs);
+        cooldowns.set(key, untilMs);
         this.count(`queue: cooldowns of a ${command.key === undefined ? "partition" : "key"}`);
         if (reply.kind === "cooldown" && reply.untilMs === untilMs) return;
         return this.violated("a cooldown is never shortened", entry, JSON.stringify(reply));
       }
       case "liftCooldowns": {
-        const { cooldowns, isHolding, lifted } = this.partition(entry, command.partitionId);
+        const partition = this.partition(entry, command.partitionId);
+        const { cooldowns, isHolding, lifted } = partition;
+        const key = partition.cooldownKeyOf(command.key);
         if (isHolding && this.level >= 6) lifted.add(command.key);
-        return command.key === undefined ? cooldowns.clear() : void cooldowns.delete(command.key);
+        return key === undefined ? cooldowns.clear() : void cooldowns.delete(key);
       }
       case "reportProgress":
         return this.#settles.reportProgress(entry, command);

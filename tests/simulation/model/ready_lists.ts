@@ -35,13 +35,18 @@ export class ReadyLists<T extends Ranked> {
    * `starvationLimit` consecutive deliveries may skip an older message. 0 means no limit.
    */
   next(starvationLimit: number): T | undefined {
-    const first = this.#lines.findLast(({ length }) => length > 0)?.[0];
+    const first = this.first();
     if (first === undefined) return undefined;
     const oldest = this.oldest()!;
     const isStarved = starvationLimit > 0 && this.#passedOver >= starvationLimit;
     const next = isStarved ? oldest : first;
     this.#passedOver = next === oldest ? 0 : this.#passedOver + 1;
     return next;
+  }
+
+  /** The oldest message of the highest priority. */
+  first(): T | undefined {
+    return this.#lines.findLast(({ length }) => length > 0)?.[0];
   }
 
   /** The oldest message, whatever its priority. */

@@ -38,6 +38,7 @@ const SUGGESTED_FIXES: {
   noLeader: seeNodes,
   heldBack: seeConsumers,
   keyReturned: () => null,
+  keyDeadLetter: () => null,
   keyCooldown: () => null,
   queueCooldown: () => null,
   queueGrowing: () => null,
