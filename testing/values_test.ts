@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert, assertEquals, assertInstanceOf } from "@std/assert";
+import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import * as fc from "fast-check";
 import { deepStrictEqual } from "node:assert";
 import {
@@ -12,6 +12,7 @@ import {
   ErrorCode,
   FlowMQError,
   type MessageBody,
+  MessageTooLargeError,
   type Queue,
   UnrecoverableError,
 } from "../mod.ts";
@@ -178,6 +179,21 @@ const trips: Record<string, (trip: Trip) => Promise<unknown>> = {
     return await take(trip);
   },
 };
+
+Deno.test("the type mark does not count toward a size limit", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.createQueue("small", { messageBytesMax: 100 });
+  const small = client.queue("small");
+  await small.publish("1".repeat(100));
+  await small.publish(new Uint8Array(94), { key: "k", headers: { a: "b" } });
+  await assertRejects(() => small.publish("1".repeat(101)), MessageTooLargeError, "101 bytes");
+  const body = new Uint8Array(1024 * 1024);
+  const queue = client.queue("large");
+  await deadLetter({ broker, client, queue, body });
+  await queue.redriveDeadLetters();
+  deepStrictEqual(await take({ queue }), body);
+});
 
 const RUNS = 24;
 

@@ -15,6 +15,7 @@ import {
   type MessageOptions,
   placeOfId,
   RecordFlag,
+  TYPE_HEADER,
   withoutCheckpoint,
 } from "../../lib/wire/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../format/topic.ts";
@@ -23,7 +24,7 @@ import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOfMessage } from "../../format/job_batch.ts";
 import { customIdOf } from "../../format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
-import { parseJson, TYPE_HEADER, valueOf, withoutTypeMark } from "../typed/type_mark.ts";
+import { parseJson, valueOf, withoutTypeMark } from "../typed/type_mark.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {

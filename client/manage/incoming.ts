@@ -12,6 +12,7 @@ import {
   type MessageHeaders,
   parseDeadLetterHeaders,
   type TransitBacklog,
+  TYPE_HEADER,
   withoutDeadLetterHeaders,
 } from "../../lib/wire/mod.ts";
 import { mergeBacklogs } from "../../lib/health/transit.ts";
@@ -19,7 +20,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
-import { TYPE_HEADER, withoutTypeMark } from "../typed/type_mark.ts";
+import { withoutTypeMark } from "../typed/type_mark.ts";
 import { ignoreCodes } from "./ignore_codes.ts";
 
 /**

@@ -10,9 +10,13 @@
  */
 
 import { isBytes } from "../../lib/runtime/realms.ts";
-import { checkHeaders, isUtf8, type MessageHeaders, utf8Length } from "../../lib/wire/mod.ts";
-
-export const TYPE_HEADER = "flowmq-type";
+import {
+  checkHeaders,
+  isUtf8,
+  type MessageHeaders,
+  TYPE_HEADER,
+  utf8Length,
+} from "../../lib/wire/mod.ts";
 
 /** Matches all JSON. Parsing would be slower, and a needless mark does no harm. */
 const MAY_BE_JSON =
@@ -35,11 +39,13 @@ export function typeMarkOf(value: unknown): string | undefined {
   return isBytes(value) && isUtf8(value, 0, value.length) ? `bytes ${value.length}` : undefined;
 }
 
+/** Adds the mark as the first header, where size limits ignore it. It replaces a copied one. */
 export function withTypeMark<Headers extends MessageHeaders | undefined>(
   headers: Headers,
   mark: string | undefined,
 ): Headers | MessageHeaders {
-  return mark === undefined ? headers : { ...checkHeaders(headers ?? {}), [TYPE_HEADER]: mark };
+  if (mark === undefined) return headers;
+  return { [TYPE_HEADER]: mark, ...withoutTypeMark(checkHeaders(headers ?? {})) };
 }
 
 /** Removes the mark, which applications do not see as a header. */

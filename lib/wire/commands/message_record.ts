@@ -27,6 +27,11 @@ export const RecordFlag = { key: 1, headers: 2, options: 4 } as const;
 
 const allFlags = 7;
 
+/** The header that says that a body is text or bytes: see `client/typed/type_mark.ts`. */
+export const TYPE_HEADER = "flowmq-type";
+
+const typeHeaderName = encodeCbor(TYPE_HEADER);
+
 /** Message headers. Names and values are strings. */
 export type MessageHeaders = { readonly [name: string]: string };
 
@@ -198,19 +203,36 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): voi
 }
 
 /**
- * The size that counts toward the message size limit: key, headers and body, without options and
- * framing.
+ * The size that counts toward the message size limit: key, headers and body, without options,
+ * framing and the type mark.
  */
 export function messageContentBytes(bytes: Uint8Array, start: number, end: number): number {
   const flags = bytes[start]!;
   let framing = 1;
   if ((flags & RecordFlag.key) !== 0) framing += 2;
-  if ((flags & RecordFlag.headers) !== 0) framing += 4;
+  if ((flags & RecordFlag.headers) !== 0) {
+    const at = start + framing + ((flags & RecordFlag.key) === 0 ? 0 : readU16(bytes, start + 1));
+    framing += 4 + typeMarkBytes(bytes.subarray(at + 4, at + 4 + readU32(bytes, at)));
+  }
   if ((flags & RecordFlag.options) !== 0) {
     const at = skipKeyAndHeaders(bytes, start, end);
     framing += messageOptionsEnd(bytes, at, end) - at;
   }
   return end - start - framing;
+}
+
+/**
+ * The bytes that a type mark adds to encoded headers, of which it must be the first. The publisher
+ * did not ask for the mark, so it must not make a message too large.
+ */
+function typeMarkBytes(headers: Uint8Array): number {
+  // In CBOR, a map or a text of under 24 items has a one-byte head that includes their number.
+  const count = headers[0]! & 0x1f;
+  const nameStart = count < 24 ? 1 : 2;
+  if (!typeHeaderName.every((byte, i) => headers[nameStart + i] === byte)) return 0;
+  const valueBytes = headers[nameStart + typeHeaderName.length]! & 0x1f;
+  if (valueBytes >= 24) return 0;
+  return count === 1 ? headers.length : typeHeaderName.length + 1 + valueBytes;
 }
 
 /**
@@ -226,7 +248,7 @@ export function measureMessage(
   headers: Uint8Array | undefined,
   enough: number,
 ): number {
-  const fixed = (headers === undefined ? 0 : headers.length) +
+  const fixed = (headers === undefined ? 0 : headers.length - typeMarkBytes(headers)) +
     (typeof body === "string" ? 0 : body.length);
   const units = (typeof body === "string" ? body.length : 0) + (key === undefined ? 0 : key.length);
   if (fixed + 3 * units <= enough) return fixed + 3 * units;
