@@ -313,7 +313,6 @@ Deno.test("the client reports invalid arguments with lib/wire/format/argument_er
   // Any other `TypeError` or `RangeError` counts as a bug, for which the HTTP API returns 500.
   assertEquals(paths.sort(), [
     "client/consume/received_message.ts",
-    "client/consume/reply.ts",
     "lib/wire/format/argument_errors.ts",
   ]);
 });

@@ -52,7 +52,7 @@ export class JobOutput {
       if (this.isReply) throw new UnrecoverableError(problem);
       // The work is done. The worker acks a job whose result it cannot encode, and records why.
       return {
-        toJSON(): never {
+        get output(): never {
           throw new TypeError(problem);
         },
       };

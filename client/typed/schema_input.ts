@@ -26,14 +26,14 @@ export function snapshotOf(output: unknown): string {
 /**
  * The input with the properties of the output: defaults are added, and stripped ones are removed.
  *
- * @throws {TypeError} when the schema has changed the structure.
+ * @throws {Error} when the schema has changed the structure.
  */
 export function withPropertiesOf(output: unknown, input: unknown): unknown {
   if (typeof input !== "object" || input === null) return input;
   if (Array.isArray(input) && Array.isArray(output) && input.length === output.length) {
     return input.map((item, at) => withPropertiesOf(output[at], item));
   }
-  if (!isPlainObject(input) || !isPlainObject(output)) throw new TypeError("The structure differs");
+  if (!isPlainObject(input) || !isPlainObject(output)) throw new Error("The structure differs");
   return Object.fromEntries(
     Object.entries(output).map((
       [name, part],
