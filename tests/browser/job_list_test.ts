@@ -86,7 +86,7 @@ Deno.test("jobs are filtered, paged and changed, on a phone", async (t) => {
   const { cluster, url } = await startDashboardCluster({ nodes: 1 });
   stack.use(cluster);
   const client = stack.use(await connect(cluster.servers));
-  await client.createQueue("mails", SLOW_RETRIES);
+  await client.createQueue("mails", { ...SLOW_RETRIES, order: "fifo" });
   const mails = client.queue("mails");
   await mails.publishBatch(
     Array.from({ length: 130 }, (_, i) => ({ body: `mail ${i}`, key: `a&b=${i % 50}?` })),
@@ -301,6 +301,7 @@ Deno.test("jobs are filtered, paged and changed, on a phone", async (t) => {
     // The page keeps its selection only if it does not see that the queue is missing.
     await page.route("**/messages/0/0*", async (route) => {
       await client.deleteQueue("temp");
+      await client.createQueue("temp", { resultTtlMs: 0 });
       await client.queue("temp").publish("important");
       await route.continue();
     }, { times: 1 });
@@ -327,7 +328,7 @@ Deno.test("jobs are filtered, paged and changed, on a phone", async (t) => {
   const states = ["waiting", "scheduled", "retrying", "running", "completed", "failed", "canceled"];
   await t.step("every tab shows bodies, errors, results and keys as text, and fits", async () => {
     const text = `<img src=x onerror=alert(1)>${"W".repeat(80)}`;
-    await client.createQueue("hostile", SLOW_RETRIES);
+    await client.createQueue("hostile", { ...SLOW_RETRIES, order: "fifo" });
     const queue = client.queue("hostile");
     const start = async (state: string) => {
       await queue.publish(text, { key: text, jobId: `<b>${state}` });

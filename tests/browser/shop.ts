@@ -77,7 +77,11 @@ export class Shop implements AsyncDisposable {
   /** The webhooks have jobs in every state, and many of them keep failing. */
   async #fillWebhooks(): Promise<void> {
     const hourMs = 3_600_000;
-    await this.client.createQueue("webhooks", { resultTtlMs: hourMs, historyMs: hourMs });
+    await this.client.createQueue("webhooks", {
+      order: "fifo",
+      resultTtlMs: hourMs,
+      historyMs: hourMs,
+    });
     const webhooks = this.client.queue("webhooks");
     const customers = ["acme", "globex", "initech", "umbrella", "hooli"];
     const publish = (i: number, delayMs = 0) =>

@@ -145,7 +145,7 @@ Deno.test("redriven and chained dead letters follow their keys when the target g
 Deno.test("a schedule with a key follows its key, and keeps its deduplication", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
-  await client.createQueue("accounts");
+  await client.createQueue("accounts", { order: "fifo" });
   const queue = client.queue("accounts");
   const { key } = numbered(0, KEYS).find(({ key }) => partitionOfKey(key, 4) > 0)!;
   const options = { everyMs: 1_000, body: "", key, unique: "u", uniqueUntil: "delivery" } as const;

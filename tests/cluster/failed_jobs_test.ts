@@ -57,7 +57,9 @@ Deno.test("work() stores the stack of a thrown error beside the unchanged reason
 
   await jobs.redriveDeadLetters();
   await until("all are back", async () => (await jobs.info()).ready === 4);
-  for await (const { headers } of jobs.peek()) assertEquals(headers, {});
+  for await (const { headers } of jobs.peek()) {
+    assertEquals(Object.keys(headers), ["flowmq-job-id"]);
+  }
 });
 
 Deno.test("a search returns each dead letter once, the newest first, in bounded requests", async () => {

@@ -206,7 +206,7 @@ Deno.test("an error response has a status, a stable name and a reason", async ()
     ["PUT /v1/queues/a", { leaseMs: 5 }, 400, "invalidArgument", "leaseMs must be at least 100"],
     ["PUT /v1/queues/a", { lease: 5 }, 400, "invalidArgument", "unknown field lease"],
     ["POST /v1/queues", {}, 400, "invalidArgument", "name"],
-    ["POST /v1/queues", { name: "small" }, 409, "queueExists", "small"],
+    ["POST /v1/queues", { name: "small", maxMessages: 2 }, 409, "queueExists", "small"],
     ["PUT /v1/queues/%00", {}, 400, "queueNameInvalid", "name"],
     ["PUT /v1/queues/a", { tags: { half: "\ud83c" } }, 400, "invalidArgument", "UTF-8"],
     ["GET /v1/queues/%zz", undefined, 400, "invalidArgument", "%zz"],

@@ -40,6 +40,7 @@ Deno.test("peek() shows messages of all partitions, oldest first, page by page, 
 Deno.test("peek() filters by state, key, offset and time", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
+  await client.createQueue("jobs", { order: "fifo" });
   const queue = client.queue("jobs");
   const pausesMs: number[] = [];
   for (let i = 0; i < 40; i++) {

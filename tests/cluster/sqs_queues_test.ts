@@ -498,7 +498,7 @@ Deno.test("queues created through other APIs are visible through SQS", async () 
     QueueArn: "arn:aws:sqs:us-east-1:000000000000:eu/orders",
     ReceiveMessageWaitTimeSeconds: "0",
     RedrivePolicy: '{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:eu/orders.dead",' +
-      '"maxReceiveCount":10}',
+      '"maxReceiveCount":45}',
     SqsManagedSseEnabled: "true",
     VisibilityTimeout: "2",
   });

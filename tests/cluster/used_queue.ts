@@ -8,7 +8,7 @@ import type { Client } from "../../mod.ts";
 import { until } from "../waiting.ts";
 
 /** The non-default settings of the queue. */
-export const USED_QUEUE = { historyMs: 3_600_000 };
+export const USED_QUEUE = { historyMs: 3_600_000, resultTtlMs: 0 };
 
 /**
  * Creates a queue with an acked message at offset 0, a dead-lettered one at 1, a waiting one at 2,

@@ -323,7 +323,7 @@ export const scenarios: Record<string, Scenario> = {
   },
 
   async "competing relays keep the order of each key"(db, client, cluster) {
-    await client.createQueue("keys", { partitions: 3 });
+    await client.createQueue("keys", { partitions: 3, order: "fifo" });
     await insertNumbers(db, "keys", [1, 300], { key: "CAST(n % 7 AS text)" });
     await using stack = new AsyncDisposableStack();
     for (const batchSize of [7, 20, 33]) {

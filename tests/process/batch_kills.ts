@@ -119,7 +119,7 @@ class Workers implements AsyncDisposable {
 }
 
 async function createQueues(client: Client): Promise<void> {
-  // A killed worker's jobs count a failure, so the default of ten attempts stays.
+  // A killed worker's jobs count a failure, so they need several attempts.
   const settings = { partitions: SHARDS, resultTtlMs: 3_600_000, backoffMaxMs: 100 };
   for (const name of [...MEMBER_QUEUES, COMPLETION_QUEUE]) await client.createQueue(name, settings);
   await client.createQueue(LEDGER_QUEUE);

@@ -33,7 +33,7 @@ interface Waits {
 /** Floods a queue, and measures how long the messages of another tenant wait. */
 async function flood(client: Client, fairKeys: boolean, messages: number): Promise<Waits> {
   const name = fairKeys ? "fair" : "fifo";
-  await client.createQueue(name, { fairKeys });
+  await client.createQueue(name, { fairKeys, order: "fifo" });
   const queue = client.queue(name);
   const waits = { before: new Histogram(), during: new Histogram(), after: new Histogram() };
   let phase: keyof Waits = "before";

@@ -184,6 +184,7 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
     overflow: random.pick(["reject", "reject", "dropOldest"] as const),
     ...drawKeys(random),
     historyMs: random.pick([0, 0, 2_000, 60_000]),
+    resultTtlMs: 0,
     delayMs: random.chance(0.15) ? Math.round(random.magnitude(10, 3_000)) : 0,
     // The rate limit is high enough to drain the final backlog within a minute or two, even from
     // one partition.

@@ -148,7 +148,7 @@ export const rows: readonly Row[] = OPERATIONS.map((operation) => ({
     const { nodes = 1 } = operation;
     await using cluster = await LocalCluster.start({ nodes, program: { path, args: [] } });
     await using client = await connect(cluster.servers);
-    await client.createQueue(QUEUE, { ...operation.settings, partitions: 1 });
+    await client.createQueue(QUEUE, { resultTtlMs: 0, ...operation.settings, partitions: 1 });
     await fill(client, operation);
     await operation.prepare?.(client);
     let durationMs = 0;
