@@ -80,3 +80,4 @@ export { listSubscriptions, topicRequest } from "./topics/topic_requests.ts";
 export { graceMsDefault } from "./worker/work_options.ts";
 export type { QueueTable } from "./cluster/queue_tables.ts";
 export { PART_BYTES } from "./queue_host.ts";
+export { LostResultError } from "./typed/job_result.ts";

@@ -5,6 +5,7 @@
  */
 
 import { UnrecoverableError } from "../../mod.ts";
+import { LostResultError } from "../../client/internal.ts";
 import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import { formatCount } from "../terminal/format.ts";
 import { concat } from "../terminal/std.ts";
@@ -50,12 +51,8 @@ export class JobOutput {
         `${this.isReply ? "the limit for a message" : "the queue's --max-result-bytes"} is ` +
         formatCount(this.#bytesMax);
       if (this.isReply) throw new UnrecoverableError(problem);
-      // The work is done. The worker acks a job whose result it cannot encode, and records why.
-      return {
-        get output(): never {
-          throw new TypeError(problem);
-        },
-      };
+      // The work is done, so the job completes without its result.
+      return new LostResultError(problem);
     }
     const bytes = this.bytes();
     const json = bodyOf(bytes);

@@ -25,6 +25,9 @@ const BYTES_PREFIX = Uint8Array.of(ResultType.bytes);
 const TEXT_PREFIX = String.fromCharCode(ResultType.text);
 const JSON_PREFIX = String.fromCharCode(ResultType.json);
 
+/** Returned in place of a result that a handler could not keep. The record gets its message. */
+export class LostResultError extends TypeError {}
+
 /**
  * Encodes a result like a reply: strings and bytes unchanged, anything else as JSON.
  *
@@ -38,6 +41,7 @@ export function encodeResult(
   value: unknown,
   schema?: MessageSchema<unknown>,
 ): Uint8Array | Promise<Uint8Array> {
+  if (value instanceof LostResultError) throw value;
   const source = { role: "result", job } as const;
   if (value !== undefined && typeof value !== "string" && !isBytes(value)) {
     const json = schema?.serialize(value, source, mismatchOf(job)) ?? toJson(value, source);

@@ -122,10 +122,10 @@ Deno.test("routing keys and warnings, on the command line and over HTTP", async 
     assert(!(await call("queue edit jobs --dead-letter-topic t")).includes("not found"));
   });
 
-  await t.step("--pattern warns of wildcards from other systems", async () => {
-    for (const [pattern, warns] of [["a.>", true], ["a*", true], ["a.*.#", false]] as const) {
+  await t.step("--pattern rejects wildcards from other systems", async () => {
+    for (const [pattern, fails] of [["a.>", true], ["a*", true], ["a.*.#", false]] as const) {
       const output = await call(`topic subscribe t jobs --pattern ${pattern}`);
-      assertEquals(output.includes("literally"), warns, pattern);
+      assertEquals(output.includes("literally"), fails, pattern);
     }
   });
 
