@@ -51,6 +51,7 @@ import {
   editQueue,
   type EditQueueOptions,
   ensureQueue,
+  type EnsureQueueOptions,
 } from "./queue_admin.ts";
 import { QueueHost } from "./queue_host.ts";
 import { type CloseOptions, Shutdown } from "./shutdown.ts";
@@ -223,13 +224,15 @@ export class Client implements AsyncDisposable {
   /**
    * Creates a queue, or changes the settings of one that exists: the first publish may have created
    * it with the default settings. Settings that you do not name stay as they are. `partitions` is a
-   * minimum: a queue that already has more keeps them.
+   * minimum: a queue that already has more keeps them. A setting that was edited since it was
+   * declared keeps the edited value, until a program declares a new one.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
    * @param options Settings of the queue, timeout and abort signal.
    * @returns The queue, once all its partitions use these settings.
    * @throws {FlowMQError} with code `settingsInvalid` when a value is invalid, or the queue exists
-   *   and the setting is immutable; `queueNameInvalid` when the name is invalid.
+   *   and the setting is immutable; `queueNameInvalid` when the name is invalid; `dataLoss` when
+   *   the change can delete messages or results, and `acceptLoss` is not set.
    * @throws {RequestTimeoutError} when the request times out.
    *
    * @example When a program starts
@@ -237,7 +240,7 @@ export class Client implements AsyncDisposable {
    * await client.ensureQueue("mails", { leaseMs: 60_000, maxDeliveries: 10 });
    * ```
    */
-  ensureQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
+  ensureQueue(name: string, options: EnsureQueueOptions = {}): Promise<QueueInfo> {
     return ensureQueue(this.#core, name, options);
   }
 
@@ -249,7 +252,8 @@ export class Client implements AsyncDisposable {
    * @returns The queue, once all its partitions use these settings.
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {FlowMQError} with code `settingsInvalid` when a value is invalid or a setting is
-   *   immutable.
+   *   immutable; `dataLoss` when the change can delete messages or results, and `acceptLoss` is not
+   *   set.
    * @throws {RequestTimeoutError} when the request times out.
    */
   editQueue(name: string, options: EditQueueOptions): Promise<QueueInfo> {

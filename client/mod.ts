@@ -5,7 +5,12 @@
  */
 
 export { Client, type JobQueueOptions, type QueueOptions } from "./client.ts";
-export type { CreateQueueOptions, EditQueueOptions, SomeQueueSettings } from "./queue_admin.ts";
+export type {
+  CreateQueueOptions,
+  EditQueueOptions,
+  EnsureQueueOptions,
+  SomeQueueSettings,
+} from "./queue_admin.ts";
 export { Topics } from "./topic_admin.ts";
 export type { JobBatches } from "./batch_admin.ts";
 export type { CloseOptions } from "./shutdown.ts";

@@ -40,7 +40,13 @@ export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {
 }
 
 /** Options for `editQueue()`: the settings to change, timeout and abort signal. */
-export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
+export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {
+  /** Applies the settings even if they delete stored messages or results. @default {false} */
+  readonly acceptLoss?: boolean | undefined;
+}
+
+/** Options for `ensureQueue()`: those of `createQueue()` and `editQueue()`. */
+export interface EnsureQueueOptions extends CreateQueueOptions, EditQueueOptions {}
 
 /** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
@@ -64,13 +70,14 @@ export async function createQueue(
   core: ClientCore,
   name: string,
   options: CreateQueueOptions,
+  isDeclaration = false,
 ): Promise<QueueInfo> {
   if (options.temporary) {
     return await createTemporaryQueue(core, name, settingsOf(options), waitOf(options));
   }
   const { acceptExisting = false } = options;
   const create = (accepts: boolean) =>
-    core.queues.create(name, settingsOf(options), accepts, waitOf(options));
+    core.queues.create(name, settingsOf(options), accepts, { ...waitOf(options), isDeclaration });
   try {
     return await create(acceptExisting);
   } catch (error) {
@@ -83,16 +90,17 @@ export async function createQueue(
 export async function ensureQueue(
   core: ClientCore,
   name: string,
-  options: CreateQueueOptions,
+  { acceptLoss, ...options }: EnsureQueueOptions,
 ): Promise<QueueInfo> {
   for (;;) {
     try {
-      return await createQueue(core, name, options);
+      return await createQueue(core, name, options, true);
     } catch (error) {
       if (!hasCode(error, ErrorCode.queueExists)) throw error;
     }
     try {
-      return await editQueue(core, name, await withoutShrinking(core, name, options));
+      const changes = await withoutShrinking(core, name, options);
+      return await editQueue(core, name, { ...changes, acceptLoss }, true);
     } catch (error) {
       // If the queue was deleted between the create and the edit, loop to create it again.
       if (!(error instanceof QueueNotFoundError)) throw error;
@@ -117,10 +125,11 @@ async function withoutShrinking(
 export async function editQueue(
   core: ClientCore,
   name: string,
-  options: EditQueueOptions,
+  { acceptLoss, ...options }: EditQueueOptions,
+  isDeclaration = false,
 ): Promise<QueueInfo> {
-  const settings = settingsOf(options);
-  return await core.queues.edit(name, { settings }, waitOf(options));
+  const change = { settings: settingsOf(options), ...acceptLoss !== undefined && { acceptLoss } };
+  return await core.queues.edit(name, change, { ...waitOf(options), isDeclaration });
 }
 
 export async function deleteQueue(

@@ -729,6 +729,8 @@ export const COMMANDS = {
       avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
+      /** The fingerprints of a declaration (`declared_settings.ts`). Ignored below level 7. */
+      declared: "texts?",
     },
   },
   /** Update a queue. Absent fields are unchanged. */
@@ -745,6 +747,8 @@ export const COMMANDS = {
       avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
+      /** The fingerprints of a declaration (`declared_settings.ts`). Ignored below level 7. */
+      declared: "texts?",
     },
   },
   /** Create a policy, or replace the one with its name. Idempotent. */
@@ -820,6 +824,8 @@ export const COMMANDS = {
       shardCount: "uint",
       /** Halted shards, which get no new partitions. */
       avoidedShards: "uints?",
+      /** The fingerprints of a declaration (`declared_settings.ts`). Ignored below level 7. */
+      declared: "texts?",
     },
   },
   /**
@@ -941,6 +947,8 @@ export const COMMANDS = {
       mustExist: "boolean?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
+      /** The fingerprints of a declaration (`declared_settings.ts`). Ignored below level 7. */
+      declared: "texts?",
     },
   },
   /** Delete a topic, its partition, and the subscriptions from and to it. */

@@ -389,6 +389,8 @@ export interface QueueSnapshot extends QueueInfo {
   readonly isShadow?: boolean;
   /** Staged by a restore that holds a lease. */
   readonly isLeased?: boolean;
+  /** See `declared_settings.ts`. Needs the feature `declaredSettings`. */
+  readonly declared?: readonly string[];
 }
 
 /** The key hashes that each old partition of a growing queue has reported. */

@@ -27,7 +27,8 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   backoffMaxMs: "Maximum delay between retries. It never shortens the delay of the first retry.",
   backoffFactor: "Integer by which the retry delay is multiplied after each further failure.",
   backoffJitterPercent: "Jitter of the retry delay, in percent above and below it.",
-  ttlMs: "Default TTL: a message that is not acked within this time expires. 0 means no TTL.",
+  ttlMs:
+    "Default TTL: a message that is not acked within this time after it is due expires. 0 means no TTL.",
   deadLetterExpired: "Dead-letter expired messages instead of dropping them.",
   starvationLimit:
     "Number of consecutive deliveries that may skip an older message of lower priority before it is delivered. 0 means strict priority.",
@@ -85,9 +86,9 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   maxReadyBytes:
     "Maximum total size of ready messages in bytes, split evenly across the partitions. Of an AMQP message, only the body counts. -1 means no limit.",
   deadLetterTopic:
-    "Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.",
+    "Publish dead letters to this topic instead of a dead-letter queue. Those that reach no queue go to NAME.dead.",
   deadLetterForward:
-    "Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A trailing {routingKey} stands for the routing key, and {localRoutingKey} for one without a slash. If the queue does not exist, they are dropped.",
+    "Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A trailing {routingKey} stands for the routing key, and {localRoutingKey} for one without a slash. If the queue does not exist, they go to NAME.dead.",
   deadLetterRoutingKey:
     "The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's own.",
   discardDeadLetters: "Drop messages instead of dead-lettering them.",

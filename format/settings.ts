@@ -71,12 +71,13 @@ export interface QueueSettings {
    * @default {1800000}
    */
   readonly backoffMaxMs: number;
-  /** Multiplier applied to the retry delay after each further failure. @default {2} */
+  /** Integer by which the retry delay is multiplied after each further failure. @default {2} */
   readonly backoffFactor: number;
   /** Jitter of the retry delay, in percent above and below it. @default {20} */
   readonly backoffJitterPercent: number;
   /**
-   * Default TTL: a message that is not acked within this time expires. 0 means no TTL. @default {0}
+   * Default TTL: a message that is not acked within this time after it is due expires. 0 means no
+   * TTL. @default {0}
    */
   readonly ttlMs: number;
   /** Dead-letter expired messages instead of dropping them. @default {false} */
@@ -205,14 +206,14 @@ export interface QueueSettings {
    */
   readonly singleActiveConsumer: boolean;
   /**
-   * Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they
-   * are dropped. @default {""}
+   * Publish dead letters to this topic instead of a dead-letter queue. Those that reach no queue go
+   * to NAME.dead. @default {""}
    */
   readonly deadLetterTopic: string;
   /**
    * Forward dead letters to this ordinary queue, which is neither created nor marked as a
    * dead-letter queue. A trailing {routingKey} stands for the routing key, and {localRoutingKey}
-   * for one without a slash. If the queue does not exist, they are dropped. @default {""}
+   * for one without a slash. If the queue does not exist, they go to NAME.dead. @default {""}
    */
   readonly deadLetterForward: string;
   /**

@@ -438,3 +438,15 @@ Deno.test("a restore warns of a fallback that is neither restored nor in the clu
       /fallback of "topic:events" is neither .*: "rest"/,
     );
   }));
+
+Deno.test("a restored queue keeps its edits against an unchanged declaration", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await using client = await connect(server);
+      await client.ensureQueue("jobs", { leaseMs: 1_000 });
+      await call("queue edit jobs --lease 9s");
+      await call(`backup ${directory}/b`);
+      assertEquals((await call(`restore ${directory}/b --replace`)).code, ExitCode.ok);
+      assertEquals((await client.ensureQueue("jobs", { leaseMs: 1_000 })).settings.leaseMs, 9_000);
+    })
+  ));

@@ -633,7 +633,10 @@ Deno.test("flowmq queue edit, pause, resume and purge", async () => {
       (await call("queue edit mail --dead-letter-expired")).stdout,
       /expired messages are dead-lettered/,
     );
-    const off = await call("queue edit mail --no-dead-letter-expired --json");
+    const refused = await call("queue edit mail --no-dead-letter-expired");
+    assertEquals(refused.code, ExitCode.refused);
+    assertMatch(refused.stderr.join(), /can delete 2 messages of queue "mail".*--accept-loss/);
+    const off = await call("queue edit mail --no-dead-letter-expired --accept-loss --json");
     assertEquals(JSON.parse(off.stdout).settings.deadLetterExpired, false);
     await call("queue edit mail --max-messages 0 --max-bytes 1KiB");
     await call(`pub mail --key a ${"x".repeat(2_000)}`);

@@ -1,13 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
 import * as fc from "fast-check";
-import type { Client, QueueReport } from "../../mod.ts";
 import { FEATURE_LEVEL } from "../../format/feature_level.ts";
 import { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../../format/settings.ts";
 import { deadLetteringShard } from "../../server/queue/_model/test_shard.ts";
 import { Partition } from "../../server/queue/partition/partition.ts";
 import { EMPTY } from "./_testing.ts";
-import { editEffects } from "./edit_warnings.ts";
-import { withLosses } from "./execute.ts";
+import { editEffects } from "../../format/rules/edit_effects.ts";
+import type { PartitionStats } from "../../format/views/partition_stats.ts";
+import { lossCounters } from "../../server/queue/catalog/edit_risks.ts";
+import { withLossNotes } from "./execute.ts";
 import type { Definitions } from "./model.ts";
 import { makePlan } from "./plan.ts";
 import type { Plan, Planner } from "./planner.ts";
@@ -102,10 +103,9 @@ function filled(settings: Settings, ready: number, delayed: number): Partition {
 function predicted(partition: Partition, change: Settings, keeps = false, inTransit = 0): number {
   const { settings } = partition.identity;
   const stats = partition.stats();
-  const report = { ...stats, partitions: [stats] } as unknown as QueueReport;
   const routed = (one: QueueSettings) => ({ ...one, ...keeps && { receivers: [queueSettings()] } });
   const { countLoss } = editEffects(routed(settings), routed({ ...settings, ...change }));
-  return countLoss?.(report, inTransit) ?? 0;
+  return countLoss?.({ partitions: [stats], inTransit }) ?? 0;
 }
 
 /** Edits the partition, and returns the number of messages that this deleted. */
@@ -164,6 +164,11 @@ Deno.test("the count for a size limit covers what a partition drops", async () =
   );
 });
 
+Deno.test("a longer retroactive delay puts delayed messages with a TTL at risk", () => {
+  const partition = filled({ ttlMs: 5_000, delayMs: 1_000, retroactiveDelay: true }, 10, 5);
+  assertEquals(predicted(partition, { delayMs: 9_000 }, true), 5);
+});
+
 Deno.test("messages in transit count toward a limit that starts to drop", () => {
   assertEquals(predicted(filled({ maxMessages: 10 }, 10, 0), DROPS, true, 7), 7);
 });
@@ -188,20 +193,18 @@ function planFor(first: Definitions, second: Definitions, held: Held): Promise<P
   const subscriptions = [...catalog.topics.subscriptions.ofTopic("t").values()];
   const plan = makePlan({ ...EMPTY, entries, subscriptions }, second);
   assertEquals(plan.problems, []);
-  const queue = (name: string) => {
-    const { inTransit = 0, ...counts } = name === "q" ? held : {};
+  const losses = Array.from(lossCounters(catalog, plan.changedQueues), ([queue, countLoss]) => {
+    const { inTransit = 0, ...counts } = queue === "q" ? held : {};
     const totals = { consumers: 0, published: 1, bytesPublished: SIZE };
-    const stats = { ready: 0, leased: 0, delayed: 0, ...totals, ...counts };
-    return {
-      incoming: () => Promise.resolve({ count: inTransit }),
-      info: () => Promise.resolve({ ...stats, partitions: [stats] }),
-    };
-  };
-  return withLosses({ queue } as unknown as Client, plan, {});
+    const stats = { ready: 0, leased: 0, delayed: 0, ...totals, ...counts } as PartitionStats;
+    return { queue, messages: countLoss({ partitions: [stats], inTransit }), results: 0 };
+  });
+  return Promise.resolve(withLossNotes(plan, losses.filter(({ messages }) => messages > 0)));
 }
 
 async function atRisk(first: Definitions, second: Definitions, held: Held): Promise<number> {
-  return (await planFor(first, second, held)).atRisk!.get("q") ?? 0;
+  const { losses } = await planFor(first, second, held);
+  return losses!.find(({ queue }) => queue === "q")?.messages ?? 0;
 }
 
 const PLAIN = file({ q: {} });
@@ -227,7 +230,7 @@ Deno.test("expired messages are at risk if their dead-letter queue has a TTL", a
   assertEquals(await atRisk(PLAIN, second, { ready: 6 }), 6);
 });
 
-Deno.test("expired messages are at risk unless a subscriber of their topic keeps all", async () => {
+Deno.test("expired messages are at risk if a subscriber of their topic deletes them", async () => {
   const routed = (q: Settings, d: Settings, pattern: string): Definitions => ({
     ...file({ q: { ...q, deadLetterTopic: "t" }, d }),
     topics: [{ name: "t", options: {} }],
@@ -237,7 +240,7 @@ Deno.test("expired messages are at risk unless a subscriber of their topic keeps
     atRisk(routed({}, d, pattern), routed(EXPIRES_NOW, d, pattern), { ready: 6 });
   assertEquals(
     [await count({}, "#"), await count({}, "a"), await count({ ttlMs: 1 }, "#")],
-    [0, 6, 6],
+    [0, 0, 6],
   );
 });
 
@@ -252,7 +255,7 @@ Deno.test("a queue without a step is at risk if its dead-letter queue gets a tig
   const first = file({ q: { ...KEEPS_EXPIRED, deadLetterQueue: "d" }, d: { ttlMs: 500 } });
   const { notes } = await planFor(first, file({ d: { ttlMs: 400 } }), { ready: 6 });
   assertEquals(notes, [
-    { message: 'The changes can delete 6 of the messages in "q" (needs --accept-loss)' },
+    { message: 'The changes can delete 6 messages in "q" (needs --accept-loss)' },
   ]);
   assertEquals(await atRisk(first, file({ d: { ttlMs: 600 } }), { ready: 6 }), 0);
 });

@@ -6,6 +6,7 @@
 
 import { coreOf, hasCode, requestPartition } from "../../client/internal.ts";
 import { type Client, FlowMQError, type QueueReport, type WaitOptions } from "../../mod.ts";
+import { describeLoss, type Loss } from "../../format/rules/edit_effects.ts";
 import { topicTarget } from "../../format/topic.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -15,6 +16,9 @@ import { pipelined } from "./pipelined.ts";
 import type { Usage } from "./prune_selection.ts";
 import type { Plan } from "./planner.ts";
 import type { Step } from "./step.ts";
+
+/** The most queues in one `checkSettings` request. */
+const CHECKED_AT_ONCE = 500;
 
 export interface Outcome {
   readonly step: Step;
@@ -71,6 +75,10 @@ async function send(client: Client, step: Step): Promise<unknown> {
   if (step.ifEmpty) return await deleteIfEmpty(client, name);
   // Authentication is required as soon as the first user exists, which may be before the response.
   if (step.token !== undefined) core.settings.token = step.token;
+  if (request.kind === "editQueue") {
+    // The cluster has checked the whole plan. It must not refuse one step of it halfway.
+    return await core.shards.request(what, { ...request, isDeclaration: false, acceptLoss: true });
+  }
   if (!("partitionId" in request)) return await core.shards.request(what, request);
   const first = { queue: of!, partition: 0 };
   return await requestPartition(
@@ -100,34 +108,47 @@ async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
   throw new CommandError(`queue ${JSON.stringify(name)} is no longer empty`, ExitCode.refused);
 }
 
-async function inTransitTo(client: Client, name: string, wait?: WaitOptions): Promise<number> {
-  const report = await client.queue(name).incoming({ limit: 0, ...wait });
+async function inTransitTo(client: Client, name: string): Promise<number> {
+  const report = await client.queue(name).incoming({ limit: 0 });
   if (!report.isIncomplete) return report.count;
   const message = `cannot count the messages in transit to "${name}": ${report.obstacle}`;
   throw new CommandError(message, ExitCode.unreachable);
 }
 
-/**
- * Returns the plan with the messages that it can delete now. It fails if a count cannot be
- * read, because that is no evidence of an empty queue.
- */
+/** Returns the plan with what the cluster would lose by it now. */
 export async function withLosses(client: Client, plan: Plan, wait: WaitOptions): Promise<Plan> {
-  const atRisk = new Map<string, number>();
-  await pipelined([...plan.lossCounters], async ([name, countLoss]) => {
-    const inTransit = await inTransitTo(client, name, wait);
-    const count = countLoss(await client.queue(name).info(wait), inTransit);
-    if (count > 0) atRisk.set(name, count);
+  // Tags delete nothing, and can be large.
+  const all = Array.from(plan.changedQueues, ([name, settings]) => {
+    return { name, settings: { ...settings, tags: {} } };
   });
-  const unedited = new Map(atRisk);
+  const losses: Loss[] = [];
+  for (let at = 0; at < all.length; at += CHECKED_AT_ONCE) {
+    const request = { kind: "checkSettings", queues: all.slice(at, at + CHECKED_AT_ONCE) } as const;
+    losses.push(
+      ...(await coreOf(client).shards.request("check the settings", request, wait)).losses,
+    );
+  }
+  return withLossNotes(plan, losses);
+}
+
+/** Adds each loss to the edit of its queue, or else to the notes. */
+export function withLossNotes(plan: Plan, losses: readonly Loss[]): Plan {
+  const unedited = new Map(losses.map((loss) => [loss.queue, loss]));
   const counted = (step: Step): Step => {
-    if (step.request.kind !== "editQueue" || !unedited.delete(step.change.name)) return step;
-    return { ...step, change: { ...step.change, messagesAtRisk: atRisk.get(step.change.name)! } };
+    const loss = step.request.kind === "editQueue" && unedited.get(step.change.name);
+    if (!loss) return step;
+    unedited.delete(loss.queue);
+    const counts = {
+      ...loss.messages > 0 && { messagesAtRisk: loss.messages },
+      ...loss.results > 0 && { resultsAtRisk: loss.results },
+    };
+    return { ...step, change: { ...step.change, ...counts } };
   };
   const phases = plan.phases.map((all) => all.map(counted));
-  const notes = Array.from(unedited, ([name, count]) => ({
-    message: `The changes can delete ${count} of the messages in "${name}" (needs --accept-loss)`,
+  const notes = Array.from(unedited, ([name, loss]) => ({
+    message: `The changes can delete ${describeLoss(loss)} in "${name}" (needs --accept-loss)`,
   }));
-  return { ...plan, phases, atRisk, notes: [...plan.notes, ...notes] };
+  return { ...plan, phases, losses, notes: [...plan.notes, ...notes] };
 }
 
 /** Whether an error means that the goal was reached: by a lost attempt, or by another client. */

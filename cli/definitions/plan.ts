@@ -109,7 +109,7 @@ function planChanges(
   if (prune !== undefined && planner.problems.length === 0) {
     planPruning(planner, prune, topics.filter(losesFallback));
   }
-  queues.findRisks();
+  queues.listChanges();
   return planner;
 }
 

@@ -104,7 +104,7 @@ function queuesToReset(
 /** Sends a queue's dead letters to its default dead-letter queue, which is never pruned. */
 function deadLetterReset({ name, settings: current }: QueueInfo): Step {
   const wanted = { ...current, deadLetterQueue: "", deadLetterTopic: "", deadLetterForward: "" };
-  // The cluster might otherwise make it a dead-letter queue, which drops rejected messages.
+  // The cluster might otherwise make it a dead-letter queue.
   const settings = { ...changedSettings(current, wanted), forDeadLetters: false };
   return {
     change: { action: "update", kind: "queue", name, fields: fieldChanges({ ...current }, wanted) },

@@ -16,7 +16,7 @@ import {
 } from "../../format/topic.ts";
 import { asPortTags, reservedNamesIn } from "../../format/rules/reserved_tags.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
-import { topicWarnings } from "./edit_warnings.ts";
+import { topicWarnings } from "../../format/rules/edit_effects.ts";
 import type { SubscriptionDefinition, TopicDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { Routes, upstreamFirst } from "./routes.ts";

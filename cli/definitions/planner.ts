@@ -5,7 +5,8 @@
  */
 
 import type { ClusterState } from "./cluster_state.ts";
-import type { LossCounter } from "./edit_warnings.ts";
+import type { Loss } from "../../format/rules/edit_effects.ts";
+import type { QueueSettings } from "../../format/settings.ts";
 import type { Definitions, Finding, Path, Unmapped } from "./model.ts";
 import { Rehearsal } from "./rehearsal.ts";
 import type { Step } from "./step.ts";
@@ -21,10 +22,10 @@ export interface Plan {
   readonly notes: readonly Finding[];
   /** Where the cluster's policies make an imported queue drop what RabbitMQ would keep. */
   readonly unmapped: readonly Unmapped[];
-  /** By name, the queues whose stored messages the plan can delete. */
-  readonly lossCounters: ReadonlyMap<string, LossCounter>;
-  /** The counts above zero, once `withLosses()` has read them. */
-  readonly atRisk?: ReadonlyMap<string, number>;
+  /** By name, the final settings of the queues that the plan creates or changes. */
+  readonly changedQueues: ReadonlyMap<string, QueueSettings>;
+  /** What the plan can delete, once `withLosses()` has asked the cluster. */
+  readonly losses?: readonly Loss[];
 }
 
 export class Planner implements Plan {
@@ -35,7 +36,7 @@ export class Planner implements Plan {
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];
   readonly unmapped: Unmapped[] = [];
-  readonly lossCounters = new Map<string, LossCounter>();
+  readonly changedQueues = new Map<string, QueueSettings>();
   /** The catalog names whose steps have no topological order, and are left to `orderCycles()`. */
   readonly cycles = new Set<string>();
   readonly #rehearsal: Rehearsal;

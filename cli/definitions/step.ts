@@ -30,6 +30,8 @@ export interface Change {
   readonly warnings?: readonly string[];
   /** For an update of a queue: how many of its messages it can delete. Absent if none. */
   readonly messagesAtRisk?: number;
+  /** The same for the stored results of its jobs. */
+  readonly resultsAtRisk?: number;
 }
 
 /** Values have their form in a file. Both are absent if they may be secret. */

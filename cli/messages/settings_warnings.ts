@@ -7,8 +7,6 @@
 
 import { deduplicationWarning } from "../../server/ports/http/sqs/queues/fifo.ts";
 import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
-import { isDeadLetterQueue } from "../../format/queue_name.ts";
-import { routeTargetOf } from "../../format/rules/dead_letter_route.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(
@@ -22,24 +20,6 @@ export async function settingsWarnings(
     await missingTargetsWarning(client, settings),
   ]
     .filter((note) => note !== undefined);
-}
-
-/**
- * Warns if the settings turn an existing ordinary queue into a dead-letter queue. Call it before
- * they are applied, because afterward the target no longer looks ordinary.
- */
-export async function conversionWarning(
-  client: Client,
-  { deadLetterQueue: target = "" }: Partial<QueueSettings>,
-): Promise<string | undefined> {
-  if (target === "") return undefined;
-  const info = await client.queue(target).info().catch(() => undefined);
-  if (info === undefined || isDeadLetterQueue(target, info.settings)) return undefined;
-  if (info.settings.deadLetterQueue !== "" || routeTargetOf(info.settings) !== undefined) {
-    return undefined;
-  }
-  return `queue ${JSON.stringify(target)} is now a dead-letter queue: it retries ` +
-    "failed messages without limit. If it is a work queue, give it its own: flowmq queue edit NAME --dead-letter-queue OTHER";
 }
 
 /**

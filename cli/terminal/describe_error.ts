@@ -10,7 +10,6 @@ import {
   asTopicError,
   FlowMQError,
   isUpgradeDeferred,
-  MessageTooLargeError,
   QueueNotFoundError,
   TopicNotFoundError,
 } from "../../client/basics.ts";
@@ -92,6 +91,7 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.queueNotEmpty]: [ExitCode.refused],
   [ErrorCode.queueInUse]: [ExitCode.refused],
   [ErrorCode.queueProtected]: [ExitCode.refused],
+  [ErrorCode.dataLoss]: [ExitCode.refused],
   [ErrorCode.uniqueConflict]: [ExitCode.refused],
   [ErrorCode.requestFailed]: [ExitCode.failed, " (see the request with: flowmq queue dlq ls)"],
   [ErrorCode.queueGrowing]: [ExitCode.refused, " (see the progress with: flowmq queue info)"],
@@ -124,13 +124,6 @@ function describeClientError(error: FlowMQError): ErrorDescription {
     const line =
       `topic ${JSON.stringify(error.topic)} not found: list topics with flowmq topic ls, ` +
       "or create it with flowmq topic add";
-    return { line, exitCode };
-  }
-  if (error instanceof MessageTooLargeError) {
-    const command = error.queue === undefined
-      ? "serve --message-bytes-max"
-      : "queue edit --max-message-bytes";
-    const line = `${message} (raise the limit with: flowmq ${command})`;
     return { line, exitCode };
   }
   if (exitCode !== ExitCode.unreachable) return { line: message + advice, exitCode };

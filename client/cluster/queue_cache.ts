@@ -48,6 +48,8 @@ export interface SettingsOptions extends WaitOptions {
   readonly portTags?: boolean;
   /** The settings that a port has filled in for a new queue. A policy may replace them. */
   readonly implied?: readonly string[];
+  /** Set by `ensureQueue()`: settings that repeat an earlier declaration undo no edit. */
+  readonly isDeclaration?: boolean;
 }
 
 /** A request about one queue, whose response contains the queue's info. */
@@ -228,9 +230,10 @@ export class QueueCache {
     acceptExisting: boolean,
     options: SettingsOptions = {},
   ): Promise<QueueInfo> {
-    const request = { kind: "createQueue", name, settings, acceptExisting } as const;
+    const { isDeclaration = false, ...others } = options;
+    const request = { kind: "createQueue", name, settings, acceptExisting, isDeclaration } as const;
     try {
-      return this.#store(await this.request("create", request, options));
+      return this.#store(await this.request("create", request, others));
     } catch (error) {
       if (!(error instanceof QueueNotFoundError)) throw error;
       const detail = "the cluster does not create queues automatically";
@@ -252,10 +255,10 @@ export class QueueCache {
   /** Changes settings of a queue, pauses it or resumes it. */
   async edit(
     name: string,
-    change: { readonly settings?: GivenSettings; readonly paused?: boolean },
-    options: SettingsOptions = {},
+    change: Partial<Pick<TypedRequest<"editQueue">, "settings" | "paused" | "acceptLoss">>,
+    { isDeclaration = false, ...options }: SettingsOptions = {},
   ): Promise<QueueInfo> {
-    const request = { kind: "editQueue", name, settings: {}, ...change } as const;
+    const request = { kind: "editQueue", name, settings: {}, isDeclaration, ...change } as const;
     return this.#store(await this.request("change", request, options));
   }
 

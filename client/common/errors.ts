@@ -202,9 +202,14 @@ export class MessageTooLargeError extends FlowMQError {
    */
   constructor(bytes: number, bytesMax: number, queue?: string) {
     const to = queue === undefined ? "" : ` to queue ${JSON.stringify(queue)}`;
-    super(`Cannot publish a message over ${bytesMax} bytes${to}: its size is ${bytes} bytes`, {
-      code: ErrorCode.messageTooLarge,
-    });
+    const command = queue === undefined
+      ? "serve --message-bytes-max"
+      : "queue edit --max-message-bytes";
+    super(
+      `Cannot publish a message over ${bytesMax} bytes${to}: its size is ${bytes} bytes ` +
+        `(raise the limit with: flowmq ${command})`,
+      { code: ErrorCode.messageTooLarge },
+    );
     this.name = "MessageTooLargeError";
     this.bytes = bytes;
     this.bytesMax = bytesMax;

@@ -20,6 +20,7 @@ interface OptionTypes {
   DeadLettersOptions: TakesUndefined<api.DeadLettersOptions>;
   EditClusterOptions: TakesUndefined<api.EditClusterOptions>;
   EditQueueOptions: TakesUndefined<api.EditQueueOptions>;
+  EnsureQueueOptions: TakesUndefined<api.EnsureQueueOptions>;
   IncomingOptions: TakesUndefined<api.IncomingOptions>;
   MoveOptions: TakesUndefined<api.MoveOptions>;
   NackOptions: TakesUndefined<api.NackOptions>;

@@ -141,7 +141,7 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await open("albums/messages/0/0");
     await job.getByText("because albums keeps no job records").waitFor();
     await page.getByText("Completion job of batch albums/0/0").waitFor();
-    await client.editQueue("videos", { resultTtlMs: 1_000 });
+    await client.editQueue("videos", { resultTtlMs: 1_000, acceptLoss: true });
     await until("it has expired", () => client.job("videos/0/0").then(() => false, () => true));
     await open("videos/messages/0/0");
     await job.getByText("its record has expired").waitFor();

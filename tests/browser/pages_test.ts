@@ -195,11 +195,15 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
     await page.getByRole("alert").getByText(/expected a duration/).waitFor();
     await field("Lease").fill("2m");
     await field("Time to live").fill("30d");
-    await page.getByRole("button", { name: "Save lease, time to live" }).click();
-    await page.getByText("The queue has 7 messages").waitFor();
-    await press(page, "Save settings", /Saved the settings of invoices/);
+    await press(page, "Save lease, time to live", /Saved the settings of invoices/);
     const { settings } = await shop.client.queue("invoices").info();
     assertEquals([settings.leaseMs, settings.ttlMs], [120_000, 30 * 86_400_000]);
+    await field("Max messages").fill("2");
+    await field("Overflow").selectOption("dropOldest");
+    await page.getByRole("button", { name: /^Save max messages/ }).click();
+    await page.getByText(/can delete \d+ messages of queue "invoices"/).waitFor();
+    await page.getByRole("button", { name: "Cancel" }).click();
+    await page.getByRole("button", { name: "Undo" }).click();
   });
 
   await step("schedules are added, paused and removed", async () => {

@@ -158,6 +158,6 @@ Deno.test("HTTP lists the members of a batch in pages of bounded size", async ()
   assertEquals(await page("?limit=1"), [200, [600_000], "parts/0/0"]);
   assertEquals(await page("?member-queue=other"), [200, [], undefined]);
   assertEquals(await page("?after=1"), [400, undefined, undefined]);
-  await client.editQueue("parts", { resultTtlMs: 0 });
+  await client.editQueue("parts", { resultTtlMs: 0, acceptLoss: true });
   assertEquals(await page(""), [409, undefined, undefined]);
 });

@@ -108,7 +108,7 @@ Deno.test("all operations agree on which job a custom id names", async (t) => {
 
   await t.step("without records, a redrive takes the last to fail", async () => {
     const { queue, id, older } = await withFailures();
-    await client.editQueue(queue.name, { resultTtlMs: 0 });
+    await client.editQueue(queue.name, { resultTtlMs: 0, acceptLoss: true });
     const { left } = await queue.redriveDeadLetters({ ids: [id] });
     assertEquals(left.map(({ id }) => id), [older]);
   });

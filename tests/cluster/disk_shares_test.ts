@@ -247,7 +247,10 @@ for (
       assertStringIncludes(text, `flowmq queue edit jobs ${flag}`);
       assertNotMatch(text, /or purge/);
     }
-    await client.editQueue("jobs", kept === "history" ? { historyMs: 0 } : { maxResults: 2 });
+    await client.editQueue(
+      "jobs",
+      kept === "history" ? { historyMs: 0 } : { maxResults: 2, acceptLoss: true },
+    );
     await publisher(client, "jobs", 30_000)();
   });
 }
@@ -263,7 +266,7 @@ Deno.test("deleted results in the active segments of idle shards are reclaimed o
     await client.createQueue(name, { resultTtlMs: 3_600_000, resultBytesMax: MIB });
     await client.queue(name).publishBatch(Array(12).fill({ body: "a" }));
     await client.queue(name).work(() => BODY, { maxJobs: 12 });
-    await client.editQueue(name, { maxResults: 2 });
+    await client.editQueue(name, { maxResults: 2, acceptLoss: true });
   }
   await cluster.advance(5_000);
   const before = ids.map((id) => cluster.disk(id).usedBytes);

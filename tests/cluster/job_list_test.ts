@@ -147,7 +147,7 @@ Deno.test("a listing crosses the skipped offsets of a recreated queue and surviv
     const query = { state: "completed", order, pageSize: order === "oldest" ? 1 : 3 } as const;
     return { ...query, cursor: (await queue.jobPage(query)).cursor };
   }));
-  await client.editQueue("q", { maxResults: 2 });
+  await client.editQueue("q", { maxResults: 2, acceptLoss: true });
   await cluster.advance(3_000);
   assertEquals(await bodies(queue, oldest!), ["c", "d"]);
   assertEquals(await bodies(queue, newest!), []);

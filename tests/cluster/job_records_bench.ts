@@ -36,7 +36,7 @@ if (import.meta.main) {
   };
   await measure("move", () => queue.move({ shards: [1] }));
   await measure("expiry", async () => {
-    await client.editQueue("jobs", { resultTtlMs: 1 });
+    await client.editQueue("jobs", { resultTtlMs: 1, acceptLoss: true });
     const isExpired = () =>
       client.job(`jobs/0/${COUNT - 1}`)
         .then(() => false, ({ code }) => code === ErrorCode.jobRecordExpired);

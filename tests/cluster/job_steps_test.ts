@@ -100,7 +100,7 @@ const SHORTAGES: Record<string, Shortage> = {
       );
       await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 64 * KIB });
       // The leader throttles a partition after its next change.
-      await client.editQueue("shop.jobs", { maxResults: 1_000 });
+      await client.editQueue("shop.jobs", { maxResults: 1_000, acceptLoss: true });
     },
   },
   "while memory is low": { begin: (cluster) => cluster.residentBytes = 0.95 * MEMORY_LIMIT_BYTES },

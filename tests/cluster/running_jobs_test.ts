@@ -289,7 +289,10 @@ for (const limit of ["their tenant's maximum", "the disk reserve"]) {
       const isLow = limit === "the disk reserve";
       // An ack that frees about as much as it stores may have to wait until results expire.
       const mayWait = name.includes("above") || isLow && name.includes("below");
-      await client.editQueue("shop.jobs", { resultTtlMs: mayWait ? 1_000 : 3_600_000 });
+      await client.editQueue("shop.jobs", {
+        resultTtlMs: mayWait ? 1_000 : 3_600_000,
+        acceptLoss: true,
+      });
       if (isLow) cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 1.2 * MIB;
       await cluster.advance(500);
       for (const leaseId of await fillWithCheckpoints(queue)) {

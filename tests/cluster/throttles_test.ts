@@ -71,7 +71,7 @@ Deno.test("records that fill memory slow deliveries down, also after a restart, 
   const queue = client.queue("jobs");
   await cluster.advanceUntil("some are delivered", async () => await settleAll(queue, "ack") > 0);
   await assertBelow(client, 1.15);
-  await client.editQueue("jobs", { resultTtlMs: 0 });
+  await client.editQueue("jobs", { resultTtlMs: 0, acceptLoss: true });
   await cluster.advance(1_000);
   assertEquals(await settleAll(queue, "ack", 2_000), 2_000);
 });
@@ -170,7 +170,7 @@ Deno.test("a backlog that expires does not fill memory with records", async () =
   using undo = new DisposableStack();
   undo.adopt(NodeMemory.prototype.check, (check) => NodeMemory.prototype.check = check);
   NodeMemory.prototype.check = () => {};
-  await client.editQueue("jobs", { ttlMs: 1 });
+  await client.editQueue("jobs", { ttlMs: 1, acceptLoss: true });
   await cluster.advance(1_000);
   assertEquals((await queue.info()).ready, 0);
   await assertBelow(client, 1);

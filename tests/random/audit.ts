@@ -37,7 +37,7 @@ export async function audit(run: Run, client: Client, debts: readonly Debt[]): P
       if (state !== "ready") continue;
       const queue = client.queue(name);
       await calls.make("audit: drain", [name], async () => {
-        if (!opened.has(id)) await client.editQueue(name, UNLIMITED);
+        if (!opened.has(id)) await client.editQueue(name, { ...UNLIMITED, acceptLoss: true });
         opened.add(id);
         if (paused) await queue.resume();
         const names: (string | undefined)[] = [];

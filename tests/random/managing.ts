@@ -36,10 +36,11 @@ async function configure(
 ): Promise<void> {
   const history = run.ledger.queue(name);
   history.settings.add(settings);
+  const acceptLoss = method === "editQueue" && run.random.chance(0.7);
   const outcome = await run.calls.make(
     method,
-    [name, settings],
-    () => client[method](name, settings),
+    [name, settings, acceptLoss],
+    () => client[method](name, { ...settings, ...acceptLoss && { acceptLoss } }),
   );
   if (!outcome.ok && !outcome.maybeApplied) history.settings.delete(settings);
 }

@@ -99,7 +99,11 @@ export async function takeSnapshots({ cluster, nodes }: Stage): Promise<number> 
   const lowBytes = nodes.map(() => SHARDS.map(() => Infinity));
   for (const shard of SHARDS) {
     const queue = client.queue(`filler-${shard}`);
-    await client.ensureQueue(queue.name, { maxMessages: 1, overflow: "dropOldest" });
+    await client.ensureQueue(queue.name, {
+      maxMessages: 1,
+      overflow: "dropOldest",
+      acceptLoss: true,
+    });
     await queue.move({ shards: [shard] });
     const before = nodes.map((node) => newestSnapshot(node, shard));
     let left = MESSAGES_AFTER_SNAPSHOT;

@@ -121,7 +121,7 @@ async function overflow(): Promise<void> {
     retroactiveTtl: true,
   });
   await queue.publishBatch(Array(21_000).fill({ body: "a" }));
-  await client.editQueue(queue.name, { ttlMs: 1 });
+  await client.editQueue(queue.name, { ttlMs: 1, acceptLoss: true });
   await client.deleteQueue(queue.name);
   // Dead letters in transit would create their queue again.
   await dead.purge();

@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { hasCode } from "../../../client/internal.ts";
 import type { Client } from "../../../mod.ts";
+import { describeLoss } from "../../../format/rules/edit_effects.ts";
 import { topicTarget } from "../../../format/topic.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { readState } from "../../definitions/cluster_state.ts";
@@ -50,8 +51,9 @@ const VALUE_LENGTH_MAX = 200;
 
 /** One line for the change, and one for each of its warnings. */
 function changeLines(change: Change, paint: Paint, suffix = ""): string[] {
-  const { action, fields = [], warnings = [], messagesAtRisk: count } = change;
-  const loss = count ? [`can delete ${formatMany(count, "message")} (needs --accept-loss)`] : [];
+  const { action, fields = [], warnings = [], messagesAtRisk = 0, resultsAtRisk = 0 } = change;
+  const lost = describeLoss({ messages: messagesAtRisk, results: resultsAtRisk });
+  const loss = lost ? [`can delete ${lost} (needs --accept-loss)`] : [];
   const sign = { create: paint.green("+"), update: paint.yellow("~"), delete: paint.red("-") };
   const details = fields.map((field) => describeField(field, action)).join(", ");
   return [
@@ -175,7 +177,7 @@ export async function runPlan(
 function plannerFor(
   client: Client,
   definitions: Definitions,
-  { prune, deleteMessages }: PlanOptions,
+  { prune, deleteMessages, acceptLoss, mode }: PlanOptions,
   signal: AbortSignal,
 ): () => Promise<{ plan: Plan; isLocked: boolean }> {
   const { queues = [], topics = [], schedules } = definitions;
@@ -193,7 +195,16 @@ function plannerFor(
     if (last === undefined || !isDeepStrictEqual(last.basis, basis)) {
       last = { basis, plan: makePlan(state, definitions, pruning) };
     }
-    return { plan: await withLosses(client, last.plan, { signal }), isLocked };
+    const { plan } = last;
+    if (plan.problems.length > 0) return { plan, isLocked };
+    const checked = await withLosses(client, plan, { signal }).catch((error) => {
+      // During a rolling upgrade, the leader may lack the check. Harmless plans do not need it.
+      const isRisky = plan.phases.flat().some(({ change }) => change.warnings !== undefined);
+      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+      if (isRisky && !acceptLoss && mode !== "diff") throw error;
+      return plan;
+    });
+    return { plan: checked, isLocked };
   };
 }
 
@@ -229,8 +240,9 @@ function objectionTo(input: Input, plan: Plan, options: PlanOptions): string | u
     return `${formatMany(unmapped.length, "item")} cannot be imported exactly, and --strict is set`;
   }
   if (options.acceptLoss || options.mode === "diff") return undefined;
-  const deletions = [...plan.atRisk ?? []]
-    .map(([name, count]) => `${formatMany(count, "message")} of queue "${name}"`);
+  const deletions = (plan.losses ?? []).map((one) =>
+    `${describeLoss(one)} of queue "${one.queue}"`
+  );
   if (deletions.length > 0) {
     return `the new settings can delete ${deletions.join(", ")}: see flowmq definitions diff, ` +
       "and consume the messages first, change the file, or add --accept-loss";

@@ -6,7 +6,7 @@ import { hasCode } from "../../../client/internal.ts";
 import { ErrorCode, hashToken } from "../../../lib/wire/mod.ts";
 import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
 import { readState } from "../../definitions/cluster_state.ts";
-import { execute, withLosses } from "../../definitions/execute.ts";
+import { execute } from "../../definitions/execute.ts";
 import { LOCK_QUEUE } from "../../definitions/lock.ts";
 import type { Definitions } from "../../definitions/model.ts";
 import { makePlan } from "../../definitions/plan.ts";
@@ -178,14 +178,16 @@ Deno.test("a change that drops overflowing, failing or dead-lettered messages ha
         ],
       });
     const full = { maxMessages: 2, overflow: "dropOldest" };
-    const keyed = { deadLetterTopic: "keyed" };
+    const amqp = { amqpDeclaration: { durable: "true" } };
+    const keyed = { ...amqp, deadLetterTopic: "keyed" };
     const cases: [before: object, after: object, warning?: string][] = [
       [{ ...full, deadLetterOverflow: true }, full, "over the size limit"],
       [{ discardDeadLetters: true, maxDeliveries: 0 }, { discardDeadLetters: true }, "fewer"],
-      [{ forDeadLetters: true }, { maxDeliveries: 1 }, "fewer"],
+      [{ forDeadLetters: true }, { maxDeliveries: 1 }],
       [{}, { maxDeliveries: 1 }],
       [{ ...keyed, deadLetterRoutingKey: "dead" }, keyed, "new route"],
-      [{}, { deadLetterForward: "none.{routingKey}" }, "new route"],
+      [amqp, { ...amqp, deadLetterForward: "none.{routingKey}" }, "new route"],
+      [{}, { deadLetterForward: "none.{routingKey}" }],
       [{}, { deadLetterTopic: "all" }],
       [{}, { deadLetterForward: "parked" }],
     ];
@@ -606,17 +608,6 @@ Deno.test("pruning does not delete a queue whose copies wait for a full fan-out 
     assertEquals((await definitions(call, "apply --prune", file)).code, ExitCode.refused);
     assertEquals(await queueNames(client), ["full", "source"]);
     await apply(call, file, " --prune --delete-messages");
-  }));
-
-Deno.test("a count that cannot be read is not taken for an empty queue", () =>
-  withNode(async (_, server) => {
-    await using client = await connect(server);
-    await client.createQueue("mail");
-    const settings = { maxReady: 1, overflow: "dropOldest" } as const;
-    const plan = await makePlanFor(client, { queues: [{ name: "mail", settings }] });
-    const slow = { count: 0, isIncomplete: true, obstacle: "Shard 1 did not respond" };
-    const stalled = { queue: () => ({ incoming: () => Promise.resolve(slow) }) };
-    await assertRejects(() => withLosses(stalled as unknown as Client, plan, {}), Error, "Shard 1");
   }));
 
 Deno.test("an import takes each queue's policy from the management API, and prints no password", () =>

@@ -12,7 +12,7 @@ import {
   type QueueSettings,
 } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { conversionWarning, settingsWarnings } from "../../messages/settings_warnings.ts";
+import { settingsWarnings } from "../../messages/settings_warnings.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import {
@@ -43,9 +43,8 @@ export const queueAdd = clusterCommand({
   async answer({ flags, positionals: [name] }, withCluster) {
     const [{ settings, partitions }, notes] = await withCluster(async (client) => {
       const given = settingsFromFlags(flags);
-      const converted = await conversionWarning(client, given);
       const queue = await createQueue(client, name!, given);
-      return [queue, [converted, ...await settingsWarnings(client, queue)]] as const;
+      return [queue, await settingsWarnings(client, queue)] as const;
     });
     return {
       json: { name, settings, partitions },

@@ -7,7 +7,7 @@
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import type { TagChanges } from "../../../mod.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
-import { textsFlag } from "../../flags/flags.ts";
+import { switchFlag, textsFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { describeSettings, editFlags, settingsFromFlags } from "../../messages/queue_settings.ts";
 import { settingsWarnings } from "../../messages/settings_warnings.ts";
@@ -28,6 +28,7 @@ export const queueEdit = clusterCommand({
   flags: {
     ...editFlags,
     untag: textsFlag({ valueName: "NAME", help: "A tag to remove." }),
+    acceptLoss: switchFlag({ help: "Apply even if the new settings delete messages or results." }),
   },
   examples: {
     "flowmq queue edit video --lease 30m": "Allow more time per message.",
@@ -45,7 +46,7 @@ export const queueEdit = clusterCommand({
       throw new UsageError("nothing to change: pass a setting, such as --lease 1m");
     }
     const [{ settings, partitions }, notes] = await withCluster(async (client) => {
-      const queue = await client.editQueue(name!, given);
+      const queue = await client.editQueue(name!, { ...given, acceptLoss: flags.acceptLoss });
       return [queue, await settingsWarnings(client, queue)] as const;
     });
     return {

@@ -166,6 +166,8 @@ export const ErrorCode = {
   exclusiveConsumer: 95,
   /** The queue was not deleted or replaced, because it has deletion protection. */
   queueProtected: 96,
+  /** The settings were not changed, because that can delete messages or results. */
+  dataLoss: 85,
   /**
    * A setting, or the number of queues, would exceed the limit of the policy that the message
    * names.

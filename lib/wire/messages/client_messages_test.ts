@@ -233,6 +233,7 @@ const requests: ClientRequest[] = [
   { kind: "queueStats", partitionIds: [1, 2, 3] },
   { kind: "queueStats", partitionIds: [1], brief: true, oldest: true, changedAfter: 2 ** 40 },
   { kind: "queueStorage", partitionIds: [4, 5] },
+  { kind: "checkSettings", queues: [] },
   {
     kind: "addSchedule",
     partitionId: 9,
@@ -682,6 +683,7 @@ const replies: ServerReply[] = [
       history: { sinceMs: 1, happenings: 2, bytes: 164, replayable: 3, replaying: 4 },
     }],
   },
+  { kind: "lossList", losses: [{ queue: "mail", messages: 40, results: 1 }] },
   {
     kind: "queueStorageReply",
     nodeId: 2,

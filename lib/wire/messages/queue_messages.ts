@@ -203,7 +203,15 @@ export const queueRequests = {
   /** Settings that are missing get their defaults. */
   createQueue: [
     30,
-    { name: text, settings: requestedSettings, acceptExisting: boolean, ...portTags, ...implied },
+    {
+      name: text,
+      settings: requestedSettings,
+      acceptExisting: boolean,
+      ...portTags,
+      ...implied,
+      /** With `false`, an existing queue must also match in the settings that were edited. */
+      "isDeclaration?": boolean,
+    },
     "queueReply",
   ],
   deleteQueue: [31, { name: text }, "done"],
@@ -252,6 +260,8 @@ export const queueRequests = {
       "abandoned?": boolean,
       /** Whether to report the total deliveries of each partition. */
       "delivered?": boolean,
+      /** From a node: counts the stored results that these settings would delete. */
+      "recordLimits?": { resultTtlMs: uint, maxResults: uint },
     },
     "queueStatsReply",
     "reads",
@@ -260,9 +270,20 @@ export const queueRequests = {
   /** Settings that are missing stay as they are. */
   editQueue: [
     36,
-    { name: text, settings: requestedSettings, "paused?": boolean, ...portTags },
+    {
+      name: text,
+      settings: requestedSettings,
+      "paused?": boolean,
+      ...portTags,
+      /** With `true`, it undoes no edit. With `false`, unchanged declarations do not undo it. */
+      "isDeclaration?": boolean,
+      /** Applies the settings even if they delete messages or results. */
+      "acceptLoss?": boolean,
+    },
     "queueReply",
   ],
+  /** Counts what it would delete if these queues had these complete settings. Changes nothing. */
+  checkSettings: [41, { queues: [{ name: text, settings: allSettings }] }, "lossList", "reads"],
   /**
    * Moves a queue's partitions to `shards` or, by default, to the shards with the fewest
    * partitions.
@@ -319,7 +340,10 @@ export const queueReplies = {
     "waitingIn?": [uint],
     /** Total deliveries, including redeliveries, in the order of `partitions`. */
     "delivered?": [uint],
+    /** With `recordLimits`: the total of all partitions. */
+    "resultsBeyond?": uint,
   }],
+  lossList: [167, { losses: [{ queue: text, messages: uint, results: uint }] }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
   cancellation: [174, {
     /**

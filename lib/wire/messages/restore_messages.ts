@@ -61,6 +61,8 @@ export const restoreRequests = {
       "subscriptions?": [subscription],
       /** New messages and partitions get ids far above these. */
       "usedIds?": usedIds,
+      /** The fingerprints of what programs have declared for it. */
+      "declared?": [text],
     },
     "queueReply",
   ],

@@ -128,6 +128,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     listQueues: everybody,
     queueStats: everybody,
     queueStorage: everybody,
+    checkSettings: everybody,
     inspect: everybody,
     trend: everybody,
     purgePartition: "manage admin",

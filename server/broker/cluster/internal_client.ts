@@ -32,6 +32,7 @@ import type { Policy } from "../../../format/queue_info.ts";
 import type { Clock, TimerId } from "../../../lib/runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
 import type { MemberVerdict } from "../../../format/job_batch.ts";
+import type { RecordLimits } from "../../queue/catalog/edit_risks.ts";
 import { type PartitionTask, taskCommand } from "../../queue/catalog/partition_task.ts";
 
 /** Frame types that only nodes use among themselves, inside relays. */
@@ -297,6 +298,30 @@ export class InternalClient implements ClientLink {
     }
     if (counts.length === partitions.length) return counts;
     throw new Error(`Some partitions of queue ${JSON.stringify(name)} are not available`);
+  }
+
+  /** Returns the number of a queue's stored results that these limits would delete. */
+  async countResultsBeyond({ partitions }: QueueInfo, recordLimits: RecordLimits): Promise<number> {
+    let count = 0;
+    for (const [shard, own] of Map.groupBy(partitions, ({ shard }) => shard)) {
+      const partitionIds = own.map(({ id }) => id);
+      const reply = await this.#call(shard, { kind: "queueStats", partitionIds, recordLimits });
+      if (reply.kind !== "queueStatsReply" || reply.partitions.length < own.length) {
+        throw new Error(`Shard ${shard} is not available`);
+      }
+      count += reply.resultsBeyond ?? 0;
+    }
+    return count;
+  }
+
+  /** Returns the number of messages in transit to a queue. */
+  async countIncoming(queue: string, shardCount: number): Promise<number> {
+    const counts = await Promise.all(Array.from({ length: shardCount }, async (_, shard) => {
+      const reply = await this.#call(shard, { kind: "incoming", queue, fromId: 0, count: 0 });
+      if (reply.kind === "incomingReply") return reply.total;
+      throw new Error(`Shard ${shard} is not available`);
+    }));
+    return counts.reduce((a, b) => a + b, 0);
   }
 
   /**

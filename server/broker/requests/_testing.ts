@@ -99,6 +99,7 @@ export function requestsOf(
     findQueue: { kind: "findQueue", name },
     listQueues: { kind: "listQueues", after: "" },
     queueStats: { kind: "queueStats", partitionIds: [partitionId] },
+    checkSettings: { kind: "checkSettings", queues: [] },
     queueStorage: { kind: "queueStorage", partitionIds: [partitionId] },
     inspect: { kind: "inspect", partitionIds: [partitionId] },
     trend: { kind: "trend" },

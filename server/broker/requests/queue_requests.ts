@@ -10,17 +10,23 @@ import {
   type QueueInfo,
   type QueueSettings,
   queueSettings,
+  queueSettingsProblem,
 } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
+import { describeLoss } from "../../../format/rules/edit_effects.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
 import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
+import { compareQueueDeclaration, withoutEdited } from "./declared_values.ts";
+import { withLosses } from "./edit_losses.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { placementOf, type ShardCall } from "./shard_call.ts";
+import { inCatalog } from "./topic_requests.ts";
 import {
   chosenSettings,
+  messageSizeProblem,
   recordUse,
   settingsProblem,
   type SettingsRequest,
@@ -34,6 +40,7 @@ export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests,
     serve: createTemporaryQueue,
   },
   editQueue: { permission: ["queue", "manage"], isAudited: true, changes: named, serve: editQueue },
+  checkSettings: { permission: ["login"], ...inCatalog, serve: checkSettings },
   moveQueue: { permission: ["queue", "manage"], isAudited: true, changes: named, serve: moveQueue },
   cancelMove: { permission: ["queue", "manage"], isAudited: true, serve: cancelMove },
   deleteQueue: {
@@ -60,8 +67,10 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request)) return;
-  const { implied: _, settings: _given, ...command } = request;
-  proposeCreation(call, command, request);
+  const { implied: _, settings, isDeclaration: _flag, ...command } = request;
+  const comparison = compareQueueDeclaration(call, request);
+  const chosen = chosenSettings({ ...request, settings: withoutEdited(settings, comparison) });
+  proposeCreation(call, { ...command, ...comparison.stored }, request, chosen);
 }
 
 function createTemporaryQueue(
@@ -83,9 +92,9 @@ function proposeCreation(
   call: ShardCall,
   command: Omit<CommandOf<"createQueue">, "shardCount" | "settings">,
   request: RequestOf<"createQueue" | "createTemporaryQueue">,
+  chosen: readonly string[] = chosenSettings(request),
 ): void {
   const { name } = command;
-  const chosen = chosenSettings(request);
   const { catalog } = call.shard.machine;
   // Clients would retry `queueDeleting` until the lift.
   if (awaitsLift(call, catalog?.find(name))) {
@@ -104,13 +113,52 @@ function proposeCreation(
   });
 }
 
-/** Responds when all partitions have the new settings. */
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   if (rejectInvalidSettings(call, request)) return;
-  const { name } = request;
-  const current = call.shard.machine.catalog?.find(name)?.settings;
-  if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
-  call.propose({ ...request, ...placementOf(call) }, () => {
+  // A new leader may not have applied all earlier edits.
+  if (call.shard.hasBegunTerm) checkEdit(call, request);
+  else call.read(() => checkEdit(call, request));
+}
+
+/** Proposes an edit unless it would delete data unasked. SQS applies its edits regardless. */
+function checkEdit(call: ShardCall, request: RequestOf<"editQueue">): void {
+  const { isDeclaration: _, acceptLoss = request.portTags, ...given } = request;
+  const { catalog } = call.shard.machine;
+  const comparison = compareQueueDeclaration(call, request);
+  const settings = withoutEdited(request.settings, comparison);
+  const command = { ...given, settings, ...comparison.stored };
+  const queue = catalog?.find(request.name);
+  if (queue !== undefined && rejectUnusedMaxResults(call, queue.settings, settings)) return;
+  if (queue === undefined || acceptLoss) return proposeEdit(call, command);
+  withLosses(call, catalog!.changesOf(queue, settings), (losses) => {
+    // Another edit may have been applied during the count.
+    if (catalog!.find(queue.name)?.settings !== queue.settings) return checkEdit(call, request);
+    if (losses.length === 0) return proposeEdit(call, command);
+    const lost = losses.map((one) => `${describeLoss(one)} of queue ${JSON.stringify(one.queue)}`);
+    call.reject(
+      "dataLoss",
+      `The new settings can delete ${lost.join(", ")}. Keep the current settings until that data ` +
+        "is no longer needed, or pass acceptLoss (--accept-loss) to delete it",
+    );
+  });
+}
+
+function checkSettings(call: ShardCall, { queues }: RequestOf<"checkSettings">): void {
+  const visible = queues.filter(({ name }) => call.canSee(name));
+  for (const { name, settings } of visible) {
+    const problem = queueSettingsProblem(settings) ?? messageSizeProblem(call, name, settings);
+    if (problem !== undefined) return call.reject("settingsInvalid", problem);
+  }
+  const changes = new Map(visible.map(({ name, settings }) => [name, settings]));
+  call.read(() =>
+    withLosses(call, changes, (losses) => call.respond({ kind: "lossList", losses }))
+  );
+}
+
+/** Responds when all partitions have the new settings. */
+function proposeEdit(call: ShardCall, command: CommandOf<"editQueue">): void {
+  const { name } = command;
+  call.propose({ ...command, ...placementOf(call) }, () => {
     const respond = call.ifStillLeading(() => respondWithQueue(call, name, false));
     call.shard.reconcilers.catalog!.whenUpToDate(name, respond);
   });

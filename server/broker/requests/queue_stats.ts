@@ -9,6 +9,7 @@ import type { PartitionCounts, RequestOf } from "../../../lib/wire/mod.ts";
 import { Slices } from "../common/slices.ts";
 import type { Shard } from "../shard/shard.ts";
 import { publishedAtMs } from "../time/published_at.ts";
+import { resultsBeyond } from "./edit_losses.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 export function serveQueueStats(
@@ -17,6 +18,8 @@ export function serveQueueStats(
 ): void {
   const { partitionIds, brief = false, oldest = false, changedAfter, exact = false } = request;
   const { link, shard, host: { clock } } = call;
+  // The count reads many records, so only nodes may request it.
+  const recordLimits = link.isNode ? request.recordLimits : undefined;
   if (call.rejectTooMany(partitionIds)) return;
   if (exact && shard.machine.nextDeadlineMs(shard.nowMs) !== undefined) {
     // The leader's own tick may be a Raft tick away.
@@ -32,6 +35,10 @@ export function serveQueueStats(
       ...waitingIn.length > 0 && { waitingIn },
       partitions: brief ? partitions.map(withoutZeros) : partitions,
       ...(index === undefined ? {} : { index }),
+      ...recordLimits && {
+        resultsBeyond: partitions
+          .reduce((sum, one) => sum + resultsBeyond(shard, one.partitionId, recordLimits), 0),
+      },
       ...(request.abandoned === true && { abandoned: abandonedOf(shard, partitions) }),
       ...(request.delivered === true && {
         delivered: partitions.map(({ partitionId }) => shard.machine.delivered(partitionId)),

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
 import {
   type ArriveStateCommand,
   declarationOf,
@@ -132,10 +133,14 @@ function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTrans
   });
 }
 
-function stageQueue(call: ShardCall, { usedIds, ...request }: RequestOf<"stageQueue">): void {
+function stageQueue(
+  call: ShardCall,
+  { usedIds, declared, ...request }: RequestOf<"stageQueue">,
+): void {
   const { shard } = call;
+  const stored = declared && hasFeature(shard.machine.level, "declaredSettings") && { declared };
   const ids = firstIds(usedIds, shard.dateOf(shard.nowMs));
-  call.proposeFor("queue", { ...request, ...ids, ...placementOf(call) }, (reply) => {
+  call.proposeFor("queue", { ...request, ...ids, ...stored, ...placementOf(call) }, (reply) => {
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });
 }

@@ -40,6 +40,7 @@ import {
 import { rejectMoving } from "../clients/moved_partitions.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { KnownCluster } from "../cluster/cluster_identity.ts";
+import type { ClusterClient } from "../cluster/internal_client.ts";
 import type { Outages } from "../cluster/shard_host.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
@@ -52,6 +53,7 @@ import type { Waiter } from "../reconcilers/reconciler.ts";
 export interface ServingHost {
   readonly nodeId: NodeId;
   readonly cluster: KnownCluster;
+  readonly client: ClusterClient;
   isConnected(node: NodeId): boolean;
   /** The number of active shards. */
   shardCount(): number;

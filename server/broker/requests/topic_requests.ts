@@ -26,6 +26,7 @@ import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts
 import type { Denial } from "../clients/permissions.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
+import { compareTopicDeclaration, withoutEdited } from "./declared_values.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
@@ -85,7 +86,9 @@ function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   );
   const problem = queueSettingsProblem({ amqpDeclaration }) ?? tagNameProblem(call, request);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  putTopic(call, request);
+  // A new leader may not have applied the edit that a declaration would undo.
+  if (call.shard.hasBegunTerm) putTopic(call, request);
+  else call.read(() => putTopic(call, request));
 }
 
 function tagNameProblem(
@@ -98,7 +101,9 @@ function tagNameProblem(
 
 function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const before = call.shard.machine.catalog!.topics.find(request.topic);
-  call.proposeFor("queue", request, (reply) => {
+  const comparison = compareTopicDeclaration(call, request);
+  const options = withoutEdited(request.options, comparison);
+  call.proposeFor("queue", { ...request, options, ...comparison.stored }, (reply) => {
     const { queue, created } = reply;
     // A concurrent update also sets this, which costs only a line in the audit log.
     const changed = !created && request.ifExists === "update" && queue.revision > 0 &&
@@ -126,7 +131,8 @@ export function serveUnchangedTopic(
     if (info === undefined || request.portTags && isDeletedExchange(info)) {
       return call.reject(denial.name, denial.message);
     }
-    const differences = topicDifferences(info, request, call.shard.machine.level);
+    const options = withoutEdited(request.options, compareTopicDeclaration(call, request));
+    const differences = topicDifferences(info, { ...request, options }, call.shard.machine.level);
     const rejection = restoreRejection(info);
     if (rejection !== undefined) call.rejectWithReply(rejection);
     else if (differences.length === 0) respondWithTopic(call, info, false);

@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { GivenSettings } from "../../../format/settings.ts";
 import { requestedSettings, reservedTagProblem } from "../../../format/rules/reserved_tags.ts";
 import {
   isReplyQueue,
@@ -17,6 +18,7 @@ import {
 } from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../../lib/wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
+import { compareQueueDeclaration, withoutEdited } from "./declared_values.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** A request that declares a queue's settings. */
@@ -27,12 +29,29 @@ export type SettingsRequest = QueueRequest | RequestOf<"createTemporaryQueue">;
 
 /** Returns the error message for the settings of a request, or `undefined` if they are valid. */
 export function settingsProblem(
-  { shard }: ShardCall,
+  call: ShardCall,
   { name, settings, portTags }: SettingsRequest,
 ): string | undefined {
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined || portTags) return problem;
-  return reservedTagProblem("queue", settings, shard.machine.catalog?.find(name)?.settings);
+  const current = call.shard.machine.catalog?.find(name)?.settings;
+  return reservedTagProblem("queue", settings, current) ?? messageSizeProblem(call, name, settings);
+}
+
+/** Rejects a new `messageBytesMax` that the node would not allow. SQS accepts every valid size. */
+export function messageSizeProblem(
+  { shard, host: { limits } }: ShardCall,
+  name: string,
+  { messageBytesMax = 0, sqsAttributes = {} }: GivenSettings,
+): string | undefined {
+  const isKept = messageBytesMax === shard.machine.catalog?.find(name)?.settings.messageBytesMax;
+  const isSqs = Object.keys(sqsAttributes).length > 0;
+  if (messageBytesMax <= limits.messageBytesMax || isKept || isSqs) return undefined;
+  return `Setting messageBytesMax of ${messageBytesMax} for queue ${
+    JSON.stringify(name)
+  } exceeds ` +
+    `the node's limit of ${limits.messageBytesMax} bytes. Raise that limit first with: flowmq ` +
+    "serve --message-bytes-max";
 }
 
 export function isForQueue(request: ClientRequest): request is QueueRequest {
@@ -88,12 +107,14 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
       if (isCreation) return deny();
       return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
     }
-    const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
-    const difference = !isCreation
+    const settings = withoutEdited(request.settings, compareQueueDeclaration(call, request));
+    const changes = { ...request, settings };
+    const given = requestedSettings(level, changes, isCreation ? undefined : queue.settings);
+    const difference = changes.kind === "editQueue"
       ? settingsConflict(queue, { ...queue.settings, ...given })
-      : request.acceptExisting
+      : changes.acceptExisting
       ? undefined
-      : catalog!.conflict(queue, queueSettings(given), chosenSettings(request));
+      : catalog!.conflict(queue, queueSettings(given), chosenSettings(changes));
     if (difference === undefined) {
       call.respond({ kind: "queueReply", queue, created: false });
     } else if (isCreation) call.reject("queueExists", difference);

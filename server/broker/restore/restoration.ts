@@ -145,6 +145,7 @@ export class Restorer {
         const { growingFrom } = saved;
         const growth = growingFrom === undefined ? {} : { growingFrom };
         const subscriptions = this.plan.subscriptions.get(name);
+        const declared = this.#backup.machines[0]!.catalog!.declaredFor(saved.name);
         const queue = await cluster.restoreQueue({
           name,
           settings,
@@ -153,6 +154,7 @@ export class Restorer {
           restoration,
           ...(topic && { topic }),
           ...(subscriptions && { subscriptions }),
+          ...(declared.length > 0 && { declared }),
           // The cluster of the backup assigned no ids under a new name.
           ...(name === saved.name && { usedIds: this.#usedIds }),
         });

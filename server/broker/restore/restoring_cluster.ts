@@ -19,6 +19,7 @@ export interface RestoringCluster {
         readonly restoration: string;
         readonly subscriptions?: readonly Subscription[];
         readonly usedIds?: UsedIds;
+        readonly declared?: readonly string[];
       },
   ): Promise<QueueInfo>;
   restorePartition(shard: number, arrival: Uint8Array): Promise<ArrivalProgress>;

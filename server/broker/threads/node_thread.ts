@@ -266,6 +266,7 @@ export class NodeThread {
     const requests = new RequestHandler({
       nodeId,
       cluster: host.cluster,
+      client: this.internal,
       isConnected,
       shardCount,
       outages: host.outages,

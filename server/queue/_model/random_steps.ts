@@ -534,7 +534,10 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
         },
         { requiredKeys: ["name"] },
       ).chain(({ name, ...settings }) =>
-        fc.record({ paused: fc.boolean() }, { requiredKeys: [] })
+        fc.record(
+          { paused: fc.boolean(), declared: fc.subarray(["leaseMs=a", "tags=b"]) },
+          { requiredKeys: [] },
+        )
           .map((state) => ({ kind: "editQueue", name, settings, shardCount: 2, ...state }))
       ),
     ),

@@ -32,6 +32,8 @@ import {
 } from "./catalog_queue.ts";
 import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { protectionProblem, protectionRejection } from "./deletion_protection.ts";
+import { withDeclaration } from "./declared_settings.ts";
+import type { ChangedSettings } from "./edit_risks.ts";
 import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../../../format/limits.ts";
@@ -300,6 +302,34 @@ export class Catalog {
     }
   }
 
+  /** The fingerprints of what programs have declared for a queue or topic. */
+  declaredFor(name: string): readonly string[] {
+    return this.#queues.get(name)?.declared ?? NONE;
+  }
+
+  /** Stores the declaration of a command that has succeeded with this reply. */
+  storeDeclaration(reply: Reply, { declared }: { readonly declared?: readonly string[] }): Reply {
+    if (reply.kind !== "queue" || !declared?.length) return reply;
+    const { name, id } = reply.queue;
+    const queue = [this.#queues.get(name), this.#restorations.shadows.get(name)]
+      .find((one) => one?.info.id === id);
+    if (queue !== undefined && hasFeature(this.#shard.level, "declaredSettings")) {
+      queue.declared = withDeclaration(queue.declared ?? NONE, declared);
+    }
+    return reply;
+  }
+
+  /** The settings that an edit would give a queue, and the queue that gets its dead letters. */
+  changesOf({ name, settings: before }: QueueInfo, edit: GivenSettings): ChangedSettings {
+    const settings = queueSettings(this.#links.edited(name, before, edit));
+    const changes = new Map([[name, settings]]);
+    const target = this.find(settings.deadLetterQueue);
+    if (target !== undefined && !this.#links.forwardsDeadLetters(target.settings)) {
+      changes.set(target.name, { ...target.settings, forDeadLetters: true });
+    }
+    return changes;
+  }
+
   /** Updates a queue. Idempotent. */
   edit(command: CommandOf<"editQueue">): Reply {
     const { name, paused, shardCount = 0 } = command;
@@ -348,6 +378,7 @@ export class Catalog {
     if (reply.kind !== "queue" || command.kind !== "stageQueue") return reply;
     // A late retry may find the restore committed.
     if (!this.restorations.has(command.restoration)) return reply;
+    this.storeDeclaration(reply, command);
     const outcome = this.topics.stage(reply.queue, command.subscriptions ?? NONE);
     return outcome.kind === "refused" ? outcome : reply;
   }
@@ -732,10 +763,10 @@ export class Catalog {
    */
   capture(): (QueueInfo | QueueSnapshot)[] {
     return this.#all().map((queue) => {
-      const { info, tasks, growth } = queue;
+      const { info, tasks, growth, declared } = queue;
       const isShadow = this.#restorations.isShadow(queue);
       const isLeased = isStaged(queue) && this.restorations.get(info.restoration!)!.isLeased;
-      return tasks.size === 0 && growth === undefined && !isShadow && !isLeased ? info : {
+      return tasks.size === 0 && !growth && !isShadow && !isLeased && !declared ? info : {
         ...info,
         unsettled: idsOf(tasks, (action) => action === "create" || action === "delete"),
         updating: idsOf(tasks, (action) => action === "update"),
@@ -744,6 +775,7 @@ export class Catalog {
         }),
         ...(isShadow && { isShadow }),
         ...(isLeased && { isLeased }),
+        ...(declared && { declared }),
       };
     });
   }
@@ -777,6 +809,7 @@ export class Catalog {
       ...(restoration === undefined ? {} : { restoration }),
     };
     const queue: CatalogQueue = { info, tasks: NO_MAP, growth: undefined };
+    if (saved.declared) queue.declared = saved.declared;
     this.#owned.add(queue);
     if (saved.isShadow) this.#restorations.addShadow(queue);
     else {

@@ -17,6 +17,8 @@ export interface CatalogQueue {
   tasks: Map<number, Task>;
   /** Set while partitions are being added. */
   growth: Growth | undefined;
+  /** See `declared_settings.ts`. Absent until a program declares a setting. */
+  declared?: readonly string[];
 }
 
 /** A pending action of a shard on a partition. */

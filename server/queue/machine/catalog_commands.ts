@@ -26,10 +26,11 @@ export function defineQueue(
   const { catalog, shardNumbers } = tables;
   if (catalog === undefined) return notCatalog(tables);
   const command = shardNumbers!.withCurrentCount(given);
-  return tables.placing(
+  const reply = tables.placing(
     command,
     () => command.kind === "createQueue" ? catalog.create(command) : catalog.edit(command),
   );
+  return catalog.storeDeclaration(reply, command);
 }
 
 export function setPolicy(tables: ShardTables, { policy }: CommandOf<"setPolicy">): Reply {

@@ -576,6 +576,8 @@ export class ShardMachine {
       | "creationOf"
       | "withDefaults"
       | "conflict"
+      | "declaredFor"
+      | "changesOf"
       | "restorations"
       | "sourcesOf"
       | "topics"

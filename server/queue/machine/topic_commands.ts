@@ -42,7 +42,7 @@ function createTopic(
   catalog: Catalog,
   command: CommandOf<"createTopic">,
 ): Reply {
-  const reply = catalog.topics.create(command);
+  const reply = catalog.storeDeclaration(catalog.topics.create(command), command);
   if (reply.kind !== "queue" || !reply.created) return reply;
   const { id } = reply.queue.partitions[0]!;
   const creation = taskCommand(catalog.taskOf(id)) as CommandOf<"createPartition">;

@@ -12,6 +12,7 @@
 import {
   type Client,
   connect,
+  type EditQueueOptions,
   ErrorCode,
   FlowMQError,
   QueueNotFoundError,
@@ -405,7 +406,7 @@ async function allowDraining(checker: QueueChecker, client: Client, name: string
     checker.edited(await client.editQueue(name, { maxMessages: 0, maxBytes: 0 }));
   } else if (limited.some(({ delayMs }) => delayMs > 0)) {
     // If the queue holds one message at a time, the delays of all messages in transit add up.
-    checker.edited(await client.editQueue(name, { delayMs: 0 }));
+    checker.edited(await client.editQueue(name, { delayMs: 0, acceptLoss: true }));
   }
 }
 
@@ -442,6 +443,10 @@ async function manageQueues(application: Application, client: Client): Promise<v
   const own = settings.queues.map(({ name }) => name);
   const names = editableQueues(settings);
   let replays = 0;
+  const editSettings = async (name: string, change: EditQueueOptions): Promise<void> => {
+    const acceptLoss = random.chance(0.7);
+    queueChecker.edited(await client.editQueue(name, { ...change, acceptLoss }));
+  };
   while (!application.closed) {
     // During wind-down, resume all queues repeatedly, because an old pause request may arrive late.
     const what = workload.diligent ? "resume" : random.pick([
@@ -477,7 +482,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
           const { count } = await queue.replay({ since });
           world.counters.add("client: messages replayed", count);
         } else if (settings.jobs.changesTtl && random.chance(0.5)) {
-          queueChecker.edited(await client.editQueue(name, { resultTtlMs: drawResultTtl(random) }));
+          await editSettings(name, { resultTtlMs: drawResultTtl(random) });
         } else {
           const change = random.pick<SomeQueueSettings>([
             { leaseMs: Math.round(random.magnitude(500, 30_000)) },
@@ -502,7 +507,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
             { feeds: drawFanOutTargets(random, own.indexOf(name), own.length) },
           ]);
           if ("feeds" in change && !own.includes(name)) continue;
-          queueChecker.edited(await client.editQueue(name, change));
+          await editSettings(name, change);
         }
         world.counters.add(`client: queues managed: ${what}`);
       } catch (error) {

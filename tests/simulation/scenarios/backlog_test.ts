@@ -37,7 +37,7 @@ async function setUp(nodes: number, settings: CreateQueueOptions) {
 
 Deno.test("an edit to a lower limit returns when the backlog is dropped", async () => {
   const { stage, client, queue, end } = await setUp(1, { overflow: "dropOldest" });
-  await stage.wait(client.editQueue("jobs", { maxMessages: 10 }));
+  await stage.wait(client.editQueue("jobs", { maxMessages: 10, acceptLoss: true }));
   assertEquals((await stage.wait(queue.info())).ready, 10);
   await end();
 });

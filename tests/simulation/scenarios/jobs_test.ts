@@ -90,7 +90,7 @@ Deno.test("lookups distinguish unknown ids, expired records and queues without r
   assertEquals(await codeOf(client.job(id)), ErrorCode.jobRecordExpired);
   const live = await publish("later", { delayMs: 60_000 });
   const waiting = codeOf(client.waitForJob(live));
-  await stage.wait(client.editQueue("jobs", { resultTtlMs: 0 }));
+  await stage.wait(client.editQueue("jobs", { resultTtlMs: 0, acceptLoss: true }));
   assertEquals([await waiting, await codeOf(client.job(id))], [72, ErrorCode.noJobRecords]);
   assertEquals((await stage.wait(client.job(live))).state, "delayed");
   await stage.end();

@@ -15,7 +15,6 @@ import { isFeeds, parseFeeds, writeFeeds } from "../../../../lib/text/feeds.ts";
 import { parseRate, writeRate } from "../../../../lib/text/rates.ts";
 import { parseTags, writeTags } from "../../../../lib/text/tags.ts";
 import { parseDuration, writeDuration } from "../../../../lib/text/times.ts";
-import { pluralize } from "./numbers.ts";
 
 /** The ports maintain their settings, so those cannot be edited here. */
 export type SettingName = Exclude<keyof QueueSettings, PortSettingName>;
@@ -148,57 +147,4 @@ function parse(name: SettingName, text: string): QueueSettings[SettingName] {
   const number = Number(text.replaceAll(/[_,\s]/g, ""));
   if (text === "" || !Number.isFinite(number)) throw new SyntaxError("expected a number");
   return number;
-}
-
-/** Describes each kind of data loss that the new settings would cause. */
-export function dataLossWarnings(
-  now: QueueSettings,
-  changes: Partial<QueueSettings>,
-  waiting: number,
-): string[] {
-  const next = { ...now, ...changes };
-  const losses: string[] = [];
-  const isTighter = next.maxMessages > 0 && next.maxMessages < waiting ||
-    next.maxBytes > 0 && next.maxBytes !== now.maxBytes ||
-    next.maxReady >= 0 && next.maxReady < waiting ||
-    next.maxReadyBytes >= 0 && next.maxReadyBytes !== now.maxReadyBytes;
-  const hasChanged = next.overflow !== now.overflow || next.maxMessages !== now.maxMessages ||
-    next.maxBytes !== now.maxBytes || next.maxReady !== now.maxReady ||
-    next.maxReadyBytes !== now.maxReadyBytes;
-  if (next.overflow === "dropOldest" && hasChanged && isTighter) {
-    losses.push("The oldest messages will be dropped until the queue is within its limits.");
-  }
-  if (next.historyMs < now.historyMs) {
-    losses.push(
-      "Older history will be deleted, and messages that were acked in that period can no longer be replayed.",
-    );
-  }
-  const keepsFewer = (next.maxResults || Infinity) < (now.maxResults || Infinity);
-  if (next.resultTtlMs < now.resultTtlMs || keepsFewer && now.resultTtlMs > 0) {
-    losses.push(
-      `${
-        next.resultTtlMs === 0 ? "All" : "Older"
-      } job records will be deleted, with their results.`,
-    );
-  }
-  if (
-    next.ttlMs > 0 && next.ttlMs !== now.ttlMs &&
-    (!next.deadLetterExpired || next.discardDeadLetters)
-  ) {
-    losses.push(
-      `Messages that exceed the TTL are deleted, not dead-lettered. The queue has ${
-        pluralize(waiting, "message")
-      }.`,
-    );
-  }
-  if (next.discardDeadLetters && !now.discardDeadLetters) {
-    losses.push("Messages that are rejected or run out of attempts will be deleted.");
-  }
-  if (next.removeUnusedMs > 0 && next.removeUnusedMs !== now.removeUnusedMs) {
-    losses.push("The queue and its messages will be deleted if it has no consumers for this long.");
-  }
-  if (next.autoDelete && !now.autoDelete) {
-    losses.push("The queue and its messages will be deleted when its last consumer leaves.");
-  }
-  return losses;
 }

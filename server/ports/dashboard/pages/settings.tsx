@@ -5,16 +5,16 @@
  */
 
 import { useState } from "preact/hooks";
-import { endpoint } from "../api/request.ts";
+import { ApiError, endpoint } from "../api/request.ts";
 import type { QueueSettings } from "../../../../format/settings.ts";
-import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
+import { ActionButton } from "../components/buttons.tsx";
+import { Dialog } from "../components/dialog.tsx";
 import { Card, ErrorMessage } from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";
 import { change } from "../state/queue_actions.ts";
 import { hasPermission } from "../state/session.ts";
 import {
   choicesOf,
-  dataLossWarnings,
   defaultOf,
   formatSetting,
   GROUPS,
@@ -35,14 +35,21 @@ export function Settings({ queue }: QueueProps) {
   const { name } = queue;
   const { value, error, reload } = useResource(endpoint("GET /v1/queues/{queue}", { queue: name }));
   const [draft, setDraft] = useState<Draft>({});
+  const [loss, setLoss] = useState<string>();
   if (value === undefined) return <ErrorMessage error={error} />;
   const { settings } = value;
   const { changes, problems } = readDraft(draft, settings);
   const changed = Object.keys(changes) as SettingName[];
   const hasProblems = Object.keys(problems).length > 0;
-  const losses = dataLossWarnings(settings, changes, queue.ready + queue.delayed + queue.leased);
-  const save = async () => {
-    const done = await change(name, changes);
+  const save = async (acceptLoss: boolean) => {
+    const done = await change(name, { ...changes, ...acceptLoss && { acceptLoss } })
+      .catch((error) => {
+        if (!(error instanceof ApiError && error.code === "dataLoss")) throw error;
+        // The rest of the message is advice for programs.
+        setLoss(error.message.slice(0, error.message.lastIndexOf(" Keep ")));
+      });
+    if (done === undefined) return;
+    setLoss(undefined);
     await reload();
     setDraft({});
     return done;
@@ -68,21 +75,19 @@ export function Settings({ queue }: QueueProps) {
       {(changed.length > 0 || hasProblems) && (
         <p class="save">
           <button type="button" onClick={() => setDraft({})}>Undo</button>
-          {!hasProblems &&
-            (losses.length === 0
-              ? <ActionButton kind="main" run={save}>{label}</ActionButton>
-              : (
-                <ConfirmButton
-                  kind="main"
-                  question="Save these settings?"
-                  consequences={losses.map((loss) => <p key={loss}>{loss}</p>)}
-                  confirmLabel="Save settings"
-                  run={save}
-                >
-                  {label}
-                </ConfirmButton>
-              ))}
+          {!hasProblems && <ActionButton kind="main" run={() => save(false)}>{label}</ActionButton>}
         </p>
+      )}
+      {loss !== undefined && (
+        <Dialog title="Save these settings?" onClose={() => setLoss(undefined)}>
+          <div class="loses">
+            <p>{loss}</p>
+          </div>
+          <p class="choices">
+            <button type="button" onClick={() => setLoss(undefined)}>Cancel</button>
+            <ActionButton kind="risky" run={() => save(true)}>Save settings</ActionButton>
+          </p>
+        </Dialog>
       )}
     </div>
   );

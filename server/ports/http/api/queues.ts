@@ -12,6 +12,7 @@ import { RequestError } from "../common/problem.ts";
 import { requireOneOf } from "./dead_letters.ts";
 import { listing } from "./json_list.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
+import { boolean } from "../../../../lib/wire/format/readers.ts";
 import { booleanParameter, pastTime, tags } from "./parameters.ts";
 import {
   annotate,
@@ -27,9 +28,12 @@ import * as shapes from "../common/shapes.ts";
 const tag = "Queues";
 
 const settings = jsonBody(
-  { ...partial(shapes.settings), "changeTags?": shapes.changeTags },
+  { ...partial(shapes.settings), "changeTags?": shapes.changeTags, "acceptLoss?": boolean },
   { description: shapes.SETTINGS_NOTE },
 );
+
+const LOSS_NOTE = "A change that can delete messages or results fails with 409, unless the body " +
+  "has `acceptLoss`.";
 
 const TREND_GAPS_NOTE = "Minutes before a shard's most recent leader change are omitted.";
 
@@ -108,7 +112,8 @@ export const queueOperations = [
     path: "/v1/queues/{queue}",
     tag,
     summary: "Create a queue, or update its settings if it exists",
-    description: "Omitted settings are unchanged.",
+    description: "Omitted settings are unchanged. A value that was declared before undoes no " +
+      "later PATCH. " + LOSS_NOTE,
     json: settings,
     isBodyOptional: true,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
@@ -123,6 +128,7 @@ export const queueOperations = [
     path: "/v1/queues/{queue}",
     tag,
     summary: "Update the settings of an existing queue",
+    description: LOSS_NOTE,
     json: settings,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
     async handle({ client, path, body, wait }) {

@@ -64,6 +64,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   queueNotEmpty: 409,
   queueInUse: 409,
   queueProtected: 409,
+  dataLoss: 409,
   leaseLost: 409,
   jobCanceled: 409,
   messageLeased: 409,

@@ -68,7 +68,11 @@ export const lifecycleActions = {
           // As for a new queue, the values of policies replace SQS's defaults.
           const edits = Object.entries(settings)
             .filter(([one]) => !implied.includes(one) || !supplied.includes(one));
-          await queues.edit(name, { settings: Object.fromEntries(edits) }, call.wait);
+          await queues.edit(
+            name,
+            { settings: Object.fromEntries(edits), acceptLoss: true },
+            call.wait,
+          );
         }
         invalidateCaches(call, name);
         return { QueueUrl: call.urlOf(name) };

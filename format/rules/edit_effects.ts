@@ -1,19 +1,46 @@
 /**
- * Warns of the changes of settings that can lose data or cannot be undone, and counts the stored
- * messages that they can delete. `edit_warnings_test.ts` classifies every setting.
+ * Describes the changes of settings that can lose data or cannot be undone, and counts the stored
+ * messages that they can delete. `cli/definitions/edit_warnings_test.ts` classifies every setting.
  *
  * @module
  */
 
-import type { QueueReport } from "../../mod.ts";
-import { DEFAULT_LIMITS } from "../../format/limits.ts";
-import type { QueueSettings } from "../../format/settings.ts";
-import type { TopicSettings } from "../../format/topic.ts";
-import { type LimitName, magnitude, READY_LIMITS } from "../../format/rules/policy_rules.ts";
-import { changesDestination } from "../../format/rules/dead_letter_route.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { QueueSettings } from "../settings.ts";
+import type { TopicSettings } from "../topic.ts";
+import type { PartitionStats } from "../views/partition_stats.ts";
+import { type LimitName, magnitude, READY_LIMITS } from "./policy_rules.ts";
+import { changesDestination } from "./dead_letter_route.ts";
 
-/** An upper bound of the messages that an edit deletes, of those in a queue or in transit to it. */
-export type LossCounter = (report: QueueReport, inTransit: number) => number;
+/** What a queue holds, and the number of messages in transit to it. */
+export interface QueueContents {
+  readonly partitions: readonly PartitionStats[];
+  readonly growingFrom?: number | undefined;
+  readonly inTransit: number;
+}
+
+/** An upper bound of the messages that an edit deletes. */
+export type LossCounter = (contents: QueueContents) => number;
+
+/** What a change of settings can delete from one queue. */
+export interface Loss {
+  readonly queue: string;
+  readonly messages: number;
+  readonly results: number;
+}
+
+/** Such as `40 messages and 1 result`. */
+export function describeLoss({ messages, results }: Omit<Loss, "queue">): string {
+  return Object.entries({ message: messages, result: results }).filter(([, count]) => count > 0)
+    .map(([noun, count]) => `${count} ${noun}${count === 1 ? "" : "s"}`).join(" and ");
+}
+
+function totalOf(
+  { partitions }: QueueContents,
+  ...names: ("ready" | "leased" | "delayed" | "consumers")[]
+): number {
+  return partitions.flatMap((one) => names.map((name) => one[name])).reduce((a, b) => a + b, 0);
+}
 
 /** `receivers` store the queue's dead letters. It is absent if a dead letter may reach no queue. */
 export type RoutedSettings = QueueSettings & { readonly receivers?: QueueSettings[] | undefined };
@@ -55,7 +82,11 @@ export function editEffects(
   const keepsLess = (exit: "deadLetterExpired" | "deadLetterOverflow"): boolean =>
     before[exit] && (!after[exit] || losesDeadLetters);
   const dropsExpired = isLowered("ttlMs") && !(after.deadLetterExpired && keeps);
-  const dropsFailed = !keeps && isLowered("maxDeliveries");
+  // A dead-letter queue retries the messages that fail in it.
+  const mayDiscard = after.receivers === undefined && !after.forDeadLetters;
+  const dropsFailed = mayDiscard && isLowered("maxDeliveries");
+  const outlastsTtl = after.retroactiveDelay && after.ttlMs > 0 && before.delayMs > 0 &&
+    after.delayMs > before.delayMs && !(after.deadLetterExpired && keeps);
   const dropsOldest = after.overflow === "dropOldest" &&
     (before.overflow !== "dropOldest" || SIZE_LIMITS.some(isLowered) ||
       after.retroactiveDelay && isLowered("delayMs") || keepsLess("deadLetterOverflow"));
@@ -64,15 +95,17 @@ export function editEffects(
     after.receivers!.every((one) => SIZE_LIMITS.every((n) => magnitude(n, one[n]) === Infinity));
   const losesAll = dropsExpired && after.retroactiveTtl || keepsLess("deadLetterExpired") ||
     dropsFailed || isEnabled("autoDelete");
-  const countLoss: LossCounter = (report, inTransit) => {
-    const { ready, leased, delayed, consumers } = report;
-    const all = ready + leased + delayed + inTransit;
-    if (losesAll || isLowered("removeUnusedMs") && consumers + leased === 0) return all;
-    const excess = dropsOldest ? excessOf(report, after, inTransit) : 0;
+  // A lease may be a last attempt, and dead letters that wait in the queue count as delayed.
+  const losesPending = mayDiscard && losesDeadLetters || outlastsTtl;
+  const countLoss: LossCounter = (contents) => {
+    const { inTransit } = contents;
+    const all = totalOf(contents, "ready", "leased", "delayed") + inTransit;
+    const isUnused = totalOf(contents, "consumers", "leased") === 0;
+    if (losesAll || isLowered("removeUnusedMs") && isUnused) return all;
+    const excess = dropsOldest ? excessOf(contents, after) : 0;
     // Overflow cannot wait for the outbox, half of which is left to other dead letters.
     const dropped = keepsOverflow && excess <= DEFAULT_LIMITS.outboxDeadLetters / 2 ? 0 : excess;
-    // A lease may be a last attempt, and dead letters that wait in the queue count as delayed.
-    const failed = losesDeadLetters ? leased + delayed : 0;
+    const failed = losesPending ? totalOf(contents, "leased", "delayed") : 0;
     // A message in transit gets the TTL that the queue has when it arrives.
     return Math.min(all, dropped + failed + (dropsExpired ? inTransit : 0));
   };
@@ -85,7 +118,7 @@ export function editEffects(
       !after.deadLetterOverflow && after.overflow === "dropOldest",
     "the queue is deleted with its messages when it is unused": isLowered("removeUnusedMs") ||
       isEnabled("autoDelete"),
-    "rejected messages are dropped, not dead-lettered": stopsKeeping,
+    "rejected messages are dropped, not dead-lettered": isEnabled("discardDeadLetters"),
     "messages are dropped after fewer attempts": dropsFailed,
     "dead letters can be dropped or expire on their new route": isRerouted,
     "a key's messages can be processed out of order": before.order === "key" &&
@@ -97,24 +130,24 @@ export function editEffects(
       !after.deletionProtection,
     "the number of partitions cannot be reduced again": after.partitions > before.partitions,
   });
-  return { warnings, ...(warnings.length > 0 || losesDeadLetters) && { countLoss } };
+  const canLose = losesAll || losesPending || dropsOldest || dropsExpired ||
+    isLowered("removeUnusedMs");
+  return { warnings, ...canLose && { countLoss } };
 }
 
 /**
- * Adds the losses of the queues that a queue's dead letters reach later. For them, the messages
- * that can become dead letters without another attempt count as in transit.
+ * Adds the losses of the queues that a queue's expired messages reach as dead letters. For those
+ * queues, all its messages count as in transit.
  */
 export function withLaterLosses(
   own: LossCounter | undefined,
   later: readonly LossCounter[],
-  { deadLetterExpired }: QueueSettings,
 ): LossCounter {
-  return (report, inTransit) => {
-    const count = report.leased + report.delayed + (deadLetterExpired ? report.ready : 0);
+  return (contents) => {
+    const inTransit = totalOf(contents, "ready", "leased", "delayed");
     const none = { ready: 0, leased: 0, delayed: 0, bytesHeld: 0 };
-    const partitions = [{ ...report.partitions[0]!, ...none }];
-    const empty = { ...report, ...none, partitions, growingFrom: 1 };
-    return Math.max(own?.(report, inTransit) ?? 0, ...later.map((one) => one(empty, count)));
+    const partitions = [{ ...contents.partitions[0]!, ...none }];
+    return Math.max(own?.(contents) ?? 0, ...later.map((one) => one({ partitions, inTransit })));
   };
 }
 
@@ -123,9 +156,8 @@ export function withLaterLosses(
  * delayed messages count toward the limits on ready messages too, because they can become ready.
  */
 function excessOf(
-  { partitions, growingFrom = partitions.length }: QueueReport,
+  { partitions, growingFrom = partitions.length, inTransit }: QueueContents,
   settings: QueueSettings,
-  inTransit: number,
 ): number {
   // The old partitions of a growing queue keep their capacity until their messages are gone.
   const share = (name: LimitName): number => {

@@ -1,0 +1,76 @@
+/**
+ * Compares a request for a queue or topic with the earlier declarations (`declared_settings.ts`).
+ *
+ * @module
+ */
+
+import { hasFeature } from "../../../format/feature_level.ts";
+import { pickSettings, queueSettings } from "../../../format/settings.ts";
+import { changedTags } from "../../../format/tags.ts";
+import { topicTarget } from "../../../format/topic.ts";
+import type { RequestOf } from "../../../lib/wire/mod.ts";
+import { editedSettings, fingerprintsOf } from "../../queue/catalog/declared_settings.ts";
+import { isReplyQueue } from "../../queue/mod.ts";
+import type { ShardCall } from "./shard_call.ts";
+
+interface Comparison {
+  /** The settings that keep their edited values. */
+  readonly edited: readonly string[];
+  /** The field of the command that stores the declaration. */
+  readonly stored: { readonly declared?: readonly string[] };
+}
+
+const NO_DECLARATION: Comparison = { edited: [], stored: {} };
+
+/**
+ * A creation is a declaration unless it must match an existing queue exactly. An edit yields to
+ * earlier edits only if it is marked as a declaration, and is stored as one unless it is marked
+ * otherwise.
+ */
+export function compareQueueDeclaration(
+  call: ShardCall,
+  request: RequestOf<"createQueue" | "editQueue">,
+): Comparison {
+  const { name, settings, isDeclaration } = request;
+  const current = call.shard.machine.catalog?.find(name)?.settings;
+  const isCreation = request.kind === "createQueue";
+  // The ports compare declarations by the rules of their protocols.
+  if (request.portTags || isCreation && request.implied || isReplyQueue(name)) {
+    return NO_DECLARATION;
+  }
+  const isExact = isDeclaration === false || isCreation && request.acceptExisting;
+  if (isExact && current !== undefined) return NO_DECLARATION;
+  const names = Object.keys(settings).map(settingOf);
+  const values = pickSettings(queueSettings({ ...current, ...settings }), names);
+  return compare(call, name, values, isCreation || isDeclaration ? current : undefined);
+}
+
+export function compareTopicDeclaration(
+  call: ShardCall,
+  { topic, options, ifExists, mustExist, portTags }: RequestOf<"createTopic">,
+): Comparison {
+  const info = call.shard.machine.catalog!.topics.find(topic);
+  if (mustExist || portTags || info !== undefined && ifExists !== "update") return NO_DECLARATION;
+  const current = info && { ...info.topic, tags: info.settings.tags };
+  const { changeTags, ...values } = options;
+  const tags = changeTags && changedTags(values.tags ?? current?.tags ?? {}, changeTags);
+  return compare(call, topicTarget(topic), { ...values, ...tags && { tags } }, current);
+}
+
+function compare(call: ShardCall, name: string, values: object, current?: object): Comparison {
+  const { catalog, level } = call.shard.machine;
+  const declared = fingerprintsOf(values);
+  if (declared.length === 0 || !hasFeature(level, "declaredSettings")) return NO_DECLARATION;
+  const edited = current ? editedSettings(catalog!.declaredFor(name), current, values) : [];
+  return { edited, stored: { declared } };
+}
+
+/** Omits the settings that keep their edited values. */
+export function withoutEdited<Given extends object>(given: Given, { edited }: Comparison): Given {
+  const entries = Object.entries(given).filter(([name]) => !edited.includes(settingOf(name)));
+  return Object.fromEntries(entries) as Given;
+}
+
+function settingOf(field: string): string {
+  return field === "changeTags" ? "tags" : field;
+}

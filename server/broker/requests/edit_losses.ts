@@ -1,0 +1,89 @@
+/**
+ * Counts the messages and results that a change of settings can delete. Every interface relies on
+ * this check: an edit is refused for a loss unless it has `acceptLoss`.
+ *
+ * @module
+ */
+
+import type { Loss } from "../../../format/rules/edit_effects.ts";
+import { forEachConcurrently } from "../../../lib/runtime/waiting.ts";
+import { ResultType } from "../../../lib/wire/mod.ts";
+import {
+  type ChangedSettings,
+  lossCounters,
+  type RecordLimits,
+  tighterRecordLimits,
+} from "../../queue/catalog/edit_risks.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { ShardCall } from "./shard_call.ts";
+
+const CONCURRENT_QUEUES_MAX = 16;
+
+/** The most records that one count reads. Any further record counts as having a result. */
+const RECORDS_READ_MAX = 100_000;
+
+/**
+ * Calls `next` with the losses in the queues that the client may see. It rejects the request if a
+ * count cannot be read, because that is no evidence of an empty queue.
+ */
+export function withLosses(
+  call: ShardCall,
+  changes: ChangedSettings,
+  next: (losses: readonly Loss[]) => void,
+): void {
+  const catalog = call.shard.machine.catalog!;
+  const counters = lossCounters(catalog, changes);
+  const risks = [...new Set([...changes.keys(), ...counters.keys()])].flatMap((name) => {
+    const [queue, after] = [catalog.find(name), changes.get(name)];
+    if (queue?.state !== "ready" || !call.canSee(name)) return [];
+    const limits = after && tighterRecordLimits(queue.settings, after);
+    return limits || counters.has(name) ? { queue, limits } : [];
+  });
+  if (risks.length === 0) return next([]);
+  const { client } = call.host;
+  const losses: Loss[] = [];
+  forEachConcurrently(CONCURRENT_QUEUES_MAX, risks, async ({ queue, limits }) => {
+    const messages = counters.get(queue.name)?.({
+      // In this order, because a message in transit may arrive meanwhile.
+      inTransit: await client.countIncoming(queue.name, call.host.shardCount()),
+      partitions: await client.queueStats(queue),
+      growingFrom: queue.growingFrom,
+    }) ?? 0;
+    const results = limits ? await client.countResultsBeyond(queue, limits) : 0;
+    if (messages + results > 0) losses.push({ queue: queue.name, messages, results });
+  }).then(
+    () => call.read(() => next(losses.sort((a, b) => a.queue < b.queue ? -1 : 1))),
+    ({ message }: Error) =>
+      call.reject(
+        "overloaded",
+        `Cannot count what the new settings would delete: ${message}. Retry, or pass acceptLoss ` +
+          "(--accept-loss)",
+      ),
+  );
+}
+
+/** The stored results of a partition that these limits would delete now. */
+export function resultsBeyond(shard: Shard, partitionId: number, limits: RecordLimits): number {
+  const partition = shard.machine.partition(partitionId);
+  const jobs = partition?.results;
+  const end = jobs?.records.range?.copiedTo;
+  if (jobs === undefined || !end) return 0;
+  const share = Math.ceil(limits.maxResults / partition!.identity.settings.partitions) || Infinity;
+  const query = {
+    isNewestFirst: false,
+    last: end - 1,
+    after: undefined,
+    fromMs: 0,
+    toMs: Infinity,
+  };
+  let [read, results] = [0, 0];
+  for (const offset of jobs.records.select({ ...query, state: "completed" })) {
+    if (read === RECORDS_READ_MAX) return results + jobs.records.countOf("completed") - read;
+    const { endedMs, result } = jobs.recordOf(offset)!;
+    const isExcess = read++ < jobs.recordCount - share;
+    if (!isExcess && endedMs + limits.resultTtlMs > shard.nowMs) break;
+    const isInline = result instanceof Uint8Array;
+    if (!isInline || result.length > 0 && result[0] !== ResultType.none) results++;
+  }
+  return results;
+}
