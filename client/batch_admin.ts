@@ -29,7 +29,7 @@ import type { MessageBody } from "./typed/message_body.ts";
 export interface JobBatches {
   /**
    * Creates a job batch: a group of jobs, and a completion job that runs once when they have all
-   * finished.
+   * succeeded.
    *
    * @param options The completion job, deduplication key, rule for failed members, and expiry.
    * @returns The batch. Unless it is a `duplicate`, add its members, and then seal it.
@@ -68,8 +68,8 @@ export interface JobBatches {
   status(id: string, options?: WaitOptions): Promise<BatchStatus>;
 
   /**
-   * Pages through the members of a job batch, with their states, results and errors. Their queues
-   * need a `resultTtlMs`. Members that were deduplicated on arrival are not listed.
+   * Pages through the members of a job batch, with their states, results and errors. A redriven
+   * member has its new outcome. Members that were deduplicated on arrival are not listed.
    *
    * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options A queue, a starting point, a limit, and the timeout and abort signal.
@@ -101,18 +101,19 @@ export interface JobBatches {
   list(queue: string, options?: ListBatchesOptions): Promise<BatchStatus[]>;
 
   /**
-   * Waits until a job batch has finished, in whichever state. Its completion job may still run.
+   * Waits until a job batch has completed. Its completion job may still run.
    *
    * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options An abort signal, and a timeout for the whole wait. There is none by default.
    * @returns The final status.
+   * @throws {BatchFailedError} when the batch ends in any other state. Its `batch` is the status.
    * @throws The same errors as {@linkcode status}.
    */
   wait(id: string, options?: WaitOptions): Promise<BatchStatus>;
 
   /**
-   * Cancels a job batch. Its completion job becomes ready, and the cluster cancels its waiting and
-   * running members shortly afterward. Idempotent.
+   * Cancels a job batch. Its completion job is dead-lettered, and the cluster cancels its waiting
+   * and running members shortly afterward. Idempotent.
    *
    * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options Timeout and abort signal.

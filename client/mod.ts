@@ -216,6 +216,7 @@ export type {
   CreateBatchOptions,
   ListBatchesOptions,
 } from "./batches/batch_requests.ts";
+export { BatchFailedError } from "./batches/batch_requests.ts";
 export type { BatchFailureRule, JobBatchInfo, JobBatchState } from "../format/job_batch.ts";
 export type { Feed } from "../format/feeds.ts";
 export type { TagChanges, Tags } from "../format/tags.ts";

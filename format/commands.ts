@@ -12,7 +12,7 @@ import type { COMMANDS, FieldTypes, Sender } from "./command_table.ts";
 import type { MessageKeys, MessageLabels } from "./feeds.ts";
 import type { SnapshotPart } from "./machine_snapshot.ts";
 import type { TransferTarget } from "./transfer.ts";
-import type { BatchFailureRule, MemberLabels } from "./job_batch.ts";
+import type { BatchRules, MemberLabels } from "./job_batch.ts";
 
 /** The metadata of a command's log entry. */
 export interface CommandMeta {
@@ -264,14 +264,13 @@ export interface FireScheduleCommand {
 }
 
 /** Create a job batch. Its completion job is in the entry. */
-export interface CreateBatchCommand {
+export interface CreateBatchCommand extends BatchRules {
   readonly kind: "createBatch";
   readonly partitionId: number;
   /** The secret of the batch. It also identifies a retry. */
   readonly token: string;
   /** The deduplication key. An open batch with this key is replaced, and any other is returned. */
   readonly unique?: string;
-  readonly onFailure: BatchFailureRule;
   readonly expiresInMs: number;
   /** Bytes of the completion job, for the statistics. */
   readonly bytes: number;

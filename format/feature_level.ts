@@ -347,6 +347,8 @@ export const FEATURES = {
   widenedCooldowns: 7,
   /** An ordered message that runs out of attempts blocks its key (`blocked_keys.ts`). */
   blockedKeys: 7,
+  /** A completion job runs only if its batch has completed (`BatchRules`). */
+  successfulBatches: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -16,8 +16,31 @@ export const JobBatchHeader = {
   completion: "flowmq-batch-completion",
 } as const;
 
-/** What a failed member does to its batch. */
-export type BatchFailureRule = "continue" | "cancel";
+export const BATCH_FAILURE_RULES = ["fail", "cancel", "continue"] as const;
+
+/**
+ * What a member that does not succeed does to its batch:
+ *
+ * - `fail`: the other members continue, and the batch fails when they have finished.
+ * - `cancel`: the same, but a failed member fails the batch at once, and cancels the others.
+ * - `continue`: the member is only counted, and the batch can still complete.
+ */
+export type BatchFailureRule = "fail" | "cancel" | "continue";
+
+/** The failure rule of a batch, as commands, snapshots and replies have it. */
+export interface BatchRules {
+  /** Whether a failed member cancels the others. Released clients accept no further value. */
+  readonly onFailure: "continue" | "cancel";
+  /**
+   * Needs the feature `successfulBatches`. Without it, a batch completes whatever its members'
+   * outcomes, and its completion job also runs if it fails, expires or is canceled.
+   */
+  readonly rule?: BatchFailureRule;
+}
+
+export function batchRulesOf(rule: BatchFailureRule): BatchRules {
+  return { onFailure: rule === "cancel" ? "cancel" : "continue", rule };
+}
 
 export const JOB_BATCH_STATES = [
   "open",
@@ -54,15 +77,15 @@ export interface JobBatchInfo {
   readonly offset: number;
   /**
    * - `open`: members can be added.
-   * - `sealed`: it completes when all members have finished.
-   * - `completed`: all members have finished, including any that failed.
-   * - `failed`: a member failed under `onFailure: "cancel"`, or see `reason`.
+   * - `sealed`: it ends when all members have finished.
+   * - `completed`: all members have succeeded, or have finished under `onFailure: "continue"`.
+   * - `failed`: a member did not succeed, or the batch exceeded a limit.
    * - `canceled`, `expired`: it ended early.
    * - `removed`: its completion job was removed, purged or canceled.
    * - `replaced`: it was still open when another batch was created with its `unique` key.
    */
   readonly state: JobBatchState;
-  /** Whether a failed member is counted, or fails the batch. */
+  /** What a member that does not succeed does to the batch. */
   readonly onFailure: BatchFailureRule;
   /** The members known so far, including those that members have added. */
   readonly total: number;
@@ -84,8 +107,22 @@ export interface JobBatchInfo {
   readonly expiresAtMs: number;
   /** When the batch reached its final state. */
   readonly finishedAtMs?: number;
-  /** Set if the batch failed because it exceeded a limit. */
+  /** Why the batch failed, unless a failed member has canceled the others. */
   readonly reason?: string;
+}
+
+/** A batch in a reply. */
+export type BatchReport = Omit<JobBatchInfo, "onFailure"> & BatchRules;
+
+/** How a batch that did not complete has ended, as the predicate of a sentence. */
+export function describeBatchEnd(
+  { state, reason = "A member failed" }: {
+    readonly state: JobBatchState;
+    readonly reason?: string | undefined;
+  },
+): string {
+  if (state === "failed") return `has failed: ${reason}`;
+  return state === "expired" ? "has expired" : `was ${state}`;
 }
 
 export function isFinished(state: JobBatchState): boolean {
@@ -188,13 +225,12 @@ export function parseMembership(header: string | undefined): Membership | undefi
 export type MemberLabels = Pick<MessageLabels, "headersOf">;
 
 /** A batch in a snapshot. */
-export interface JobBatchSnapshot {
+export interface JobBatchSnapshot extends BatchRules {
   readonly offset: number;
   readonly token: string;
   /** Its deduplication key, unless it was replaced. */
   readonly unique?: string;
   readonly state: JobBatchState;
-  readonly onFailure: BatchFailureRule;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
   readonly finishedAtMs?: number;

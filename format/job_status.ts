@@ -76,6 +76,8 @@ export interface FoundJob {
   readonly startedAtMs?: number;
   /** The id that its publisher chose. */
   readonly customId?: string;
+  /** Set after a redrive: the place of its first message, packed by `jobOrigin()`. */
+  readonly origin?: number;
 }
 
 /** One delivery of a job, from its queue's history. */

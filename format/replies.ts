@@ -10,7 +10,7 @@ import type { ListedNode } from "./member_list.ts";
 import type { QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
-import type { JobBatchInfo, MemberVerdict } from "./job_batch.ts";
+import type { BatchReport, MemberVerdict } from "./job_batch.ts";
 
 /** Why a command was rejected. `lib/wire/format/error_codes.ts` has the same names. */
 export type RejectionReason =
@@ -228,7 +228,7 @@ export type Reply =
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
   | { readonly kind: "redrive"; readonly redrive: Redrive }
   /** With `duplicate`, nothing was created, and `batch` is the one that has the key. */
-  | { readonly kind: "jobBatch"; readonly batch: JobBatchInfo; readonly duplicate?: true }
+  | { readonly kind: "jobBatch"; readonly batch: BatchReport; readonly duplicate?: true }
   | { readonly kind: "batchVerdict"; readonly verdict: MemberVerdict }
   | { readonly kind: "user"; readonly user: UserRecord }
   /** The revision of the users that the shard has now. */

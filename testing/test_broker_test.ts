@@ -198,7 +198,7 @@ test("idle() includes a cancellation, and advance() expires a batch", async () =
   await using broker = await startTestBroker();
   const client = await broker.connect();
   const states: string[] = [];
-  void client.queue("done").work(async (job) => {
+  void client.queue("done.dead").work(async (job) => {
     states.push((await client.batches.status(job.batchId!)).state);
   });
   const started = Promise.withResolvers<string>();

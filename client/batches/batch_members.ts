@@ -15,9 +15,10 @@ import { FlowMQError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { locateJob } from "../jobs/job_lookup.ts";
 import { type JobStatus, statusOf } from "../jobs/job_status.ts";
 
-/** A member of a job batch. A redrive does not change it, because that ends the membership. */
+/** A member of a job batch. After a redrive, it has the state of the redriven job. */
 export interface BatchMember extends Omit<JobStatus, "state"> {
   /** The state of the job, or `unrecorded` if it has finished and its record has expired. */
   readonly state: JobState | "unrecorded";
@@ -84,13 +85,16 @@ export async function* batchMembers(
       const count = state === undefined ? Math.min(left, PAGE_COUNT) : PAGE_COUNT;
       const fields = { batch, source, fromOffset, limit: count };
       const { partition, nextOffset, ...page } = await readPage(core, queue, number, fields, wait);
-      const members = page.members.filter((one) => one.state === (state ?? one.state)).slice(
-        0,
-        left,
-      );
-      for (const found of members) {
+      const located = await Promise.all(page.members.map(async (found) => {
         const place = { queue, partition: number, offset: found.offset };
-        if (found.state !== "unrecorded") yield await statusOf(place, { found, partition }, parse);
+        // A redriven completion job needs the results of the members that were redriven before it.
+        const isFailed = found.state === "failed";
+        return { place, job: isFailed ? await locateJob(core, place, wait) : { found, partition } };
+      }));
+      const members = located.filter(({ job }) => state === undefined || job.found.state === state)
+        .slice(0, left);
+      for (const { place, job, job: { found } } of members) {
+        if (found.state !== "unrecorded") yield await statusOf(place, job, parse);
         else {
           const id = formatMessageId(place);
           yield { id, state: found.state, messageId: id, attempts: 0, hasResult: false };

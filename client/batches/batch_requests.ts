@@ -5,9 +5,13 @@
  */
 
 import {
+  BATCH_FAILURE_RULES,
   BATCH_TOKEN_LENGTH,
   type BatchFailureRule,
+  type BatchReport,
+  batchRulesOf,
   cancelsMembers,
+  describeBatchEnd,
   formatTicket,
   isFinished,
   type JobBatchInfo,
@@ -31,7 +35,12 @@ import {
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf, requestPartition, withFreshQueue } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
-import { hasCode, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import {
+  FlowMQError,
+  hasCode,
+  MessageTooLargeError,
+  RequestTimeoutError,
+} from "../common/errors.ts";
 import { formatJobId, type JobTarget, parseJobId, withJobId } from "../common/job_id.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
@@ -43,7 +52,7 @@ import { markOf } from "../publish/checked_message.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { withTypeMark } from "../typed/type_mark.ts";
 
-/** The job that runs when a batch has finished. */
+/** The job that runs when a batch has completed. */
 export interface BatchCompletion {
   /** Its queue, which is created if it does not exist. */
   readonly queue: string;
@@ -59,7 +68,10 @@ export interface BatchCompletion {
 
 /** Options for `client.batches.create()`. */
 export interface CreateBatchOptions extends WaitOptions {
-  /** The job that runs once when the batch has completed, failed, expired or was canceled. */
+  /**
+   * The job that runs once when the batch has completed. If the batch fails, expires or is
+   * canceled, the job is dead-lettered instead.
+   */
   readonly completion: BatchCompletion;
   /**
    * A deduplication key, which makes a retry safe. If a batch of the completion queue has this key
@@ -69,9 +81,10 @@ export interface CreateBatchOptions extends WaitOptions {
    */
   readonly unique?: string | undefined;
   /**
-   * With `"continue"`, a failed member is counted. With `"cancel"`, the first one fails the batch
-   * and cancels the other members.
-   * @default {"continue"}
+   * With `"fail"`, the batch fails after its last member if any member failed or was canceled.
+   * With `"cancel"`, the first failed member also cancels the others. With `"continue"`, the batch
+   * completes anyway, and the completion job must handle the failed members.
+   * @default {"fail"}
    */
   readonly onFailure?: BatchFailureRule | undefined;
   /**
@@ -93,6 +106,23 @@ export interface ListBatchesOptions extends WaitOptions {
 export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
   /** The id of the batch and of its completion job. */
   readonly id: string;
+}
+
+/** Thrown by `client.batches.wait()` when a batch has ended without completing. */
+export class BatchFailedError extends FlowMQError {
+  /** The final status of the batch. */
+  readonly batch: BatchStatus;
+
+  /**
+   * Creates the error.
+   *
+   * @param batch The final status of the batch.
+   */
+  constructor(batch: BatchStatus) {
+    super(`Batch ${batch.id} ${describeBatchEnd(batch)}`, { code: ErrorCode.batchFailed });
+    this.name = "BatchFailedError";
+    this.batch = batch;
+  }
 }
 
 /**
@@ -128,7 +158,7 @@ export async function createBatch(
 }
 
 async function create(core: ClientCore, options: CreateBatchOptions): Promise<CreatedBatch> {
-  const { completion, unique, onFailure = "continue", expiresInMs = EXPIRY_MS } = options ?? {};
+  const { completion, unique, onFailure = "fail", expiresInMs = EXPIRY_MS } = options ?? {};
   if (typeof completion?.queue !== "string") {
     throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");
   }
@@ -141,9 +171,9 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
       `Cannot create a batch: its completion job takes a queue, body, headers, priority and jobId, not ${unknown}`,
     );
   }
-  if (onFailure !== "continue" && onFailure !== "cancel") {
+  if (!BATCH_FAILURE_RULES.includes(onFailure)) {
     throw argumentTypeError(
-      `onFailure must be "continue" or "cancel": current value is ${showValue(onFailure)}`,
+      `onFailure must be "fail", "cancel" or "continue": current value is ${showValue(onFailure)}`,
     );
   }
   const { batchExpiryMsMax, batchCompletionBytesMax } = COMMAND_BOUNDS;
@@ -166,7 +196,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
   const rules = {
     token,
     ...(isUnique ? { unique } : {}),
-    onFailure,
+    ...batchRulesOf(onFailure),
     expiresInMs: Math.ceil(expiresInMs),
   };
   const wait = waitOf(options);
@@ -212,7 +242,7 @@ export async function cancelBatch(
   return await requestForBatch(core, place, "cancel", { kind: "cancelBatch", ...secret }, options);
 }
 
-/** Polls a batch until it has finished. Outlasts an outage of the cluster. */
+/** Polls a batch until it has finished, and throws unless it completed. Outlasts an outage. */
 export async function waitForBatch(
   core: ClientCore,
   id: string,
@@ -233,7 +263,8 @@ export async function waitForBatch(
     for (let pauseMs = POLL_MS.first;; pauseMs = Math.min(2 * pauseMs, POLL_MS.max)) {
       try {
         const status = await findBatch(core, id, { signal });
-        if (isFinished(status.state)) return status;
+        if (status.state === "completed") return status;
+        if (isFinished(status.state)) throw new BatchFailedError(status);
       } catch (error) {
         if (signal?.aborted || !(error instanceof RequestTimeoutError)) throw error;
       }
@@ -264,7 +295,7 @@ export async function listBatches(
     const found: BatchStatus[] = [];
     for (let fromOffset: number | undefined = 0; fromOffset !== undefined;) {
       const request = { kind: "listBatches", partitionId: id, fromOffset, unfinished } as const;
-      const page: { batches: readonly JobBatchInfo[]; nextOffset?: number } = await core.shards
+      const page: { batches: readonly BatchReport[]; nextOffset?: number } = await core.shards
         .request("list batches", request, wait, shard);
       found.push(...page.batches.map((batch) => statusOf(queue, number, batch)));
       fromOffset = found.length < limit ? page.nextOffset : undefined;
@@ -316,7 +347,7 @@ async function locate(
   options: WaitOptions,
 ): Promise<{ readonly place: MessagePlace; readonly token?: string }> {
   const { job, ...secret } = targetOf(id);
-  return { place: await placeOfJob(core, job, options), ...secret };
+  return { place: await placeOfJob(core, job, options, "first"), ...secret };
 }
 
 const BATCH_VERBS = {
@@ -348,9 +379,10 @@ async function requestForBatch(
 function statusOf(
   queue: string,
   partition: number,
-  { offset, ...info }: JobBatchInfo,
+  { offset, rule, ...info }: BatchReport,
 ): BatchStatus {
-  const status = { id: formatMessageId({ queue, partition, offset }), ...info };
+  const id = formatMessageId({ queue, partition, offset });
+  const status = { id, ...info, onFailure: rule ?? info.onFailure };
   // The stored counts are those of the moment before the verdict.
   return cancelsMembers(info)
     ? { ...status, pending: 0, canceled: info.canceled + info.pending }

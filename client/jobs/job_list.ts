@@ -217,7 +217,7 @@ async function queryOf(
   }
   const batch = batchId === undefined
     ? undefined
-    : await placeOfJob(core, jobTarget(batchId), waitOf(options));
+    : await placeOfJob(core, jobTarget(batchId), waitOf(options), "first");
   return {
     state,
     isNewestFirst: order === "newest",

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { placeOfOrigin } from "../../format/job_record.ts";
 import { type FoundJob, isPendingJob, LOST_MESSAGE_CAUSE } from "../../format/job_status.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import { sleep } from "../../lib/runtime/waiting.ts";
@@ -54,16 +55,24 @@ export function locateJob(
     : locateByPlace(core, job, options, waitMs);
 }
 
-/** The message that a job id names now. For a custom id, it throws if there is none. */
+/**
+ * The message that a job id names. For a custom id, it throws if there is none.
+ *
+ * @param which The `first` message of a redriven completion job is the one that names its batch.
+ */
 export async function placeOfJob(
   core: ClientCore,
   job: JobTarget,
   options: WaitOptions,
+  which: "newest" | "first" = "newest",
 ): Promise<MessagePlace> {
   if (!("customId" in job)) return job;
   const located = await locateJob(core, job, options);
-  if (located.found.state === "unknown") throw notFound(job, located);
-  return { queue: job.queue, partition: located.partition.number, offset: located.found.offset };
+  const { found: { state, offset, origin }, partition } = located;
+  if (state === "unknown") throw notFound(job, located);
+  const isMoved = which === "first" && origin !== undefined;
+  const place = isMoved ? placeOfOrigin(origin, []) : { partition: partition.number, offset };
+  return { queue: job.queue, ...place };
 }
 
 /** The job can be in any partition, so its arrival is polled instead of awaited in all of them. */

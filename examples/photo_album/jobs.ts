@@ -53,6 +53,7 @@ export class Jobs {
       const batch = await this.#client.batches.create({
         completion: { queue: "albums", body: { album } },
         unique: `album-${album}`,
+        onFailure: "continue",
         expiresInMs: HOUR_MS,
       });
       if (batch.duplicate) return;
@@ -97,7 +98,7 @@ export class Jobs {
     }, { concurrency: 4 });
   }
 
-  /** The completion job. It also runs if the batch was canceled or has expired. */
+  /** The completion job. An album is published even if some of its photos have failed. */
   async finishAlbums(): Promise<void> {
     const store = this.#store;
     await this.#client.queue("albums", { schema: AlbumJob }).work(async (job) => {

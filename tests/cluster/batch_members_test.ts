@@ -39,7 +39,7 @@ Deno.test("the members of a batch", async (t) => {
   await t.step("have their ids, results and errors, also after a redrive and a move", async () => {
     for (const queue of ["parents", "children"]) await client.createQueue(queue, records);
     const parents = client.queue("parents");
-    const batch = await client.batches.create({ completion });
+    const batch = await client.batches.create({ completion, onFailure: "continue" });
     await batch.add("parents", "good", { unique: "u" });
     await batch.add("parents", "duplicate", { unique: "u" });
     await parents.publish("stranger");
@@ -53,6 +53,8 @@ Deno.test("the members of a batch", async (t) => {
     await client.queue("children").work(() => "small", { maxJobs: 2 });
     await client.batches.wait(batch.id);
     await until("it is dead", async () => (await parents.deadLetters()).length === 1);
+    const [failed] = await list(client, batch.id, { state: "failed" });
+    assertEquals([failed!.id, failed!.error], ["parents/0/3", "broken"]);
     await parents.redriveDeadLetters();
     for (const queue of [parents, client.queue("done")]) {
       await queue.move({ shards: [1 - (await queue.info()).partitions[0]!.shard] });
@@ -61,7 +63,7 @@ Deno.test("the members of a batch", async (t) => {
     assertEquals(members.map(({ id, state, result, error }) => [id, state, result ?? error]), [
       ["children/0/0", "completed", "small"],
       ["parents/0/0", "completed", { size: 7 }],
-      ["parents/0/3", "failed", "broken"],
+      ["parents/0/3", "waiting", undefined],
     ]);
     assertEquals(await list(client, batch.ticket, { after: "children/0/0", limit: 1 }), [
       members[1],

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import {
+  BatchFailedError,
   type BatchStatus,
   type Client,
   connect,
@@ -22,7 +23,12 @@ function summaryOf(status: BatchStatus): string {
 }
 
 async function finalSummary(client: Client, id: string): Promise<string> {
-  return summaryOf(await client.batches.wait(id, { timeoutMs: 20_000 }));
+  try {
+    return summaryOf(await client.batches.wait(id, { timeoutMs: 20_000 }));
+  } catch (error) {
+    if (!(error instanceof BatchFailedError)) throw error;
+    return summaryOf(error.batch);
+  }
 }
 
 async function assertCode(promise: Promise<unknown>, code: number): Promise<void> {
@@ -47,7 +53,7 @@ Deno.test("job batches", async (t) => {
   await t.step("count every ending, and ignore forwarded headers and copies", async () => {
     await client.createQueue("copies");
     await client.createQueue("parts", { feeds: [{ queue: "copies" }] });
-    const batch = await client.batches.create({ completion });
+    const batch = await client.batches.create({ completion, onFailure: "continue" });
     for (const body of ["parent", "bad"]) await batch.add("parts", body);
     await batch.add("unread", "late", { ttlMs: 1 });
     await Promise.all([1, 2].map(() => batch.add("purged", "twice", { unique: "u" })));
@@ -92,14 +98,14 @@ Deno.test("job batches", async (t) => {
       await take(client, "first", 1, (job) => job.reject());
       await until("the running member is canceled", () => running.isCanceled);
     });
-    assertEquals((await client.batches.wait(batch.id)).state, "failed");
+    await assertRejects(() => client.batches.wait(batch.id), BatchFailedError, "A member failed");
     await batch.add("late", "");
     await until("it is canceled", async () => (await client.queue("late").info()).purged === 1);
     assertEquals((await client.queue("running").info()).purged, 2);
   });
 
   await t.step(
-    "an expiry runs the completion job despite a TTL, and spares the members",
+    "an expiry dead-letters the completion job despite a TTL, and spares the members",
     async () => {
       await client.createQueue("brief", { ttlMs: 1 });
       await client.ensureQueue("slow");
@@ -108,7 +114,10 @@ Deno.test("job batches", async (t) => {
       const batch = await client.batches.create({ completion: { queue: "brief" }, expiresInMs });
       await batch.add("slow", "");
       assertEquals(await finalSummary(client, batch.id), "expired, 1 pending");
-      await take(client, "brief", 1, (job) => job.ack());
+      await until(
+        "it is dead",
+        async () => (await client.queue("brief").deadLetters()).length === 1,
+      );
       await take(client, "slow", 1, (job) => job.ack());
       assertEquals((await client.batches.list("brief")).map(summaryOf), ["expired, 1 pending"]);
       assertEquals(await client.batches.list("brief", { unfinished: true }), []);

@@ -78,7 +78,10 @@ Deno.test("a completion job can list its members although later batches have bee
   await using cluster = await TestCluster.start(1, SETTINGS);
   await using client = await cluster.connect();
   await client.createQueue("orders", { resultTtlMs: 3_600_000 });
-  const batch = await client.batches.create({ completion: { queue: "waiting", body: "x" } });
+  const batch = await client.batches.create({
+    completion: { queue: "waiting", body: "x" },
+    onFailure: "continue",
+  });
   await batch.add("orders", "member");
   await batch.seal();
   await client.queue("orders").purge();

@@ -161,7 +161,7 @@ Deno.test("the expiry of a batch continues after a restore", async () => {
   assertEquals(restored.state, "open");
   assert(restored.expiresAtMs >= expiresAtMs + 45_000);
   await cluster.advance(45_000);
-  assertEquals((await client.batches.wait(id)).state, "expired");
+  await assertRejects(() => client.batches.wait(id), Error, "has expired");
 });
 
 Deno.test("a restored job keeps its finishedAt, and the TTL of its record continues", async () => {

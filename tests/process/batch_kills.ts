@@ -128,6 +128,7 @@ async function createQueues(client: Client): Promise<void> {
 async function produce(client: Client, number: number, produced: Produced): Promise<void> {
   const batch = await client.batches.create({
     completion: { queue: COMPLETION_QUEUE, body: number },
+    onFailure: "continue",
   });
   produced.batchIds[number] = batch.id;
   const roots = membersOf(number, produced.batchSize).filter(isRoot);

@@ -34,7 +34,7 @@ export interface Message {
   /** False for the messages that a queue with `feeds` does not copy. */
   fansOut: boolean;
   /** Its job batch, as a member or as the completion job. */
-  batch?: { mayDiscard: boolean };
+  batch?: { mayDiscard: boolean; readonly isCompletion?: true };
   /** One item per ack or rejection that did not certainly fail. */
   readonly settles: Set<{ readonly operation: "ack" | "reject"; readonly queue: string }>;
 }
@@ -208,7 +208,8 @@ export class Ledger {
     const was = (operation: string) =>
       [...message.settles].some((one) => one.operation === operation && one.queue === queue);
     const mayExpire = properties.ttlMs !== undefined || history.values("ttlMs").some(Boolean);
-    const mayFail = was("reject") || mayExpire || history.mayOverflow;
+    const mayFail = was("reject") || mayExpire || history.mayOverflow ||
+      message.batch?.isCompletion === true;
     const mayEnd = was("ack") || history.isEphemeral ||
       this.removedIds.has(`${queue}/jobs/${properties.jobId}`) ||
       history.had("purge", startMs) || history.had("delete", message.lookupMs) ||

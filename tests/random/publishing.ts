@@ -70,12 +70,12 @@ async function runBatch(run: Run, client: Client): Promise<void> {
   const { random, calls, ledger } = run;
   const [completion, body] = run.message(run.queue(), {});
   const unique = random.pick([undefined, undefined, "b1"]);
-  const onFailure = random.pick(["continue", "continue", "cancel"] as const);
-  // Every batch expires within the run, so every completion job becomes ready.
+  const onFailure = random.pick(["fail", "continue", "cancel"] as const);
+  // Every batch expires within the run, so every completion job runs or is dead-lettered.
   const options = { unique, onFailure, expiresInMs: random.pick([1_000, 4_000]) };
   // A batch with a key may be replaced, which cancels its members and its completion job.
   const members = { mayDiscard: onFailure === "cancel" || unique !== undefined };
-  completion.batch = { mayDiscard: unique !== undefined };
+  completion.batch = { mayDiscard: unique !== undefined, isCompletion: true };
   completion.fansOut = false;
   const created = await calls.make(
     "createBatch",

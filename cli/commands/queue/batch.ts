@@ -6,6 +6,7 @@
 
 import { batchMembers, coreOf, jobIdProblem, parseJobId } from "../../../client/internal.ts";
 import {
+  BatchFailedError,
   type BatchMember,
   type BatchStatus,
   type Client,
@@ -14,7 +15,12 @@ import {
 } from "../../../mod.ts";
 import { jobJson } from "../../../server/ports/http/common/job_json.ts";
 import { withTimestamps } from "../../../server/ports/http/common/json_schema.ts";
-import { cancelsMembers, isFinished, parseTicket } from "../../../format/job_batch.ts";
+import {
+  BATCH_FAILURE_RULES,
+  cancelsMembers,
+  isFinished,
+  parseTicket,
+} from "../../../format/job_batch.ts";
 import { parseLossless } from "../../../lib/text/lossless_json.ts";
 import { COMMAND_BOUNDS } from "../../../lib/wire/format/limits.ts";
 import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
@@ -90,20 +96,20 @@ export async function completionJobLines(client: Client, id: string): Promise<st
   const { state, pending, total } = batch;
   return [
     `this is the completion job of batch ${id}, which is ${state}, with ${formatCount(pending)} ` +
-    `of ${formatCount(total)} members pending. It runs when the batch finishes, and is due only ` +
-    "at its expiry. To stop the batch, use flowmq batch cancel",
+    `of ${formatCount(total)} members pending. It runs when the batch completes. ` +
+    "To stop the batch, use flowmq batch cancel",
   ];
 }
 
 const batchCreate = clusterCommand({
   name: "batch create",
-  summary: "Create a job batch, whose completion job runs when its members have finished",
+  summary: "Create a job batch, whose completion job runs when its members have succeeded",
   synonyms: ["batch add", "batch new"],
   description: [
     "Prints the ticket of the batch. Add members with flowmq pub --join TICKET, and then run " +
     "flowmq batch seal. The ticket is a secret: it ends with the batch id, which is not.",
-    "The completion job runs once, also if the batch fails, expires or is canceled. Its id is the " +
-    "batch id.",
+    "The completion job runs once. If the batch fails, expires or is canceled, the job is " +
+    "dead-lettered instead. Its id is the batch id.",
     "With --unique, a script can be rerun after a crash. An open batch with that key is replaced: " +
     "its members are canceled, and its completion job never runs. If the batch with that key is " +
     "sealed or has finished, no batch is created and no ticket is printed.",
@@ -119,9 +125,9 @@ const batchCreate = clusterCommand({
       help: "The custom id of the completion job, which then names the batch too.",
     }),
     unique: textFlag({ help: "Deduplication key: keep one batch with this key in the queue." }),
-    onFailure: choiceFlag(["continue", "cancel"], {
-      help: "Whether a failed member is counted, or fails the batch and cancels the others.",
-      defaultText: "continue",
+    onFailure: choiceFlag(BATCH_FAILURE_RULES, {
+      help: "Whether a failed member fails the batch, also cancels the others, or is only counted.",
+      defaultText: "fail",
     }),
     expiresIn: durationFlag({
       help: "Expire the batch if it has not finished after this long. Its members keep running.",
@@ -160,9 +166,9 @@ const batchSeal = clusterCommand({
   summary: "Declare that all members of a batch are published",
   synonyms: ["batch close"],
   description: [
-    "The batch completes when this many members, and all jobs that they add, have finished. With " +
+    "The batch ends when this many members, and all jobs that they add, have finished. With " +
     "too low a count, it can complete early. With too high a count, it expires.",
-    "If the batch has already ended without completing, the exit code is 5.",
+    "If the batch has already ended early, the exit code is 5.",
   ],
   positionals: [{ name: "TICKET", help: "The output of flowmq batch create." }],
   flags: {
@@ -177,7 +183,10 @@ const batchSeal = clusterCommand({
     checkTicket(ticket!);
     if (count === undefined) throw new UsageError("--count is required: the number of members");
     const status = await withCluster((client) => client.batches.open(ticket!).seal({ count }));
-    const isSealed = status.state === "sealed" || status.state === "completed";
+    // The exit code must not depend on whether the last member finishes before the seal.
+    const { state, pending } = status;
+    const hasRunOut = state === "failed" && pending === 0 && !cancelsMembers(status);
+    const isSealed = state === "sealed" || state === "completed" || hasRunOut;
     return isSealed ? outputOf(status) : tooLate("seal", status);
   },
 });
@@ -232,7 +241,6 @@ const batchMembersCommand = clusterCommand({
     "Prints one line per member: its id, its state, its result or last error, and its custom id, separated by " +
     "tabs. With --json, each line is an object, as in flowmq job get. The state is unrecorded if " +
     "the record of a finished member has expired.",
-    "The queues of the members must have a --result-ttl from before the members are added.",
   ],
   positionals: [batchArgument],
   flags: {
@@ -294,6 +302,7 @@ const batchWait = clusterCommand({
       try {
         return await client.batches.wait(id, { signal, timeoutMs: maxWait });
       } catch (error) {
+        if (error instanceof BatchFailedError) return error.batch;
         if (!(error instanceof RequestTimeoutError)) throw error;
         // In an outage this fails too, which has another exit code.
         const last = await client.batches.status(id, { signal, timeoutMs: EXTRA_READ_MS });
@@ -314,7 +323,8 @@ const batchCancel = clusterCommand({
   summary: "Cancel a batch and its waiting and running members",
   synonyms: ["batch stop", "batch abort"],
   description: [
-    "The completion job runs. If the batch has already ended in another way, the exit code is 5.",
+    "The completion job is dead-lettered. If the batch has already ended in another way, the " +
+    "exit code is 5.",
   ],
   positionals: [batchArgument],
   examples: { "flowmq batch cancel albums/0/17": "Cancel a batch." },

@@ -5,7 +5,7 @@
  * ```text
  *  0  the command header, see command_header.ts
  * 16  u64 expiresInMs
- * 24  u32 onFailure (0 continue, 1 cancel)
+ * 24  u32 the position of its rules in `RULES`
  * 28  u32 bytes of the deduplication key, 0 without one
  * 32  as a publish command, with the message
  *     the token, as 32 hex digits
@@ -18,7 +18,10 @@
 import { COMMANDS } from "../../../format/command_table.ts";
 import type { CreateBatchCommand } from "../../../format/commands.ts";
 import {
+  BATCH_FAILURE_RULES,
   BATCH_TOKEN_LENGTH,
+  type BatchRules,
+  batchRulesOf,
   formatMembership,
   JobBatchHeader,
   parseMembership,
@@ -42,18 +45,25 @@ import {
   publishTableOffset,
 } from "./publish_batch.ts";
 
+const RULES: readonly BatchRules[] = [
+  { onFailure: "continue" },
+  { onFailure: "cancel" },
+  ...BATCH_FAILURE_RULES.map(batchRulesOf),
+];
+
 /** Encodes a `createBatch` command with timestamp 0. */
 export function encodeCreateBatch(
   head: Omit<CreateBatchCommand, "kind" | "bytes">,
   body: Uint8Array,
   headers: MessageHeaders,
 ): Uint8Array {
-  const { partitionId, token, unique = "", onFailure, expiresInMs, priority } = head;
+  const { partitionId, token, unique = "", onFailure, rule, expiresInMs, priority } = head;
   const key = encodeUtf8(unique);
   const batch = new PublishBatch(new PublishArena());
   const marked = { ...withoutBatchHeaders(headers), [JobBatchHeader.completion]: "" };
   batch.add(body, undefined, encodeHeaders(marked), encodeMessageOptions({ priority }));
-  const baseSequence = (onFailure === "cancel" ? 1 : 0) + key.length * 2 ** 32;
+  const rules = RULES.findIndex((one) => rule ? one.rule === rule : one.onFailure === onFailure);
+  const baseSequence = rules + key.length * 2 ** 32;
   const publish = batch.encodeCommand(
     { shard: 0, partitionId, sessionId: expiresInMs, baseSequence },
   );
@@ -80,7 +90,7 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
     partitionId: commandPartitionId(bytes),
     token: decodeUtf8(bytes.subarray(publish.length, keyAt)),
     ...(keyAt === bytes.length ? {} : { unique: decodeUtf8(bytes.subarray(keyAt)) }),
-    onFailure: readU32(bytes, commandHeaderBytes + 8) === 1 ? "cancel" : "continue",
+    ...RULES[readU32(bytes, commandHeaderBytes + 8)] ?? RULES[0]!,
     expiresInMs: readU64(bytes, commandHeaderBytes),
     bytes: publishAreaBytes(publish),
     priority: publishDetails(publish)?.at(0).priority ?? 0,

@@ -5,9 +5,9 @@
  */
 
 import {
-  type BatchFailureRule,
+  BATCH_FAILURE_RULES,
+  type BatchReport,
   JOB_BATCH_STATES,
-  type JobBatchInfo,
   type MemberPlace,
 } from "../../../format/job_batch.ts";
 import {
@@ -23,13 +23,13 @@ import {
 } from "../format/readers.ts";
 import { foundJob } from "./job_messages.ts";
 
-const failureRule: Reader<BatchFailureRule> = word("continue", "cancel");
+const rules = { onFailure: word("continue", "cancel"), "rule?": word(...BATCH_FAILURE_RULES) };
 const headers: Reader<Record<string, string>> = mapOf(text);
 
-export const jobBatchInfo: Reader<JobBatchInfo> = record({
+export const jobBatchInfo: Reader<BatchReport> = record({
   offset: uint,
   state: word(...JOB_BATCH_STATES),
-  onFailure: failureRule,
+  ...rules,
   total: uint,
   pending: uint,
   succeeded: uint,
@@ -57,7 +57,7 @@ export const jobBatchRequests = {
       token: text,
       /** The deduplication key. Only for partition 0 of a queue. */
       "unique?": text,
-      onFailure: failureRule,
+      ...rules,
       expiresInMs: uint,
       body: bytes,
       headers,

@@ -68,6 +68,7 @@ export const foundJob: Reader<DetailedJob> = record({
   "finishedAtMs?": uint,
   "startedAtMs?": uint,
   "customId?": text,
+  "origin?": uint,
   "checkpoint?": text,
   "block?": keyBlock,
   "attemptHistory?": [jobAttempt],

@@ -5,6 +5,7 @@
  */
 
 import type { JobBatch } from "../../queue/batches/job_batch.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { parseTicket } from "../../../format/job_batch.ts";
 import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
 import type { FoundJob, PartitionIdentity } from "../../queue/mod.ts";
@@ -104,7 +105,10 @@ function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
   } as const;
   if (!call.admit(demand)) return;
   const release = shard.admission.hold(demand);
-  shard.propose(encodeCreateBatch(request, body, headers), (outcome) => {
+  // During a rolling upgrade, batches must still be created, so they get the rule of that level.
+  const { rule: _, ...withoutRule } = request;
+  const head = hasFeature(shard.machine.level, "successfulBatches") ? request : withoutRule;
+  shard.propose(encodeCreateBatch(head, body, headers), (outcome) => {
     release();
     if (outcome.kind === "applied") respondWithBatch(call, outcome);
     else rejectOutcome(link, frame, outcome);

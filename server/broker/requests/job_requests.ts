@@ -179,11 +179,14 @@ export class JobReader {
   read({ storedResult, ...job }: LocatedJob): FoundJob {
     const { state, offset, dueAtMs, finishedAtMs } = job;
     const startMs = state === "running" ? this.#partition?.leaseStartOf(offset) : undefined;
-    const customId = state === "unknown" ? undefined : this.#partition?.results?.customIdOf(offset);
+    const jobs = state === "unknown" ? undefined : this.#partition?.results;
+    const customId = jobs?.customIdOf(offset);
+    const { origin } = customId && (jobs!.noteOf(offset) ?? jobs!.recordOf(offset)) || {};
     return {
       ...job,
       ...(startMs === undefined ? {} : { startedAtMs: this.#shard.dateOf(startMs) }),
       ...(customId === undefined ? {} : { customId }),
+      ...(origin === undefined ? {} : { origin }),
       ...(storedResult && { result: this.#resultAt(storedResult) }),
       ...(dueAtMs === undefined ? {} : { dueAtMs: this.#shard.dateOf(dueAtMs) }),
       ...(finishedAtMs === undefined ? {} : { finishedAtMs: this.#shard.dateOf(finishedAtMs) }),

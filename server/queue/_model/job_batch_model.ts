@@ -7,9 +7,10 @@
 
 import type { CommandOf } from "../../../format/commands.ts";
 import {
+  type BatchReport,
+  describeBatchEnd,
   isFinished,
   JobBatchHeader,
-  type JobBatchInfo,
   type JobBatchState,
   type MemberLabels,
   parseMembership,
@@ -18,6 +19,7 @@ import type { Duplicate } from "../../../format/replies.ts";
 import { isLive, type ModelMessage } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
+import type { OutcomesModel } from "./outcomes_model.ts";
 
 const RETENTION_MS = 7 * 24 * 60 * 60 * 1_000;
 const RETENTION_MS_MIN = 600_000;
@@ -52,6 +54,7 @@ export interface BatchModel {
   /** The sources that have reported, also after it finished. */
   readonly places: Set<string> | undefined;
   state: JobBatchState;
+  reason?: string;
   sealedCount?: number;
   finishedAtMs?: number;
   dropAtMs?: number;
@@ -70,8 +73,8 @@ export function keyIn(scope: string | undefined, unique: string | undefined): st
   return scope === undefined || unique === undefined ? unique : `${unique} in ${scope}`;
 }
 
-function cancels(state: JobBatchState): boolean {
-  return state === "canceled" || state === "failed" || state === "replaced";
+function cancels({ state, reason }: BatchModel): boolean {
+  return state === "canceled" || state === "failed" && !reason || state === "replaced";
 }
 
 export class JobBatchesModel {
@@ -82,12 +85,12 @@ export class JobBatchesModel {
   finishedLists: (SourceModel & { readonly finishedAtMs: number })[] = [];
   readonly #owner: Owner;
   readonly #shard: ModelShard;
-  readonly #requeue: (message: ModelMessage) => void;
+  readonly #outcomes: Pick<OutcomesModel, "requeue" | "rejectGated">;
 
-  constructor(owner: Owner, shard: ModelShard, requeue: (message: ModelMessage) => void) {
+  constructor(owner: Owner, shard: ModelShard, outcomes: OutcomesModel) {
     this.#owner = owner;
     this.#shard = shard;
-    this.#requeue = requeue;
+    this.#outcomes = outcomes;
   }
 
   get firstDeadlineMs(): number {
@@ -109,6 +112,14 @@ export class JobBatchesModel {
 
   isGated(message: ModelMessage): boolean {
     return this.batches.some((batch) => batch.message === message && !isFinished(batch.state));
+  }
+
+  /** Expires the batch of a due completion job that must not run. Returns whether it did. */
+  expire(message: ModelMessage): boolean {
+    const batch = this.batches.find((one) => one.message === message && !isFinished(one.state));
+    if (batch?.command.rule === undefined) return false;
+    this.#finish(batch, "expired");
+    return true;
   }
 
   /** Notices completion jobs that have become due, or have ended. */
@@ -255,7 +266,7 @@ export class JobBatchesModel {
         this.#finishIfDone(batch);
       }
       const state = batch?.state ?? "removed";
-      const verdict = !isFinished(state) ? "count" : cancels(state) ? "cancel" : "release";
+      const verdict = !isFinished(state) ? "count" : batch && cancels(batch) ? "cancel" : "release";
       return { kind: "batchVerdict", verdict };
     }
     if (batch === undefined) return refused("batchNotFound");
@@ -279,9 +290,9 @@ export class JobBatchesModel {
     const finished = this.batches.filter(({ dropAtMs }) => dropAtMs !== undefined)
       .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
     for (const batch of finished.slice(0, records)) {
-      if (cancels(batch.state) && batch.reports.length > 0 && !batch.isAnnounced) break;
+      if (cancels(batch) && batch.reports.length > 0 && !batch.isAnnounced) break;
       const ageMs = this.#shard.nowMs - (batch.dropAtMs! - RETENTION_MS);
-      const isProtected = cancels(batch.state) || batch.command.unique !== undefined;
+      const isProtected = cancels(batch) || batch.command.unique !== undefined;
       if (isProtected && ageMs < RETENTION_MS_MIN) break;
       this.batches = this.batches.filter((one) => one !== batch);
     }
@@ -292,7 +303,7 @@ export class JobBatchesModel {
     return { kind: "jobBatch", batch: this.infoOf(batch) };
   }
 
-  infoOf(batch: BatchModel): JobBatchInfo {
+  infoOf(batch: BatchModel): BatchReport {
     const { message, state, command, createdAtMs, expiresAtMs, finishedAtMs } = batch;
     const [succeeded = 0, failed = 0, canceled = 0, skipped = 0] = [1, 2, 3, 4].map((at) =>
       this.#sum(batch, (counts) => counts[at]!)
@@ -302,6 +313,8 @@ export class JobBatchesModel {
     const total = Math.max(ended, expected);
     return {
       ...{ offset: message.offset, state, onFailure: command.onFailure },
+      ...command.rule && { rule: command.rule },
+      ...batch.reason && { reason: batch.reason },
       ...{ total, pending: total - ended, succeeded, failed, canceled, skipped },
       ...{ createdAtMs, expiresAtMs, ...(finishedAtMs === undefined ? {} : { finishedAtMs }) },
     };
@@ -339,12 +352,18 @@ export class JobBatchesModel {
       return this.#finish(batch, "failed");
     }
     const haveEnded = this.#generations(batch).every(({ ended, expected }) => ended >= expected);
-    if (batch.state === "sealed" && haveEnded) this.#finish(batch, "completed");
+    if (batch.state !== "sealed" || !haveEnded) return;
+    const { failed, canceled } = this.infoOf(batch);
+    const needsAll = batch.command.rule === "fail" || batch.command.rule === "cancel";
+    if (!needsAll || failed + canceled === 0) return this.#finish(batch, "completed");
+    batch.reason = `${failed + canceled} of its members did not succeed`;
+    this.#finish(batch, "failed");
   }
 
   #finish(batch: BatchModel, state: JobBatchState): void {
     this.#close(batch, state);
-    this.#requeue(batch.message);
+    if (state === "completed" || !batch.command.rule) this.#outcomes.requeue(batch.message);
+    else this.#outcomes.rejectGated(batch.message, `The batch ${describeBatchEnd(batch)}`);
   }
 
   #close(batch: BatchModel, state: JobBatchState): void {

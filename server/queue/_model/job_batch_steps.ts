@@ -68,6 +68,7 @@ export function jobBatchCommand(
   if (what === "create") {
     const token = String(isOdd ? 0 : model.index).padStart(32, "0");
     const onFailure = pick % 3 === 0 ? "cancel" : "continue";
+    const rule = onFailure === "cancel" ? onFailure : pick % 3 === 1 ? "fail" : "continue";
     const expiresInMs = pick % 4 === 0 ? 300 : 100_000;
     return {
       kind: "createBatch",
@@ -75,6 +76,7 @@ export function jobBatchCommand(
       token,
       ...(count > 2 ? {} : { unique: `key ${count}` }),
       onFailure,
+      ...(model.level >= 7 && pick < 16 ? { rule } : {}),
       expiresInMs,
       bytes: 5,
       priority: 0,

@@ -128,6 +128,14 @@ export class OutcomesModel {
     }
   }
 
+  /** Dead-letters the completion job of a batch that did not complete. */
+  rejectGated(message: ModelMessage, error: string): void {
+    if (this.#isDeadLetterQueue) return this.requeue(message);
+    this.takeOut(message);
+    this.#owner.jobs.annotate(message.offset, { error });
+    this.#deadLetter(message, 0, "rejected", error);
+  }
+
   expire(message: ModelMessage, deliveryCount: number): void {
     if (!this.#owner.settings.deadLetterExpired || this.#isDeadLetterQueue) {
       message.state = "expired";

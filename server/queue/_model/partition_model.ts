@@ -134,7 +134,7 @@ export class PartitionModel {
     this.consumers = new ConsumersModel(this, shard);
     this.#outcomes = new OutcomesModel(this, shard);
     this.dispatcher = new DispatcherModel(this, this.#outcomes, shard);
-    this.jobBatches = new JobBatchesModel(this, shard, (one) => this.#outcomes.requeue(one));
+    this.jobBatches = new JobBatchesModel(this, shard, this.#outcomes);
     this.#texts = new DedupWindowsModel(partitionNumber, shard);
   }
 
@@ -1123,7 +1123,7 @@ export class PartitionModel {
     const due = this.messages.filter(({ state, dueMs }) => state === "delayed" && dueMs <= nowMs);
     for (const message of due.sort((a, b) => a.dueMs - b.dueMs || a.offset - b.offset)) {
       if (count >= countMax) return count;
-      this.#outcomes.return(message);
+      if (!this.jobBatches.expire(message)) this.#outcomes.return(message);
       count++;
     }
     for (const range of ranges) {

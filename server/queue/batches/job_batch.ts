@@ -5,10 +5,10 @@
  */
 
 import {
-  type BatchFailureRule,
+  type BatchReport,
+  type BatchRules,
   cancelsMembers,
   isFinished,
-  type JobBatchInfo,
   type JobBatchSnapshot,
   type JobBatchState,
   type MemberVerdict,
@@ -27,7 +27,7 @@ export interface KnownSource {
 export class JobBatch {
   readonly offset: number;
   readonly token: string;
-  readonly onFailure: BatchFailureRule;
+  readonly rules: BatchRules;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
   unique: string | undefined;
@@ -44,7 +44,7 @@ export class JobBatch {
   constructor(saved: JobBatchSnapshot) {
     this.offset = saved.offset;
     this.token = saved.token;
-    this.onFailure = saved.onFailure;
+    this.rules = { onFailure: saved.onFailure, ...saved.rule && { rule: saved.rule } };
     this.createdAtMs = saved.createdAtMs;
     this.expiresAtMs = saved.expiresAtMs;
     this.unique = saved.unique;
@@ -66,10 +66,15 @@ export class JobBatch {
   }
 
   /** The final state that its counts call for, if any. */
-  get result(): "completed" | "failed" | undefined {
-    if (this.onFailure === "cancel" && this.counts.of(MemberOutcome.failed) > 0) return "failed";
+  get result(): { readonly state: "completed" | "failed"; readonly reason?: string } | undefined {
+    const { onFailure, rule = "continue" } = this.rules;
+    const failed = this.counts.of(MemberOutcome.failed);
+    if (onFailure === "cancel" && failed > 0) return { state: "failed" };
     const isDone = this.state === "sealed" && this.counts.haveAllEnded(this.#published);
-    return isDone ? "completed" : undefined;
+    if (!isDone) return undefined;
+    const lost = failed + this.counts.of(MemberOutcome.canceled);
+    if (lost === 0 || rule === "continue") return { state: "completed" };
+    return { state: "failed", reason: `${lost} of its members did not succeed` };
   }
 
   /** Applies a source's report. */
@@ -79,8 +84,8 @@ export class JobBatch {
     this.sources.set(source, { queue, partition, counts: known });
   }
 
-  info(): JobBatchInfo {
-    const { offset, state, onFailure, createdAtMs, expiresAtMs, finishedAtMs, reason } = this;
+  info(): BatchReport {
+    const { offset, state, createdAtMs, expiresAtMs, finishedAtMs, reason } = this;
     const succeeded = this.counts.of(MemberOutcome.succeeded);
     const failed = this.counts.of(MemberOutcome.failed);
     const canceled = this.counts.of(MemberOutcome.canceled);
@@ -91,7 +96,7 @@ export class JobBatch {
     return {
       offset,
       state,
-      onFailure,
+      ...this.rules,
       total,
       pending: total - ended,
       succeeded,
@@ -106,14 +111,14 @@ export class JobBatch {
   }
 
   capture(): JobBatchSnapshot {
-    const { offset, token, state, onFailure, createdAtMs, expiresAtMs } = this;
+    const { offset, token, state, createdAtMs, expiresAtMs } = this;
     const { unique, finishedAtMs, reason, sealedCount, dropAtMs } = this;
     return {
       offset,
       token,
       ...(unique === undefined ? {} : { unique }),
       state,
-      onFailure,
+      ...this.rules,
       createdAtMs,
       expiresAtMs,
       ...(finishedAtMs === undefined ? {} : { finishedAtMs }),

@@ -3,13 +3,19 @@
  * of any batches. It exists only while there is either.
  *
  * A completion job is **gated**: delayed until the expiry date of its batch. When the batch
- * finishes, the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has
- * ended, or until the leader needs its memory.
+ * completes, the job becomes ready. When the batch fails, expires or is canceled, the job is
+ * dead-lettered. The record stays until `BATCH_RETENTION_MS` after the job has ended, or until the
+ * leader needs its memory.
  *
  * @module
  */
 
-import type { JobBatchPart, JobBatchSnapshot, SourceReport } from "../../../format/job_batch.ts";
+import {
+  describeBatchEnd,
+  type JobBatchPart,
+  type JobBatchSnapshot,
+  type SourceReport,
+} from "../../../format/job_batch.ts";
 import type { Messages } from "../messages/messages.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -38,6 +44,7 @@ export interface Evictable {
 
 interface BatchesOwner extends MembersOwner {
   releaseGated(offset: number): void;
+  rejectGated(offset: number, error: string): void;
 }
 
 interface Clock {
@@ -136,7 +143,10 @@ export class JobBatches {
 
   /** Attaches a batch to a message that is delayed until `expiresAtMs`. */
   open(
-    fields: Pick<JobBatchSnapshot, "offset" | "token" | "unique" | "onFailure" | "expiresAtMs">,
+    fields: Pick<
+      JobBatchSnapshot,
+      "offset" | "token" | "unique" | "onFailure" | "rule" | "expiresAtMs"
+    >,
   ): JobBatch {
     const counts = new MemberCounts().encode();
     return this.#put(new JobBatch({ ...fields, state: "open", createdAtMs: this.#dateMs, counts }));
@@ -161,11 +171,13 @@ export class JobBatches {
     this.#finishIfDone(batch);
   }
 
-  /** Finishes a running batch, and makes its completion job ready. */
+  /** Finishes a running batch, and releases or rejects its completion job. */
   finish(batch: JobBatch, state: "completed" | "failed" | "canceled", reason?: string): void {
     this.#close(batch, state);
     batch.reason = reason;
-    this.#partition.releaseGated(batch.offset);
+    if (state === "completed" || batch.rules.rule === undefined) {
+      this.#partition.releaseGated(batch.offset);
+    } else this.#rejectCompletion(batch);
   }
 
   /** Drops the sources of a finished batch. */
@@ -177,7 +189,10 @@ export class JobBatches {
 
   /** Call when a delayed message is due. */
   due(offset: number): void {
-    if (this.isGated(offset)) this.#close(this.#live.get(offset)!, "expired");
+    if (!this.isGated(offset)) return;
+    const batch = this.#live.get(offset)!;
+    this.#close(batch, "expired");
+    if (batch.rules.rule !== undefined) this.#rejectCompletion(batch);
   }
 
   /** Call when a message ends. */
@@ -319,7 +334,11 @@ export class JobBatches {
 
   #finishIfDone(batch: JobBatch): void {
     const { result } = batch;
-    if (result !== undefined) this.finish(batch, result);
+    if (result !== undefined) this.finish(batch, result.state, result.reason);
+  }
+
+  #rejectCompletion(batch: JobBatch): void {
+    this.#partition.rejectGated(batch.offset, `The batch ${describeBatchEnd(batch)}`);
   }
 
   #close(batch: JobBatch, state: JobBatch["state"]): void {

@@ -230,6 +230,7 @@ export interface FeatureHost {
   /** A live message's deliveries that were released. Its other past deliveries failed. */
   releasesOf(offset: number): number;
   releaseGated(offset: number): void;
+  rejectGated(offset: number, error: string): void;
   replace(offset: number, byOffset: number): void;
   takePlaceOf(blocker: KeyBlocker, offset: number): void;
   route(offset: number, isMatched: boolean): void;

@@ -157,7 +157,7 @@ function create(
   tables: ShardTables,
   partition: Partition,
   meta: CommandMeta,
-  { token, unique, onFailure, expiresInMs, bytes, priority, customId }: CreateBatchCommand,
+  { token, unique, onFailure, rule, expiresInMs, bytes, priority, customId }: CreateBatchCommand,
 ): Reply {
   const known = partition.jobBatches?.withToken(token);
   if (known !== undefined) return replyWith(known);
@@ -210,6 +210,7 @@ function create(
     token,
     ...(unique === undefined ? {} : { unique }),
     onFailure,
+    ...(rule === undefined ? {} : { rule }),
     expiresAtMs,
   };
   const state = partition.features.ensure(BATCHES);

@@ -158,3 +158,13 @@ Deno.test("a canceled batch cancels late members for ten minutes, however short 
   apply(drop, UNPROTECTED_AT_MS);
   assertEquals(report("late", [1, 0, 0, 0, 0]), "release");
 });
+
+Deno.test("a batch without a rule completes after a failed member, and runs when canceled", () => {
+  const { machine, apply, create, seal, report } = shard();
+  create(0);
+  report("source", [1, 0, 1, 0, 0, 0, 1, 0]);
+  assertEquals(seal(1), "completed");
+  create(1);
+  assertEquals(apply({ kind: "cancelBatch", partitionId, offset: 1 }), "canceled");
+  assertEquals(machine.stats(partitionId)!.ready, 2);
+});

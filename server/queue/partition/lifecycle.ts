@@ -774,6 +774,8 @@ export class Lifecycle implements FeatureHost {
       const offset = messages.due(nowMs);
       if (offset === undefined) break;
       for (const { feature, state } of this.features.active) feature.due?.(state, this, offset);
+      // The expiry of a batch dead-letters its completion job.
+      if (this.isSettled(offset)) continue;
       this.#requeue(offset, messages.deliveryCountOf(offset), nowMs);
     }
     return count;
@@ -782,6 +784,15 @@ export class Lifecycle implements FeatureHost {
   /** Makes the completion job of a batch that has finished ready. */
   releaseGated(offset: number): void {
     this.messages.requeue(offset, 0, this.shard.nowMs);
+  }
+
+  /** Dead-letters the completion job of a batch that has ended without completing. */
+  rejectGated(offset: number, error: string): void {
+    // Its queue has become a dead-letter queue meanwhile, which is where the job belongs.
+    if (this.#partition.isDeadLetterPartition) return this.releaseGated(offset);
+    this.features.get(JOBS)?.failed(offset, error);
+    this.#deadLetter(offset, 0, "rejected", this.shard.nowMs, error);
+    this.freeEnded();
   }
 
   #expireWaiting(offset: number, nowMs: number): void {

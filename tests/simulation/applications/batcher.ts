@@ -6,6 +6,7 @@
  */
 
 import {
+  BatchFailedError,
   type BatchStatus,
   type Client,
   ErrorCode,
@@ -97,7 +98,7 @@ class Batcher {
     const batch = await this.#client.batches.create({
       completion: { queue, body: `${name} `, priority: random.pick([0, 0, 5]) },
       unique,
-      onFailure: random.pick(["continue", "continue", "cancel"] as const),
+      onFailure: random.pick(["fail", "continue", "cancel"] as const),
       expiresInMs: random.chance(0.15) ? Math.round(random.magnitude(100, 10_000)) : undefined,
     });
     if (batch.duplicate) {
@@ -124,7 +125,10 @@ class Batcher {
     if (random.chance(0.1)) return await this.cancel(batch.id);
     if (random.chance(0.5)) return;
     const timeoutMs = Math.round(random.magnitude(100, 5_000));
-    await this.#observe(() => this.#client.batches.wait(batch.id, { timeoutMs }));
+    await this.#observe(() => this.#client.batches.wait(batch.id, { timeoutMs }).catch((error) => {
+      if (error instanceof BatchFailedError) return error.batch;
+      throw error;
+    }));
   }
 
   async list(queue: string): Promise<BatchStatus[]> {

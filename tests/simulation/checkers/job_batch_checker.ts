@@ -110,19 +110,26 @@ export class JobBatchChecker {
         total === COUNTS.reduce((sum, name) => sum + status[name], pending),
     );
     if (!isFinished(state)) return check("a batch's status is current", !finished.has(batch));
+    const isExact = pending + counts.pending === 0 &&
+      COUNTS.every((name) => status[name] === counts[name]);
+    const isSuccess = onFailure === "continue" ||
+      counts.failed + (batch.rule === undefined ? 0 : counts.canceled) === 0;
     const isJustified = state === "replaced" || batch.isReplaced
       ? state === "replaced" && batch.isReplaced
       : state === "completed"
-      ? pending + counts.pending === 0 && COUNTS.every((name) => status[name] === counts[name]) &&
-        (onFailure === "continue" || counts.failed === 0)
+      ? isExact && isSuccess
       : state === "failed"
-      ? onFailure === "cancel" && status.failed > 0
+      ? onFailure === "cancel" && status.failed > 0 || isExact && !isSuccess
       : state === "canceled"
       ? this.#cancelRequests.has(id)
       : state === "removed"
       ? batch.completion.state === "purged"
       : batch.verdict === undefined;
     check("a batch's final state and counts are exact", isJustified);
+    check(
+      "only the completion job of a completed batch runs",
+      state === "completed" || batch.rule === undefined || batch.completion.deliveryCount === 0,
+    );
     const first = this.#finals.get(batch);
     const final = JSON.stringify([state, total, COUNTS.map((name) => status[name])]);
     check("a finished batch never changes", final === (first ?? final));
@@ -159,9 +166,10 @@ export class JobBatchChecker {
   #checkKey(key: string, batches: readonly ModelBatch[]): void {
     const ran = batches.filter(({ completion }) => completion.deliveryCount > 0);
     const sealed = batches.filter(({ id }) => this.#sealed.has(id));
-    // An overflowing queue can drop or dead-letter a completion job before its first delivery.
-    const isRemoved = ({ isReplaced, completion: { state } }: ModelBatch) =>
-      !isReplaced && (state === "purged" || state === "dropped" || state === "dead");
+    // A failed batch or an overflowing queue ends a completion job before its first delivery.
+    const isRemoved = ({ isReplaced, completion: { state, parked } }: ModelBatch) =>
+      !isReplaced &&
+      (parked !== undefined || state === "purged" || state === "dropped" || state === "dead");
     if (ran.length > 1 || sealed.some((batch) => batch !== ran[0] && !isRemoved(batch))) {
       const what = `${key}: [${ran.map(({ id }) => id)}] ran, ` +
         `[${sealed.map(({ id }) => id)}] were sealed`;

@@ -6,6 +6,7 @@
  */
 
 import {
+  type BatchFailureRule,
   isFinished,
   JobBatchHeader,
   type Membership,
@@ -15,16 +16,19 @@ import {
 import type { Command, CommandOf, Reply, Transfer } from "../../../server/queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../lib/wire/mod.ts";
-import { isAlive, type ModelMessage } from "./message_model.ts";
+import { isAlive, type MessageState, type ModelMessage } from "./message_model.ts";
 import type { ModelPartition, StoredMessage } from "./partition_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 
 /** How long a partition cancels late members on arrival. */
 const CANCELS_FOR_MS = 60_000;
 
+const LOST: ReadonlySet<MessageState> = new Set(["dead", "expired", "dropped", "purged"]);
+
 export interface ModelBatch {
   readonly id: string;
   readonly completion: ModelMessage;
+  readonly rule: BatchFailureRule | undefined;
   readonly members: StoredMessage[];
   /** Members that an ack has added, and that have not reached their queue. */
   inTransit: number;
@@ -33,7 +37,10 @@ export interface ModelBatch {
   isReplaced: boolean;
   /** Set once its record may have been dropped to free memory. */
   mayBeDropped?: true;
-  /** Set when it finishes, unless it has expired or its completion job was removed. */
+  /**
+   * Set when it finishes, unless it has expired or its completion job was removed. `complete` means
+   * that all members have ended, whether or not they succeeded.
+   */
   verdict?: "complete" | "cancel";
   /** When each partition applied the cancellation. */
   readonly canceledAtMs: Map<ModelPartition, number>;
@@ -87,13 +94,14 @@ export class JobBatchModel {
   }
 
   create(
-    { token, unique }: CommandOf<"createBatch">,
+    { token, unique, rule }: CommandOf<"createBatch">,
     { queue, number }: ModelPartition,
     completion: ModelMessage,
   ): void {
     const batch: ModelBatch = {
       id: `${queue}/${number}/${completion.offset}`,
       completion,
+      rule,
       members: [],
       inTransit: 0,
       isSealed: false,
@@ -178,11 +186,18 @@ export class JobBatchModel {
     batch.isFinished = true;
     // Otherwise the batch has expired, or its completion job was removed.
     if (!isGated(batch)) return;
-    partition.promote(offset);
+    const state = reply.kind === "jobBatch" ? reply.batch.state : undefined;
     const isCompleted = reply.kind === "jobBatch"
-      ? reply.batch.state === "completed"
+      ? state === "completed" || reply.batch.reason !== undefined
       : reply.kind === "batchVerdict" && reply.verdict === "release";
     batch.verdict = isCompleted ? "complete" : "cancel";
+    const lost = batch.members.filter(({ message }) => LOST.has(message.state)).length;
+    const error = !isCompleted
+      ? `The batch ${state === "canceled" ? "was canceled" : "has failed: A member failed"}`
+      : lost > 0 && batch.rule !== "continue"
+      ? `The batch has failed: ${lost} of its members did not succeed`
+      : undefined;
+    partition.endGate(batch.completion, error);
     const live = batch.members.filter(({ message }) => isAlive(message)).length;
     if (!isCompleted || live + batch.inTransit === 0) return;
     const what = `${live} are live and ${batch.inTransit} in transit`;
@@ -195,7 +210,7 @@ export class JobBatchModel {
 }
 
 function isGated({ completion }: ModelBatch): boolean {
-  return completion.state === "delayed" && completion.deliveryCount === 0;
+  return completion.state === "delayed" && completion.deliveryCount === 0 && !completion.parked;
 }
 
 function membershipAt(command: Command, position: number): Membership | undefined {

@@ -37,6 +37,8 @@ export interface NewMessage {
   readonly isPinned?: boolean;
   /** Whether it is the completion job of a batch. */
   readonly isCompletion?: boolean;
+  /** Set for a completion job until its batch ends, if it runs only after a completed batch. */
+  needsSuccess?: boolean;
   /** Its deduplication key, if any. */
   readonly unique: string | undefined;
   /** For a batch member, whose `unique` is scoped to its batch: the key that it was given. */

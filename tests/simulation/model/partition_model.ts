@@ -209,8 +209,8 @@ export class ModelPartition {
 
   /** Whether publishes are rejected. */
   get isFull(): boolean {
-    const isGated = ({ isCompletion, state, deliveryCount }: ModelMessage) =>
-      isCompletion && state === "delayed" && deliveryCount === 0;
+    const isGated = ({ isCompletion, state, deliveryCount, parked }: ModelMessage) =>
+      isCompletion && state === "delayed" && deliveryCount === 0 && !parked;
     return this.isAtLimit && this.messages.some((message) => isAlive(message) && !isGated(message));
   }
 
@@ -392,7 +392,8 @@ export class ModelPartition {
     const { nowMs } = this.#host;
     for (const message of this.#delayed) {
       if (message.dueMs > nowMs) continue;
-      if (message.expiresAtMs <= nowMs) this.#expire(message, message.deliveryCount);
+      if (message.needsSuccess) this.endGate(message, "The batch has expired");
+      else if (message.expiresAtMs <= nowMs) this.#expire(message, message.deliveryCount);
       else this.#become(message, "ready");
     }
   }
@@ -659,6 +660,17 @@ export class ModelPartition {
       this.#die(message, "rejected", message.deliveryCount);
     } else if (this.#host.level >= 7 && !this.settings.discardDeadLetters) this.fail(message);
     else this.#become(message, "dropped");
+  }
+
+  /** Releases or dead-letters a completion job. `error` is set unless its batch has completed. */
+  endGate(message: ModelMessage, error: string | undefined): void {
+    const isRejected = message.needsSuccess && error !== undefined &&
+      !isDeadLetterQueue(this.queue, this.settings);
+    message.needsSuccess = false;
+    if (!isRejected) return this.#become(message, "ready");
+    this.#host.count("batches: completion jobs dead-lettered");
+    this.jobs.failed(message, error);
+    this.#die(message, "rejected", 0);
   }
 
   /** Releases a message without counting a failure, optionally with a delay. */

@@ -813,6 +813,10 @@ export class ShardModel implements PartitionHost, ShardHost {
     const dueMs = this.nowMs + command.expiresInMs;
     const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
     this.#store(entry, partition, reply.batch.offset, [{ ...held, isCompletion: true }], false);
+    if (command.rule !== undefined && this.level < 7) {
+      this.violated("a batch has a rule only from its feature level on", entry, command.rule);
+    }
+    partition.messages.at(-1)!.needsSuccess = command.rule !== undefined;
     jobBatches.create(command, partition, partition.messages.at(-1)!);
   }
 

@@ -177,7 +177,7 @@ function BatchProgress({ batch: { state, total, pending } }: { batch: Batch }) {
 
 const STATE_DESCRIPTIONS: { readonly [State in Batch["state"]]: string } = {
   open: "The batch is not sealed yet, so its total can still grow.",
-  sealed: "The completion job runs when all members have finished.",
+  sealed: "The batch ends when all members have finished.",
   completed: "All members have finished.",
   failed: "A member failed, so the unfinished members are canceled.",
   canceled: "The batch was canceled, and so are its unfinished members.",
@@ -185,6 +185,12 @@ const STATE_DESCRIPTIONS: { readonly [State in Batch["state"]]: string } = {
   removed: "The completion job was removed, and never runs. Unfinished members keep running.",
   replaced:
     "A newer batch with the same key replaced it before it was sealed. Its members are canceled, and its completion job never runs.",
+};
+
+const FAILURE_RULES: { readonly [Rule in Batch["onFailure"]]: string } = {
+  fail: "Fail the batch",
+  cancel: "Cancel the other members",
+  continue: "Continue",
 };
 
 function BatchPage(place: Place) {
@@ -294,7 +300,7 @@ function BatchDetails({ batch }: { batch: Batch }) {
       <Facts
         facts={[
           ["Completion job", <a key="job" href={messageLink(id)}>{id}</a>],
-          ["On failure", onFailure === "cancel" ? "Cancel the other members" : "Continue"],
+          ["On failure", FAILURE_RULES[onFailure]],
           ["Created", `${formatTime(createdAt)}, ${ago(createdAt)}`],
           ["Expires", !isFinished(state) && `${formatTime(expiresAt)}, ${until(expiresAt)}`],
           ["Finished", finishedAt && `${formatTime(finishedAt)}, ${ago(finishedAt)}`],
@@ -329,7 +335,7 @@ function CancelBatch({ place, batch: { id, pending }, reload }: CancelBatchProps
             <strong>{pluralize(pending, "pending member")}</strong>{" "}
             will be canceled in all queues, including running members and any that are added later.
           </p>
-          <p>The completion job still runs.</p>
+          <p>The completion job is dead-lettered.</p>
         </>
       }
       confirmLabel="Cancel the batch"

@@ -5,10 +5,11 @@
  */
 
 import { batchMembers, coreOf } from "../../../../client/internal.ts";
+import { BATCH_FAILURE_RULES } from "../../../../format/job_batch.ts";
 import { JOB_STATES } from "../../../../format/job_status.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import { batchMemberShape, jobJson } from "../common/job_json.ts";
-import { type BatchStatus, RequestTimeoutError } from "../../../../client/mod.ts";
+import { BatchFailedError, type BatchStatus, RequestTimeoutError } from "../../../../client/mod.ts";
 import { COMMAND_BOUNDS, priorityMax } from "../../../../lib/wire/format/limits.ts";
 import { jobBatchInfo } from "../../../../lib/wire/messages/job_batch_messages.ts";
 import {
@@ -51,7 +52,12 @@ const id = annotate(text, {
   examples: ["albums/0/17"],
 });
 
-const { offset: _offset, ...fields } = fieldsOf(jobBatchInfo, {
+const onFailure = annotate(
+  word(...BATCH_FAILURE_RULES),
+  "Whether a failed member fails the batch (the default), also cancels the others, or is only counted.",
+);
+
+const { offset: _offset, "rule?": _rule, ...fields } = fieldsOf(jobBatchInfo, {
   total: "The members known so far, including those that members have added.",
   failed: "Members that were dead-lettered, expired, or dropped by a full queue.",
   canceled:
@@ -60,7 +66,7 @@ const { offset: _offset, ...fields } = fieldsOf(jobBatchInfo, {
 });
 
 export type Batch = TypeOf<typeof batch>;
-const batch = named("Batch", timestamped({ id, ...fields }));
+const batch = named("Batch", timestamped({ id, ...fields, onFailure }));
 
 export const batchOperations = [
   operation({
@@ -70,7 +76,7 @@ export const batchOperations = [
     tag,
     summary: "Create a job batch whose completion job runs in this queue",
     description: "Publish its members to any queues with join=TICKET, and then seal it. The " +
-      "completion job runs once, also if the batch fails, expires or is canceled.",
+      "completion job runs once, or is dead-lettered if the batch fails, expires or is canceled.",
     json: jsonBody({
       "body?": annotate(text, "The body of the completion job."),
       "bodyBase64?": text,
@@ -82,10 +88,7 @@ export const batchOperations = [
         "A deduplication key. An open batch with this key is replaced: its members are canceled, " +
           "and its completion job never runs.",
       ),
-      "onFailure?": annotate(
-        word("continue", "cancel"),
-        "Whether a failed member is counted (the default), or fails the batch and cancels the rest.",
-      ),
+      "onFailure?": onFailure,
       "expiresInMs?": annotate(positive, {
         maximum: COMMAND_BOUNDS.batchExpiryMsMax,
         description: "When the batch expires unless it has finished. Default: 7 days.",
@@ -140,7 +143,8 @@ export const batchOperations = [
       try {
         if (timeoutMs) status = await client.batches.wait(idOf(path), { ...wait, timeoutMs });
       } catch (error) {
-        if (!(error instanceof RequestTimeoutError)) throw error;
+        if (error instanceof BatchFailedError) status = error.batch;
+        else if (!(error instanceof RequestTimeoutError)) throw error;
       }
       return json(withTimestamps(status ?? await client.batches.status(idOf(path), wait)));
     },
@@ -151,8 +155,7 @@ export const batchOperations = [
     path: `${path}/members`,
     tag,
     summary: "List a page of the members of a job batch, with their results and errors",
-    description:
-      "The queues of the members need the setting resultTtlMs. A page also ends at 1 MiB.",
+    description: "A page also ends at 1 MiB.",
     query: {
       "member-queue": textParameter("Lists only the members in this queue."),
       state: choice("Lists only the members in this state.", [...JOB_STATES, "unrecorded"]),

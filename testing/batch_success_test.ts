@@ -1,0 +1,83 @@
+/** A completion job runs only after success, unless the batch tolerates failed members. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { BatchFailedError, type CreateBatchOptions, UnrecoverableError } from "../mod.ts";
+import { startTestBroker } from "./mod.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** A sealed batch of two photos, with a worker for its completion job. */
+async function start(options: Pick<CreateBatchOptions, "onFailure"> = {}) {
+  const broker = await startTestBroker();
+  const client = await broker.connect();
+  for (const name of ["photos", "albums"]) {
+    await client.createQueue(name, { resultTtlMs: 24 * HOUR_MS, partitions: 2 });
+  }
+  const [photos, albums] = [client.queue("photos"), client.queue("albums")];
+  const completion = { queue: "albums", jobId: "trip" };
+  const batch = await client.batches.create({ completion, expiresInMs: HOUR_MS, ...options });
+  for (const jobId of ["a", "b"]) await batch.add("photos", jobId, { jobId });
+  await batch.seal();
+  const runs: unknown[][] = [];
+  void albums.work(async (job) => {
+    const members = await Array.fromAsync(client.batches.members(job.batchId!));
+    runs.push(members.map(({ result }) => result).sort());
+  });
+  const workOnPhotos = async (maxJobs: number, broken?: string): Promise<void> => {
+    await photos.work((job) => {
+      if (job.text() === broken) throw new UnrecoverableError("Not a photo");
+      return job.text();
+    }, { maxJobs, onFailure() {} });
+    await broker.advance(1_000);
+  };
+  const assertDeadLettered = async (end: string): Promise<void> => {
+    await assertRejects(() => client.batches.wait(batch.id), BatchFailedError, end);
+    await broker.idle();
+    const { state, error } = await albums.job("trip");
+    assertEquals([state, error, runs], ["failed", `The batch ${end}`, []]);
+    assertEquals((await albums.deadLetters()).length, 1);
+  };
+  const dispose = { [Symbol.asyncDispose]: () => broker[Symbol.asyncDispose]() };
+  return { broker, client, batch, runs, workOnPhotos, assertDeadLettered, ...dispose };
+}
+
+Deno.test("a failed member fails its batch, and two redrives finish the work", async () => {
+  await using album = await start();
+  const { broker, client, batch } = album;
+  await album.workOnPhotos(2, "a");
+  await album.assertDeadLettered("has failed: 1 of its members did not succeed");
+
+  await client.queue("photos").redriveDeadLetters();
+  await album.workOnPhotos(1);
+  await client.queue("albums").redriveDeadLetters();
+  await broker.idle();
+  assertEquals(album.runs, [["a", "b"]]);
+  const { id, onFailure } = await client.batches.status("albums/jobs/trip");
+  assertEquals([id, onFailure], [batch.id, "fail"]);
+});
+
+Deno.test("a canceled member fails its batch", async () => {
+  await using album = await start();
+  await album.client.cancelJob("photos/jobs/a");
+  await album.workOnPhotos(1);
+  await album.assertDeadLettered("has failed: 1 of its members did not succeed");
+});
+
+Deno.test('onFailure: "continue" runs the completion job after a failed member', async () => {
+  await using album = await start({ onFailure: "continue" });
+  await album.workOnPhotos(2, "a");
+  assertEquals((await album.client.batches.wait(album.batch.id)).failed, 1);
+  assertEquals(album.runs, [["b", undefined]]);
+});
+
+for (const onFailure of ["fail", "cancel", "continue"] as const) {
+  Deno.test(`a canceled or expired batch does not run its completion job: ${onFailure}`, async () => {
+    await using canceled = await start({ onFailure });
+    await canceled.client.batches.cancel(canceled.batch.id);
+    await canceled.assertDeadLettered("was canceled");
+
+    await using expired = await start({ onFailure });
+    await expired.broker.advance(2 * HOUR_MS);
+    await expired.assertDeadLettered("has expired");
+  });
+}
