@@ -397,6 +397,13 @@ export const COMMANDS = {
     level: FEATURES.evictedBatches,
     fields: { partitionId: "uint", records: "uint" },
   },
+  /** Drop the oldest job records of a queue with `maxResults`, up to this number. */
+  dropJobRecords: {
+    code: 220,
+    from: ["leader"],
+    level: FEATURES.evictedRecords,
+    fields: { partitionId: "uint", records: "uint" },
+  },
 
   // Sessions and their consumers.
 

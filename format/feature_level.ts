@@ -349,6 +349,10 @@ export const FEATURES = {
   blockedKeys: 7,
   /** A completion job runs only if its batch has completed (`BatchRules`). */
   successfulBatches: 7,
+  /** The leader drops the oldest job records of a queue with `maxResults` (`dropJobRecords`). */
+  evictedRecords: 7,
+  /** A queue without job records knows the custom ids of its unfinished jobs (`live_ids.ts`). */
+  liveJobIds: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -26,6 +26,8 @@ export interface MessageLabels {
   /** The key of the message at a position in the command. */
   keyOf(position: number): string | undefined;
   headersOf(position: number): { readonly [name: string]: string };
+  /** A quick test that does not decode the headers. It has no false negatives. */
+  mayHaveCustomId?(position: number): boolean;
   /**
    * The partition for the message's key, given the partition count; `undefined` if it has no key.
    */

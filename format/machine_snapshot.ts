@@ -166,6 +166,8 @@ export type PartitionContent =
   }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
+  /** The same for the live jobs of a queue without job records. */
+  | { readonly kind: "liveIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /**
    * The log times at which ranges of jobs were published (`job_facts.ts`).
    */

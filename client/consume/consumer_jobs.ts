@@ -13,7 +13,6 @@ import type { JobSettings } from "../../format/job_status.ts";
 import { ErrorCode, isRetryable, type PushOf, type TypedRequest } from "../../lib/wire/mod.ts";
 import { asFlowMQError, needsAttach } from "../common/errors.ts";
 import { atEndOfTurn } from "../common/turn.ts";
-import { warnOnce } from "../common/warnings.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
 const PROGRESS_INTERVAL_MS = 500;
@@ -83,12 +82,8 @@ export class ConsumerJobs {
 
   /** Replaces the progress of a leased job. */
   report(offset: number, deliveryCount: number, value: string): void {
-    if (this.settings.resultBytesMax === 0) {
-      return warnOnce(
-        "progress without records",
-        "ignores job.progress(), because the queue keeps no job records. Set its resultTtlMs.",
-      );
-    }
+    // The queue has opted out of job records.
+    if (this.settings.resultBytesMax === 0) return;
     let progress = this.#progress?.get(offset);
     if (progress?.deliveryCount !== deliveryCount) {
       progress = { offset, deliveryCount, value, state: "unsent", nextSendMs: 0 };
@@ -157,9 +152,6 @@ export class ConsumerJobs {
       const error = asFlowMQError(thrown);
       const isFull = error.code === ErrorCode.jobRecordsFull;
       state = isFull || needsAttach(error) || isRetryable(error.code) ? "unsent" : "rejected";
-      if (isFull) {
-        warnOnce("progress not stored", `cannot store the progress of jobs: ${error.message}.`);
-      }
     }
     for (const [at, progress] of group.entries()) {
       if (progress.state === "sent" && progress.value === values[at]) progress.state = state;

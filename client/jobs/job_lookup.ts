@@ -86,7 +86,9 @@ async function locateByCustomId(
   for (let pauseMs = ARRIVAL_POLL_MS_MIN;; pauseMs = Math.min(2 * pauseMs, ARRIVAL_POLL_MS_MAX)) {
     try {
       const { partitions } = await core.queues.refresh(job.queue, options, "publish", "consume");
-      const newest = await newestJob(core, job, partitions, options);
+      const newest = await newestJob(core, job, partitions, options, waitMs > 0);
+      // Without records, a job cannot be awaited.
+      if (waitMs > 0 && newest.found.resultTtlMs === 0) return newest;
       const limitMs = newest.isInTransit ? Math.max(waitMs, TRANSIT_WAIT_MS) : waitMs;
       const leftMs = Math.ceil(startMs + limitMs - core.nowMs);
       if (leftMs <= 0) return newest;
@@ -113,14 +115,17 @@ async function locateByCustomId(
 }
 
 /**
- * An unfinished job with a custom id, or else the last to finish. A finished job counts only if no
- * other is in transit, and if no partition has received one during that search.
+ * An unfinished job with a custom id, or else the last to finish. A finished job, or the absence of
+ * any, counts only if none is in transit, and if no partition has received one during that search.
+ *
+ * @param isPolling Whether the caller waits for an absent job anyway, which saves the search.
  */
 async function newestJob(
   core: ClientCore,
   job: CustomJob & Lookup,
   partitions: readonly PartitionInfo[],
   options: WaitOptions,
+  isPolling: boolean,
 ): Promise<LocatedJob> {
   const rank = ({ found }: LocatedJob): number =>
     isPendingJob(found.state)
@@ -135,9 +140,8 @@ async function newestJob(
     );
     const newest = all.reduce((best, one) => rank(one) > rank(best) ? one : best);
     const { found, found: { state, offset }, partition } = newest;
-    if (found.resultTtlMs === 0) throw noRecords("find", job);
     const now = all.map(({ found }) => `${found.state} ${found.offset}`).join();
-    if (isPendingJob(state) || state === "unknown" || now === before) return newest;
+    if (isPendingJob(state) || state === "unknown" && isPolling || now === before) return newest;
     const absent = { found: { ...found, state: "unknown" }, partition } as const;
     const { newerThan } = job;
     if (newerThan?.partition === partition.number && offset <= newerThan.offset) return absent;
@@ -230,11 +234,16 @@ async function askPartition(
 }
 
 export function notFound(job: JobTarget, located?: LocatedJob): FlowMQError {
-  const why = located?.isInTransit
-    ? "it may be in transit to the queue. Retry, or find out what delays it with: " +
-      `flowmq explain ${job.queue}`
-    : "customId" in job
-    ? "it has not arrived in the queue, was discarded as a duplicate, or its record has expired"
+  if (located?.isInTransit) {
+    return new FlowMQError(
+      `Job ${formatJobId(job)} may be in transit to its queue. Retry, or find out what delays it ` +
+        `with: flowmq explain ${job.queue}`,
+      { code: ErrorCode.jobInTransit },
+    );
+  }
+  if ("customId" in job && located?.found.resultTtlMs === 0) return noRecords("find finished", job);
+  const why = "customId" in job
+    ? "it was never published, was discarded as a duplicate, or its record has expired"
     : `it was never published, or ${LOST_MESSAGE_CAUSE}`;
   return new FlowMQError(`Job ${formatJobId(job)} not found: ${why}`, {
     code: ErrorCode.jobNotFound,
@@ -243,10 +252,9 @@ export function notFound(job: JobTarget, located?: LocatedJob): FlowMQError {
 
 export function noRecords(verb: string, job: JobTarget): FlowMQError {
   if (topicNameOf(job.queue) !== undefined) return noTopicJob(verb, job);
-  const when = "customId" in job ? " before you publish" : "";
   return new FlowMQError(
     `Cannot ${verb} job ${formatJobId(job)}: its queue keeps no job records. ` +
-      `Enable them${when} with the queue setting resultTtlMs (flowmq queue edit --result-ttl)`,
+      `Enable them with the queue setting resultTtlMs (flowmq queue edit --result-ttl)`,
     { code: ErrorCode.noJobRecords },
   );
 }

@@ -245,7 +245,7 @@ export async function statusOf<Result>(
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
-        `resultTtlMs of ${found.resultTtlMs} ms or beyond its maxResults, the job finished ` +
+        `resultTtlMs of ${found.resultTtlMs} ms or made room for newer jobs, the job finished ` +
         "before the queue kept records, a large purge deleted it, or it was a discarded duplicate",
       { code: ErrorCode.jobRecordExpired },
     );
@@ -278,5 +278,6 @@ export async function statusOf<Result>(
 }
 
 function checkAwaitable(target: JobTarget, { state, resultTtlMs }: FoundJob): void {
-  if (resultTtlMs === 0 && isPendingJob(state)) throw noRecords("wait for", target);
+  const mayFinish = isPendingJob(state) || state === "unknown" && "customId" in target;
+  if (resultTtlMs === 0 && mayFinish) throw noRecords("wait for", target);
 }

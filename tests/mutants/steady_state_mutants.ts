@@ -36,11 +36,11 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
     name: "keeps-finished-batches-when-memory-is-short",
     breaks: "the records of finished batches give way to new work",
     edits: [{
-      file: "server/broker/reconcilers/finished_batch_reconciler.ts",
-      find: "        yield drop;\n",
-      replace: "",
+      file: "server/broker/reconcilers/eviction_reconciler.ts",
+      find: "      yield drop;\n      if ((leftBytes",
+      replace: "      if ((leftBytes",
     }],
-    foundBy: { file: "server/broker/reconcilers/finished_batch_reconciler_test.ts" },
+    foundBy: { file: "server/broker/reconcilers/eviction_reconciler_test.ts" },
     why: WHY,
   },
   {

@@ -318,6 +318,7 @@ const commands: EncodableCommand[] = [
   { kind: "finishMembers", partitionId: 6, ticket: "ab:a/0/7", cancels: true },
   { kind: "batchAnnounced", partitionId: 6, offset: 7 },
   { kind: "dropFinishedBatches", partitionId: 6, records: 7 },
+  { kind: "dropJobRecords", partitionId: 6, records: 7 },
   {
     kind: "reportUniqueKeys",
     queueName: "jobs",

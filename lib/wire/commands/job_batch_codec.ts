@@ -30,7 +30,14 @@ import {
 } from "../../../format/job_batch.ts";
 import { customIdOf } from "../../../format/job_record.ts";
 import type { TransferTarget } from "../../../format/transfer.ts";
-import { concatBytes, decodeUtf8, encodeUtf8, readU32, readU64 } from "../format/bytes.ts";
+import {
+  concatBytes,
+  decodeUtf8,
+  encodeUtf8,
+  includesBytes,
+  readU32,
+  readU64,
+} from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { commandHeaderBytes, commandPartitionId } from "./command_header.ts";
 import { CommandLabels } from "./message_labels.ts";
@@ -152,11 +159,5 @@ const MEMBER_NAME = encodeUtf8(JobBatchHeader.member);
 
 /** A quick test of encoded headers, without false negatives. */
 export function mayHaveMemberHeader(bytes: Uint8Array, start: number, end: number): boolean {
-  const { length } = MEMBER_NAME;
-  for (let at = start; at + length <= end; at++) {
-    let matched = 0;
-    while (matched < length && bytes[at + matched] === MEMBER_NAME[matched]) matched++;
-    if (matched === length) return true;
-  }
-  return false;
+  return includesBytes(bytes, start, end, MEMBER_NAME);
 }

@@ -5,6 +5,8 @@
  */
 
 import { type MessageLabels, PROPERTIES_HEADER } from "../../../format/feeds.ts";
+import { CUSTOM_ID_HEADER } from "../../../format/job_record.ts";
+import { encodeUtf8, includesBytes } from "../format/bytes.ts";
 import { partitionOfKey } from "./partition_of_key.ts";
 import { messageEnd, messageStart, publishCount } from "./publish_batch.ts";
 import {
@@ -17,6 +19,7 @@ import {
 import type { MemberLabels } from "../../../format/job_batch.ts";
 
 const NO_HEADERS: MessageHeaders = Object.freeze({});
+const CUSTOM_ID_NAME = encodeUtf8(CUSTOM_ID_HEADER);
 
 /**
  * A message's labels are its key and headers. The command must have the publish layout and be
@@ -38,6 +41,14 @@ export class CommandLabels implements MessageLabels {
     const start = messageStart(command, position);
     if ((command[start]! & RecordFlag.headers) === 0) return NO_HEADERS;
     return decodeMessage(command, start, messageEnd(command, position)).headers;
+  }
+
+  mayHaveCustomId(position: number): boolean {
+    const command = this.#command;
+    const start = messageStart(command, position);
+    if ((command[start]! & RecordFlag.headers) === 0) return false;
+    const end = findBody(command, start, messageEnd(command, position));
+    return includesBytes(command, start, end, CUSTOM_ID_NAME);
   }
 
   partitionOf(position: number, partitions: number): number | undefined {

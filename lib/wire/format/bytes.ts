@@ -158,3 +158,19 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   }
   return whole;
 }
+
+/** Whether a range of `bytes` contains a sequence. */
+export function includesBytes(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  wanted: Uint8Array,
+): boolean {
+  const { length } = wanted;
+  for (let at = start; at + length <= end; at++) {
+    let matched = 0;
+    while (matched < length && bytes[at + matched] === wanted[matched]) matched++;
+    if (matched === length) return true;
+  }
+  return false;
+}

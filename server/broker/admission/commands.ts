@@ -36,7 +36,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(FREES, "deletePartition", "retirePartition", "deleteQueue", "deleteTopic", "unsubscribe"),
   ...all(FREES, "removeSchedule", "abortRestoration", "cancelMove", "startRedrive"),
   ...all(FREES, "settleGroup", "moveDeadLetters", "failRedrive", "detachSession"),
-  ...all(FREES, "removeProducers", "dropFinishedBatches"),
+  ...all(FREES, "removeProducers", "dropFinishedBatches", "dropJobRecords"),
   ...all(IN_PLACE, "attachSession", "tick", "pauseSchedule", "planSchedule", "throttlePartition"),
   ...all(() => WRITE, "promoteMessage", "sealBatch", "resumeSchedule", "reportProgress"),
   moveQueue: () => WRITE,

@@ -77,9 +77,11 @@ export class ThrottleReconciler extends Reconciler<Change> {
     const { ready, delayed } = machine.stats(partitionId)!;
     const bytes = jobs.purgeBytes(ready + delayed);
     // The queue's other partitions are purged at the same time, possibly in other shards.
-    const { partitions } = machine.identity(partitionId)!.settings;
+    const { partitions, maxResults } = machine.identity(partitionId)!.settings;
     const memoryBytes = Math.max(bytes * partitions, bytes + this.#purgeBytes);
-    if (!this.shard.admission.preview({ source: "record", partitionId, memoryBytes })) {
+    // More records than the queue keeps would only displace those of the jobs that have run.
+    const isKept = ready + delayed <= (maxResults || Infinity);
+    if (isKept && !this.shard.admission.preview({ source: "record", partitionId, memoryBytes })) {
       this.#purgeBytes += bytes;
       return () => void (this.#purgeBytes -= bytes);
     }

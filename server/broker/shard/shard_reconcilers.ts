@@ -8,7 +8,7 @@
 import { AccessReconciler } from "../reconcilers/access_reconciler.ts";
 import { BlockedKeyReconciler } from "../reconcilers/blocked_key_reconciler.ts";
 import { CatalogReconciler } from "../reconcilers/catalog_reconciler.ts";
-import { FinishedBatchReconciler } from "../reconcilers/finished_batch_reconciler.ts";
+import { EvictionReconciler } from "../reconcilers/eviction_reconciler.ts";
 import { GrowthReconciler } from "../reconcilers/growth_reconciler.ts";
 import { JobBatchReconciler } from "../reconcilers/job_batch_reconciler.ts";
 import type { Reconciler } from "../reconcilers/reconciler.ts";
@@ -35,6 +35,7 @@ export class ShardReconcilers {
   readonly outbox: OutboxReconciler;
   readonly copyLimits: CopyLimitReconciler;
   readonly diskShares: DiskShareReconciler;
+  readonly evictions: EvictionReconciler;
   readonly throttles: ThrottleReconciler;
   readonly transit: TransitReports;
   readonly jobsInTransit: JobsInTransit;
@@ -59,6 +60,7 @@ export class ShardReconcilers {
     this.outbox = new OutboxReconciler(shard, host);
     this.copyLimits = new CopyLimitReconciler(shard, host, this.outbox);
     this.diskShares = new DiskShareReconciler(shard, host);
+    this.evictions = new EvictionReconciler(shard, host, this.diskShares);
     this.throttles = new ThrottleReconciler(shard, host);
     this.transit = new TransitReports(shard, this.outbox, host.clock);
     this.jobsInTransit = new JobsInTransit(shard, host);
@@ -79,7 +81,7 @@ export class ShardReconcilers {
       this.diskShares,
       this.throttles,
       new JobBatchReconciler(shard, host),
-      new FinishedBatchReconciler(shard, host),
+      this.evictions,
       new GrowthReconciler(shard, host),
       new BlockedKeyReconciler(shard, host),
       this.retirements,

@@ -394,8 +394,10 @@ export class NodeThread {
       this.#upgradeGate.check();
       for (const { machine, reconcilers } of this.runner.list()) {
         machine.memory.reclaim();
-        // A quiesced shard has no turns, but its data counts toward its tenants.
+        // A quiesced shard has no turns, but its data counts toward its tenants, and must give way
+        // when other shards grow.
         reconcilers.diskShares.check();
+        reconcilers.evictions.check();
       }
       const current = this.runner.get(0)?.machine.catalog?.policies.list();
       if (current !== undefined && current !== policies) {

@@ -28,6 +28,7 @@ const ACTIONS = {
   finish: 1,
   announce: 1,
   drop: 1,
+  dropRecords: 2,
 };
 
 export interface JobBatchStep {
@@ -85,6 +86,7 @@ export function jobBatchCommand(
   if (what === "drop") {
     return { kind: "dropFinishedBatches", partitionId, records: count - 1 };
   }
+  if (what === "dropRecords") return { kind: "dropJobRecords", partitionId, records: count };
   const sources = model.partitions.flatMap((partition) =>
     partition.jobBatches.sources.map((source) => ({ partition, source }))
   );

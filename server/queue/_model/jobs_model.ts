@@ -117,6 +117,18 @@ export class JobsModel {
     return due.length;
   }
 
+  /** Drops old records early. Returns `undefined` if none may go, or else the oldest kept time. */
+  evict(countMax: number): number | undefined {
+    const limitMs = this.#shard.nowMs - 5_000;
+    const endOf = (offset: number) => this.#jobs.get(offset)?.status.finishedAtMs ?? Infinity;
+    const recorded = [...this.#expiries().keys()];
+    if (this.#owner.settings.maxResults === 0 || endOf(recorded[0]!) > limitMs) return undefined;
+    for (let left = countMax; left > 0 && endOf(recorded[0]!) <= limitMs; left--) {
+      this.#jobs.delete(recorded.shift()!);
+    }
+    return Math.min(endOf(recorded[0]!), limitMs);
+  }
+
   applySettings(): void {
     if (this.isEnabled) return;
     this.recordPurged(Infinity);

@@ -293,6 +293,16 @@ export class Model implements ModelShard {
       case "dropFinishedBatches":
         return this.#partition(command.partitionId)?.jobBatches.dropFinished(command) ??
           refused("partitionNotFound");
+      case "dropJobRecords": {
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        const { jobs, jobBatches } = partition;
+        const keptFromMs = jobs.evict(command.records) ?? 0;
+        jobBatches.finishedLists = jobBatches.finishedLists.filter(({ finishedAtMs }, at) =>
+          at >= command.records || finishedAtMs >= keptFromMs
+        );
+        return { kind: "ok" };
+      }
       case "openSession":
         return this.sessions.open(command);
       case "attachSession":

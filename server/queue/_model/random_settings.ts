@@ -62,8 +62,8 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record(
     orderedDebounce: fc.boolean(),
     singleActiveConsumer: fc.constantFrom(false, false, true),
     historyMs: fc.constantFrom(0, 300, 2_500),
-    resultTtlMs: fc.constantFrom(0, 200, 3_000),
-    maxResults: fc.constantFrom(0, 0, 2),
+    resultTtlMs: fc.constantFrom(0, 200, 3_000, 60_000),
+    maxResults: fc.constantFrom(0, 0, 2, 100),
     feeds: fc.constantFrom<QueueSettings["feeds"]>(
       [],
       [],

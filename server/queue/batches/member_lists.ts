@@ -100,6 +100,14 @@ export class MemberLists {
     return count;
   }
 
+  /** Drops up to `countMax` lists of batches that finished before a time. */
+  dropBefore(timeMs: number, countMax: number): void {
+    for (const { finishedAtMs } of this.#finished.values().take(countMax)) {
+      if (finishedAtMs! >= timeMs) return;
+      this.#dropOldest();
+    }
+  }
+
   /** Drops lists to free memory, those of finished batches first. */
   evict(bytes: number): void {
     const goal = Math.max(0, this.#bytes - bytes);

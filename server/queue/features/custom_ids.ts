@@ -33,6 +33,8 @@ class Chunk extends KeyRows {
 }
 
 export class CustomIds {
+  /** The sum of the charges of its ids. */
+  chargedBytes = 0;
   /** The jobs that have an id. */
   readonly #offsets = new OffsetSet();
   /** In offset order. */
@@ -89,6 +91,7 @@ export class CustomIds {
     this.#index.add(handleOf(chunk.id, chunk.appendLinked(key, offset, older, NO_JOB)));
     this.#link(older, "newer", offset);
     this.#offsets.add(offset);
+    this.chargedBytes += chargeOf(id);
     return chargeOf(id);
   }
 
@@ -102,7 +105,9 @@ export class CustomIds {
     this.#link(older, "newer", newer);
     this.#link(newer, "older", older);
     if (++chunk.deletedCount >= 0.75 * chunk.count) this.#compact(chunk);
-    return chargeOf(chunk.text(row));
+    const bytes = chargeOf(chunk.text(row));
+    this.chargedBytes -= bytes;
+    return bytes;
   }
 
   capture(): CustomIdsCapture {

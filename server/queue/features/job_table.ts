@@ -3,8 +3,8 @@
  * `docs/internals/design/jobs.md`.
  *
  * A live job has a **note** only once it has an error or progress, or was redriven. A finished job
- * has a **record** (`job_records.ts`) until the TTL has passed, or `maxResults` newer jobs have
- * finished.
+ * has a **record** (`job_records.ts`) until the TTL has passed. In a queue with `maxResults`, it is
+ * dropped earlier when that many newer jobs have finished, or when the leader evicts it.
  *
  * @module
  */
@@ -47,6 +47,9 @@ export const ANY_JOB = -1;
 
 /** Records expire at multiples of this time, so that expiry needs at most one tick per second. */
 const STEP_MS = 1_000;
+
+/** A record is not evicted this soon, so that a client that waits through a failover can read it. */
+const EVICTION_DELAY_MS = 5_000;
 
 /** The approximate memory use of a note without its text, and of the link to a redriven job. */
 const NOTE_BYTES = 120;
@@ -124,6 +127,8 @@ export class JobTable implements RecordObserver {
   #budget: JobBudget;
   readonly #bytes = new JobBytes();
   #noteBytes = 0;
+  /** See {@linkcode pinnedBytes}. */
+  #forwardedBytes = 0;
   #pause: RecordsPause | undefined;
 
   constructor(partition: JobPartition, shard: JobShard) {
@@ -199,6 +204,19 @@ export class JobTable implements RecordObserver {
   /** The size of the results that it keeps in the log. */
   get storedBytes(): number {
     return this.#records.storedBytes;
+  }
+
+  /**
+   * About how much of the log its results keep, with the messages that their acks have published.
+   * Those count only since this replica started, so no command may depend on it.
+   */
+  get pinnedBytes(): number {
+    return this.storedBytes === 0 ? 0 : this.storedBytes + this.#forwardedBytes;
+  }
+
+  /** Call for an ack that publishes, if one of its results stays in the log. */
+  pinEntry(bytes: number): void {
+    this.#forwardedBytes += bytes;
   }
 
   /** The oldest log entry with a result, if any. */
@@ -277,6 +295,14 @@ export class JobTable implements RecordObserver {
   /** Records the custom id of a new job, which must be live or have a record. */
   identify(offset: number, customId: string): void {
     this.#chargeCustomIds((this.#customIds ??= new CustomIds()).add(offset, customId));
+  }
+
+  /** Takes over the ids of the live jobs, unless it has ids of its own. Returns whether it did. */
+  adoptIds(ids: CustomIds): boolean {
+    if (this.#customIds !== undefined) return false;
+    this.#customIds = ids;
+    this.#chargeCustomIds(ids.chargedBytes);
+    return true;
   }
 
   /** Changes the note of a live job. Returns `false` if there is no memory for it. */
@@ -431,10 +457,31 @@ export class JobTable implements RecordObserver {
   dropExpired(countMax: number): number {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= this.#shard.nowMs; count++) {
-      countStep();
-      this.#records.shift();
+      this.#dropOldest();
     }
     return count;
+  }
+
+  /** Whether {@linkcode evict} would drop the oldest record at this time. */
+  canEvict(nowMs: number): boolean {
+    return this.#partition.identity.settings.maxResults > 0 &&
+      this.#records.firstEndedMs + EVICTION_DELAY_MS <= nowMs;
+  }
+
+  /**
+   * Drops up to `countMax` of the oldest records before they expire. Returns the time before which
+   * no finished job has a record any more.
+   */
+  evict(countMax: number): number {
+    const { nowMs } = this.#shard;
+    for (let left = countMax; left > 0 && this.canEvict(nowMs); left--) this.#dropOldest();
+    return Math.min(this.#records.firstEndedMs, nowMs - EVICTION_DELAY_MS);
+  }
+
+  #dropOldest(): void {
+    countStep();
+    this.#forwardedBytes -= this.#forwardedBytes / this.#records.size;
+    this.#records.shift();
   }
 
   /** Leaves the shard's budget and wakes all waiters, as when its partition is deleted or moves. */

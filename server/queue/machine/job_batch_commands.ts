@@ -202,8 +202,9 @@ function create(
   if (earlier !== undefined) partition.jobBatches!.replace(earlier);
   const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
   const offset = partition.publishGated(bytes, meta.index, { atMs: expiresAtMs, priority });
-  if (customId !== undefined && hasFeature(tables.level, "completionIds")) {
-    partition.jobs?.identify(offset, customId);
+  const idFeature = partition.jobs === undefined ? "liveJobIds" : "completionIds";
+  if (customId !== undefined && hasFeature(tables.level, idFeature)) {
+    partition.identifyJobs(offset, new Map([[0, customId]]));
   }
   const fields = {
     offset,

@@ -8,6 +8,8 @@
 import { CanceledStage, CANCELLATIONS } from "../features/cancellations.ts";
 import { CHECKPOINTS } from "../features/checkpoints.ts";
 import { COOLDOWNS } from "../features/cooldowns.ts";
+import { ENTRIES_MAX } from "../features/custom_ids.ts";
+import { LIVE_IDS } from "../features/live_ids.ts";
 import type { CancelReply } from "../../../format/cancellation.ts";
 import type { CommandOf, SettleCommand } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
@@ -67,15 +69,17 @@ export function resultsToRecord(
 /** The custom ids of arriving messages, by position; `undefined` if there are none to record. */
 export function arrivingCustomIds(
   { level }: ShardTables,
-  { jobs }: Partition,
+  { jobs, identity }: Partition,
   count: number,
-  labels: Pick<MessageLabels, "headersOf"> | undefined,
+  labels: Pick<MessageLabels, "headersOf" | "mayHaveCustomId"> | undefined,
 ): Map<number, string> | undefined {
-  if (jobs === undefined || labels === undefined || !hasFeature(level, "customJobIds")) {
+  const feature = jobs === undefined ? "liveJobIds" : "customJobIds";
+  if (labels === undefined || !hasFeature(level, feature) || !jobs && identity.isTopic) {
     return undefined;
   }
   let ids: Map<number, string> | undefined;
   for (let position = 0; position < count; position++) {
+    if (labels.mayHaveCustomId?.(position) === false) continue;
     const id = customIdOf(labels.headersOf(position));
     if (id !== undefined) (ids ??= new Map()).set(position, id);
   }
@@ -83,13 +87,30 @@ export function arrivingCustomIds(
 }
 
 /** Why messages with custom ids must wait, as for a full queue; `undefined` if they need not. */
-export function customIdsRejection({ jobs, identity }: Partition): Reply | undefined {
-  if (jobs?.admitsCustomIds !== false) return undefined;
+export function customIdsRejection({ jobs, features, identity }: Partition): Reply | undefined {
+  const liveCount = features.get(LIVE_IDS)?.ids.size ?? 0;
+  if (jobs?.admitsCustomIds ?? liveCount < ENTRIES_MAX) return undefined;
   return refused(
     "queueFull",
     `Queue "${identity.queueName}" has used its share of the memory for custom job ids. Retry when ` +
       "jobs have finished and their records have expired, or lower its resultTtlMs or maxResults",
   );
+}
+
+export function dropJobRecords(
+  tables: ShardTables,
+  { partitionId, records }: CommandOf<"dropJobRecords">,
+): Reply {
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const { jobs, jobBatches } = partition;
+  if (jobs?.canEvict(tables.nowMs)) {
+    const recordedFromMs = jobs.evict(records);
+    // A list of members is useless without their records.
+    jobBatches?.members.lists.dropBefore(recordedFromMs, records);
+  }
+  tables.touch(partition);
+  return OK;
 }
 
 /** Stores the progress of jobs for their lease holder. */

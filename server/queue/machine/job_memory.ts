@@ -1,10 +1,13 @@
 /**
- * Measures a shard's memory for job records, for its status.
+ * Measures a shard's memory for job records, for its status and for eviction.
  *
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
+import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../../../format/resources.ts";
+import type { Evictable } from "../batches/job_batches.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
@@ -30,6 +33,30 @@ export function measureJobMemory(
     other: pool("otherBytes"),
     ...(budget.customIdBytes > 0 && { customIds: pool("packedIdBytes") }),
   };
+}
+
+/** The job records of a partition that may be dropped before they expire. */
+export interface EvictableRecords extends Evictable {
+  readonly identity: PartitionIdentity;
+  /** The part of the log that their results keep. */
+  readonly logBytes: number;
+}
+
+export function* evictableRecords(
+  { level, partitions }: ShardTables,
+  nowMs: number,
+): Generator<EvictableRecords> {
+  if (!hasFeature(level, "evictedRecords")) return;
+  for (const partition of partitions.busy) {
+    const { identity, jobs } = partition;
+    if (identity.settings.maxResults === 0 || !jobs?.recordCount) continue;
+    // Only its records keep an empty partition out of its idle form.
+    const bytes = partition.emptyBytes ||
+      jobs.finishedBytes(partition.lifecycle.messages.count) +
+        (partition.jobBatches?.members.lists.bytes ?? 0);
+    const { recordCount: records, pinnedBytes: logBytes } = jobs;
+    yield { identity, records, bytes, logBytes, canDrop: jobs.canEvict(nowMs) };
+  }
 }
 
 function largestQueues(

@@ -41,7 +41,7 @@ import type {
 } from "../../../format/machine_snapshot.ts";
 import type { JobMemory } from "../../../format/resources.ts";
 import type { Partition } from "../partition/partition.ts";
-import { measureJobMemory } from "./job_memory.ts";
+import { type EvictableRecords, evictableRecords, measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
 import type { JobCounts, PartitionFlow } from "../../../format/views/message_view.ts";
 import type { TransferTarget } from "../../../format/transfer.ts";
@@ -136,7 +136,13 @@ import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { PartitionIdentity, QueueInfo } from "../../../format/queue_info.ts";
-import { liftCooldowns, reportProgress, saveCheckpoint, setCooldown } from "./job_commands.ts";
+import {
+  dropJobRecords,
+  liftCooldowns,
+  reportProgress,
+  saveCheckpoint,
+  setCooldown,
+} from "./job_commands.ts";
 import { CHECKPOINTS, type Checkpoints } from "../features/checkpoints.ts";
 import { applyJobBatchCommand, dropFinishedBatches } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
@@ -524,6 +530,11 @@ export class ShardMachine {
    */
   get changedPartitions(): Set<number> {
     return this.#tables.changedPartitions;
+  }
+
+  /** The job records that may give way to new work. It visits every partition that is not idle. */
+  evictableRecords(nowMs: number): Iterable<EvictableRecords> {
+    return evictableRecords(this.#tables, nowMs);
   }
 
   /**
@@ -953,6 +964,7 @@ const HANDLERS: {
   finishMembers: applyJobBatchCommand,
   batchAnnounced: applyJobBatchCommand,
   dropFinishedBatches,
+  dropJobRecords,
   openSession,
   attachSession,
   removeProducers,

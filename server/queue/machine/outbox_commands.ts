@@ -101,6 +101,10 @@ export function settleAndPublish(
   settles?.add(command.sequence);
   if (session !== undefined) tables.sessions.recharge(session);
   tables.touch(partition);
+  const results = resultsToRecord(tables, command);
+  if (results?.some((result) => "entryIndex" in result)) {
+    partition.jobs?.pinEntry(command.bytes ?? 0);
+  }
   return {
     kind: "settled",
     statuses: lifecycle.settle(
@@ -110,7 +114,7 @@ export function settleAndPublish(
         operation: SettleOperation.ack,
         offsets,
         deliveryCounts,
-        ...command.results && { results: resultsToRecord(tables, command) },
+        ...results && { results },
       },
       tables.nowMs,
     ),

@@ -24,6 +24,7 @@ import type {
 } from "../features/feature.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import { JOBS } from "../features/jobs.ts";
+import { LIVE_IDS } from "../features/live_ids.ts";
 import { PARKING } from "../features/parked_messages.ts";
 import type {
   PartitionContent,
@@ -51,6 +52,7 @@ const TABLE = [
   { feature: BULK_CHANGE, deadlines: Number.MAX_SAFE_INTEGER },
   { feature: DEBOUNCE_ORDER },
   { feature: BLOCKED_KEYS },
+  { feature: LIVE_IDS },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

@@ -9,6 +9,7 @@ import type { FoundJob, JobState, LocatedJob } from "../../../format/job_status.
 import { replacementId } from "../features/debounce.ts";
 import { isFailure } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
+import { LIVE_IDS } from "../features/live_ids.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 
 const LIVE_STATES: { readonly [State in LifecycleState]: JobState } = {
@@ -86,7 +87,9 @@ export function findCustomJob(
   lifecycle: Lifecycle,
   customId: string,
 ): LocatedJob {
-  const offsets = lifecycle.features.get(JOBS)?.offsetsOf(customId) ?? [];
+  const { features } = lifecycle;
+  const offsets = [features.get(LIVE_IDS)?.ids, features.get(JOBS)]
+    .flatMap((ids) => ids?.offsetsOf(customId) ?? []);
   const pending = offsets.findLast((offset) => !lifecycle.isSettled(offset));
   if (pending !== undefined) return findJob(lifecycle, pending);
   if (offsets.length > 0) {

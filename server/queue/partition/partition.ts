@@ -22,6 +22,7 @@ import { HISTORY } from "../features/history_feature.ts";
 import { CHECKPOINT_BYTES, CHECKPOINTS } from "../features/checkpoints.ts";
 import { type JobTable, PROGRESS_BYTES } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
+import { LIVE_IDS } from "../features/live_ids.ts";
 import { PARKING } from "../features/parked_messages.ts";
 import type { MessageDetails, PublishDetails } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
@@ -458,10 +459,12 @@ export class Partition {
 
   /** Records the custom ids of new messages, by their position. A discarded duplicate is no job. */
   identifyJobs(firstOffset: number, customIds: ReadonlyMap<number, string>): void {
-    const jobs = this.jobs!;
+    const { jobs } = this;
     for (const [position, id] of customIds) {
       const offset = firstOffset + position;
-      if (this.#messages.has(offset) || jobs.recordOf(offset)) jobs.identify(offset, id);
+      if (!this.#messages.has(offset) && !jobs?.recordOf(offset)) continue;
+      if (jobs !== undefined) jobs.identify(offset, id);
+      else this.features.ensure(LIVE_IDS).ids.add(offset, id);
     }
   }
 

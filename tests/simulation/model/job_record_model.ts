@@ -116,6 +116,13 @@ export class JobRecordModel {
     }
   }
 
+  /** Any record may have been evicted, except those of the last five seconds. */
+  evict(nowMs: number): void {
+    for (const [message, endedMs] of this.#guaranteed) {
+      if (endedMs + 5_000 <= nowMs) this.#guaranteed.delete(message);
+    }
+  }
+
   /** Shifts all times after a move to another shard. */
   arrive(laterMs: number): void {
     for (const [message, endedMs] of this.#guaranteed) {

@@ -557,6 +557,11 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "dropFinishedBatches":
         this.count("batches: dropped early");
         return this.#cluster.jobBatches.dropFinished(this.partition(entry, command.partitionId));
+      case "dropJobRecords": {
+        const { jobs, settings } = this.partition(entry, command.partitionId);
+        this.count("jobs: records dropped early");
+        return settings.maxResults ? jobs.evict(this.nowMs) : undefined;
+      }
       case "fireSchedule":
         this.#schedules.apply(entry, command, reply, this.#calendarMs);
         this.count("queue: schedules fired");

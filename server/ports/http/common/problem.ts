@@ -76,6 +76,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   jobRecordExpired: 410,
   noJobRecords: 409,
   jobRecordsFull: 503,
+  jobInTransit: 503,
   queueGrowing: 409,
   queueMoving: 409,
   scheduleExists: 409,
