@@ -353,6 +353,8 @@ export const FEATURES = {
   evictedRecords: 7,
   /** A queue without job records knows the custom ids of its unfinished jobs (`live_ids.ts`). */
   liveJobIds: 7,
+  /** A consumer's result that is too large is left out, and its ack succeeds (`job_commands.ts`). */
+  omittedResults: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -105,6 +105,8 @@ export interface JobSettings {
   readonly maxDeliveries: number;
   /** 0 if the queue keeps no job records. */
   readonly resultBytesMax: number;
+  /** If set, the real limit. A result between the two limits is acked, but not stored. */
+  readonly storedBytesMax?: number;
 }
 
 export function jobSettingsOf(

@@ -58,7 +58,8 @@ export class ConsumerJobs {
 
   /** @param leasesMax An upper bound for the number of leased messages. */
   noticed({ settings, releases }: PushOf<"jobNotice">, leasesMax: number): void {
-    this.settings = settings;
+    const { maxDeliveries, resultBytesMax, storedBytesMax = resultBytesMax } = settings;
+    this.settings = { maxDeliveries, resultBytesMax: storedBytesMax };
     for (const [offset, count] of releases) {
       const known = this.#releases ??= new Map();
       known.delete(offset);

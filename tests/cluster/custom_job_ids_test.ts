@@ -193,7 +193,10 @@ Deno.test("newerThan waits for a job that the cluster has not seen yet", () =>
 Deno.test("explain, promote, redrive and batches take custom ids", () =>
   withQueue(async (client, queue, call) => {
     await client.ensureQueue("done", settings);
-    const batch = await client.batches.create({ completion: { queue: "done", jobId: "video" } });
+    const batch = await client.batches.create({
+      completion: { queue: "done", jobId: "video" },
+      onFailure: "continue",
+    });
     await batch.add("mail", "1", { jobId: "seg 1", delayMs: 3_600_000 });
     await batch.add("mail", "2", { jobId: "seg-2", delayMs: 3_600_000 });
     await batch.seal();

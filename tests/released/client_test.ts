@@ -303,6 +303,13 @@ async function runBatches(client: Client): Promise<void> {
   await client.batches.open(other.ticket).add("members", "hill.jpg");
   assertEquals((await client.batches.cancel(other.id)).state, "canceled");
   assertEquals((await client.batches.list("albums")).length, 2);
+  // Its completion jobs run however their batches end.
+  await client.queue("albums").work(() => {}, { maxJobs: 2 });
+
+  // A new queue keeps results, although this program has not asked for them.
+  const { id } = await client.queue("scans").publish("beach.jpg");
+  await client.queue("scans").work(() => new Uint8Array(2 << 20), { maxJobs: 1 });
+  assertEquals((await client.job(id)).state, "completed");
 }
 
 async function useTopics(client: Client): Promise<void> {

@@ -33,6 +33,7 @@ import { QUEUE_SETTINGS } from "../../../format/settings.ts";
 export const jobSettings: Reader<JobSettings> = record({
   maxDeliveries: uint,
   resultBytesMax: uint,
+  "storedBytesMax?": uint,
 });
 
 const partitionNumber: Reader<number> = uintTo(QUEUE_SETTINGS.partitions.max - 1);

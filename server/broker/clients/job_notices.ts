@@ -12,9 +12,16 @@ import {
   jobSettingsOf,
 } from "../../queue/mod.ts";
 import { encodePush } from "../../../lib/wire/mod.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import type { SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ConsumerRef } from "../../queue/messages/effects.ts";
+
+/**
+ * A deployed client dead-letters a job whose return value exceeds `resultBytesMax`. Its program may
+ * never have asked for the records of a new queue, so it gets this limit, which an ack can carry.
+ */
+const ACKED_BYTES_MAX = 8 << 20;
 
 export class JobNotices {
   readonly #shard: RunningShard;
@@ -53,7 +60,15 @@ export class JobNotices {
 
   #settingsOf(partitionId: number): JobSettings | undefined {
     const identity = this.#shard.machine.identity(partitionId);
-    return identity && jobSettingsOf(identity.queueName, identity.settings);
+    if (identity === undefined) return undefined;
+    const settings = jobSettingsOf(identity.queueName, identity.settings);
+    const areOptional = settings.resultBytesMax > 0 && identity.settings.maxResults > 0;
+    if (!areOptional || !hasFeature(this.#shard.machine.level, "omittedResults")) return settings;
+    return {
+      ...settings,
+      resultBytesMax: ACKED_BYTES_MAX,
+      storedBytesMax: settings.resultBytesMax,
+    };
   }
 
   #send(

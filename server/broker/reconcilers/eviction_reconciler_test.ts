@@ -169,10 +169,10 @@ Deno.test("without a shortage, the results of a queue and the entries that they 
   rig.isMemoryFull = false;
   const settings = { maxResults: 100_000 };
   rig.ack(1, settings, 2_000, 65_536);
-  rig.ack(2, settings, 200, 100, 1 << 20);
+  rig.ack(2, { ...settings, partitions: 8 }, 20, 100, 1 << 20);
   rig.ack(3, settings, 2_000, 100);
   rig.lead();
   await rig.clock.advance(10_000);
-  assertEquals([rig.records(1), rig.records(2), rig.records(3)], [1_597, 99, 2_000]);
+  assertEquals([rig.records(1), rig.records(2), rig.records(3)], [1_597, 12, 2_000]);
   assertEquals(rig.clock.timerCount, 0);
 });

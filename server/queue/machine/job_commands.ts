@@ -23,6 +23,9 @@ import type { ShardTables } from "./shard_tables.ts";
 import { customIdOf, INLINE_RESULT_BYTES_MAX, type JobResult } from "../../../format/job_record.ts";
 import type { MessageLabels } from "../../../format/feeds.ts";
 
+/** A result of the type `none`, with the reason (`lib/wire/commands/job_results.ts`). */
+const OMITTED_RESULT = new TextEncoder().encode("\0The result exceeds the queue's resultBytesMax");
+
 /** Why acks in a queue with job records are rejected; `undefined` if they are not. */
 export function ackRejection(
   tables: ShardTables,
@@ -32,6 +35,7 @@ export function ackRejection(
   const { queueName, number, settings: { resultBytesMax } } = partition.identity;
   // A retry of an ack that was applied stores nothing, and must succeed.
   const isNew = (offset: number) => !partition.lifecycle.isSettled(offset);
+  if (sessionId !== 0 && hasFeature(tables.level, "omittedResults")) return undefined;
   // The first byte of a result is its type.
   const at =
     results?.findIndex(({ length }, at) => length - 1 > resultBytesMax && isNew(offsets[at]!)) ??
@@ -53,6 +57,7 @@ export function ackRejection(
 /** The results of the ack that is being applied, as their records keep them. */
 export function resultsToRecord(
   { level, appliedIndex: entryIndex }: ShardTables,
+  { identity: { settings: { resultBytesMax } } }: Partition,
   { results, resultsAt }: Pick<SettleCommand, "results" | "resultsAt">,
 ): readonly JobResult[] | undefined {
   if (resultsAt === undefined || !hasFeature(level, "storedResults")) return results;
@@ -60,6 +65,8 @@ export function resultsToRecord(
   return results?.map((result) => {
     const { length } = result;
     end += length;
+    // Below the feature `omittedResults`, the ack of such a result is rejected or is a retry.
+    if (length - 1 > resultBytesMax) return OMITTED_RESULT;
     return length > INLINE_RESULT_BYTES_MAX
       ? { entryIndex, position: end - length, length }
       : result;

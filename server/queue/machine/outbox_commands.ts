@@ -101,7 +101,7 @@ export function settleAndPublish(
   settles?.add(command.sequence);
   if (session !== undefined) tables.sessions.recharge(session);
   tables.touch(partition);
-  const results = resultsToRecord(tables, command);
+  const results = resultsToRecord(tables, partition, command);
   if (results?.some((result) => "entryIndex" in result)) {
     partition.jobs?.pinEntry(command.bytes ?? 0);
   }

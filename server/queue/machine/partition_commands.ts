@@ -223,7 +223,7 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
   const request = command.results
-    ? { ...command, results: resultsToRecord(tables, command) }
+    ? { ...command, results: resultsToRecord(tables, partition, command) }
     : command;
   return { kind: "settled", statuses: partition.lifecycle.settle(consumer, request, tables.nowMs) };
 }

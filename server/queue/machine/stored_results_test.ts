@@ -182,3 +182,11 @@ Deno.test("lowering maxResults drops the excess records over several commands", 
   });
   assertEquals(counts, [60, 20, 1]);
 });
+
+Deno.test("a consumer's ack with too large a result completes the job, and keeps no log entry", () => {
+  const { shard, ack, job } = setUp(1_000);
+  assertEquals(ack(0, 70_000), "refused");
+  shard.apply({ kind: "raiseLevel", level: 7 });
+  assertEquals([ack(0, 70_000), job(0).state, job(0).result![0]], ["settled", "completed", 0]);
+  assertEquals(shard.machine.partition(1)!.storedBytes, 0);
+});
