@@ -380,22 +380,21 @@ export class Client implements AsyncDisposable {
 
   /**
    * Returns the status of a job: its state, attempts, last error, progress and result. In a queue
-   * without a `resultTtlMs`, only the state and attempts of unfinished jobs are available.
+   * with `resultTtlMs: 0`, only the state and attempts of unfinished jobs are available.
    *
    * @param id The `id` of the job's publish receipt, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options Whether to include details, the timeout and the abort signal.
    * @returns The status of the job.
-   * @throws {FlowMQError} with code `jobNotFound` when no such job was published,
-   *   `jobRecordExpired` when its record has expired, or `noJobRecords` when it has finished in a
-   *   queue that keeps no records.
+   * @throws {FlowMQError} with code `jobNotFound` when no such job was published, `jobInTransit`
+   *   when it may be on its way from an ack or a topic, `jobRecordExpired` when its record has
+   *   expired, or `noJobRecords` when it has finished in a queue that keeps no records.
    */
   async job(id: string, options: JobOptions = {}): Promise<JobStatus> {
     return await jobStatus(this.#core, jobTarget(id), options);
   }
 
   /**
-   * Waits until a job has finished, also through failovers and outages. Its queue must have a
-   * `resultTtlMs`.
+   * Waits until a job has finished, also through failovers and outages.
    *
    * @param id The `id` of the job's publish receipt, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options The longest wait, and an abort signal.
@@ -447,8 +446,8 @@ export class Client implements AsyncDisposable {
    * Needs the `cancel` or `manage` permission.
    *
    * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts. `QUEUE/jobs/ID` cancels all
-   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived, or one is in
-   *   transit.
+   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if there is none, or
+   *   `jobInTransit` if one may still arrive.
    * @param options Timeout and abort signal.
    * @returns Whether this call canceled the job, and in which state.
    * @throws {TypeError} when the string is not a job id.

@@ -68,7 +68,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables job records.",
   resultBytesMax: "Maximum size of a job's result in bytes.",
   maxResults:
-    "Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the partitions. 0 means no limit, which is the default for a queue that is created with a result TTL.",
+    "Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the partitions. With a limit, the oldest records are also dropped when memory or disk space is short. 0 means no limit, which is the default for a queue that is created with a result TTL.",
   singleActiveConsumer:
     "Deliver each partition's messages only to its oldest consumer. The next one takes over when it leaves.",
   maxConcurrency:

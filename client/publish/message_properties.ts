@@ -32,8 +32,8 @@ export interface MessageProperties {
   readonly routingKey?: string | undefined;
   /**
    * An id of your choice, of up to 128 characters without `/`. The job can then be read, awaited
-   * and canceled as `QUEUE/jobs/ID` in each queue that it reaches, if that queue has a
-   * `resultTtlMs`. It does not deduplicate: for that, also pass it as `unique`.
+   * and canceled as `QUEUE/jobs/ID` in each queue that it reaches. It does not deduplicate: for
+   * that, also pass it as `unique`.
    */
   readonly jobId?: string | number | undefined;
   /** Custom headers, as names and values. */

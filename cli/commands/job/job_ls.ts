@@ -23,8 +23,7 @@ export const jobLs = clusterCommand({
   summary: "List the jobs of a queue that are in one state",
   synonyms: ["job list", "jobs ls", "jobs list", "queue jobs"],
   description: [
-    "Completed and canceled jobs, errors and progress are available if the queue has a " +
-    "--result-ttl. The order, --from and --to refer to the time at which a job finished, or " +
+    "The order, --from and --to refer to the time at which a job finished, or " +
     "else was published. With --json, each line is one job.",
     "If --count has ended the listing, the last line on stderr has the --cursor that continues it.",
   ],

@@ -26,8 +26,7 @@ export const jobGet = clusterCommand({
   summary: "Show the state, progress and result of a job",
   synonyms: ["job show", "job status", "job info"],
   description: [
-    "Errors, progress and finished jobs are available if the queue has a --result-ttl. The id " +
-    "keeps working after the job is dead-lettered and redriven. If the job was never published, " +
+    "The id keeps working after the job is dead-lettered and redriven. If the job was never published, " +
     "or its record has expired, the exit code is 4.",
     "A delayed job that waits for another attempt is shown as retrying; with --json, its state " +
     "is delayed. With the permission consume, the command also shows the job's checkpoint, what " +
@@ -58,7 +57,7 @@ export const jobWait = clusterCommand({
   summary: "Wait until a job has finished, and print its result",
   synonyms: ["job result", "job await"],
   description: [
-    "The queue must have a --result-ttl. The command keeps waiting through failovers and " +
+    "The command keeps waiting through failovers and " +
     "outages. If the job failed or was canceled, the exit code is 1. With --json, it prints the " +
     "final status in either case.",
   ],

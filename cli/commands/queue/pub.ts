@@ -57,8 +57,7 @@ const flags = {
   }),
   jobId: textFlag({
     valueName: "ID",
-    help:
-      "An id of your choice: flowmq job then accepts QUEUE/jobs/ID. The queue needs --result-ttl.",
+    help: "An id of your choice: flowmq job then accepts QUEUE/jobs/ID.",
   }),
   header: headersFlag({ short: "H", help: "A header to set on every message." }),
   delay: durationFlag({

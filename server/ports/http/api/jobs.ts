@@ -91,7 +91,7 @@ export const jobOperations = [
     tag,
     summary: "List the jobs of a queue that are in one state",
     description: "The order, from and to refer to the time at which a job finished, or else was " +
-      "published. Completed and canceled jobs, errors and progress need the setting resultTtlMs.",
+      "published.",
     query: {
       state: choice("The state of the jobs. Default: waiting.", JOB_LIST_STATES),
       order: choice("Which jobs come first. Default: newest.", ["newest", "oldest"]),
@@ -123,7 +123,7 @@ export const jobOperations = [
     id: "getJob",
     path: "/v1/queues/{queue}/messages/{partition}/{offset}/job",
     summary: "Get the state, progress and result of a job, or wait until it has finished",
-    description: "Errors, progress, finished jobs and waiting need the queue setting resultTtlMs.",
+    description: "In a queue without job records, only the state of an unfinished job is known.",
     ...statusExchange,
     async handle({ client, path, query, wait }) {
       const job = jobTarget(idOf(path));
@@ -138,7 +138,7 @@ export const jobOperations = [
     path: "/v1/queues/{queue}/jobs/{jobId}",
     summary:
       "Get a job by the id that its publisher chose, or wait until it has arrived and finished",
-    description: "The queue needs the setting resultTtlMs.",
+    description: "The queue must keep job records, as it does by default.",
     ...statusExchange,
     query: {
       ...statusExchange.query,
