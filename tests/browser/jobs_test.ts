@@ -14,7 +14,7 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
   stack.use(cluster);
   const client = stack.use(await connect(cluster.servers));
   await client.createQueue("videos", { resultTtlMs: 3_600_000, backoffFirstMs: 0 });
-  await client.createQueue("albums");
+  await client.createQueue("albums", { resultTtlMs: 0 });
   const videos = client.queue("videos");
   const lease = async () => (await videos.receive({ waitMs: 5_000 }))[0]!.leaseId;
 
