@@ -120,7 +120,6 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   readonly jsonBytesMax?: number;
   /** Set for a stream that lasts until its caller leaves, and so takes no `timeout`. */
   readonly isEndless?: boolean;
-  readonly deletes?: boolean;
   readonly answers: A;
   handle(
     call: Call<Path, ValuesOf<Q>, B>,

@@ -187,7 +187,6 @@ export const queueOperations = [
     path: "/v1/queues/{queue}:purge",
     tag,
     summary: "Purge all messages that are not leased",
-    deletes: true,
     query: { leased: booleanParameter("Whether to purge leased messages too. Default: false.") },
     answers: { 200: jsonResponseSpec("The number of purged messages", { purged: uint }) },
     async handle({ client, path, query: { leased }, wait }) {
