@@ -16,6 +16,7 @@ import {
 } from "./cluster/queue_deletion.ts";
 import { createTemporaryQueue } from "./cluster/temporary_queues.ts";
 import { hasCode, QueueNotFoundError } from "./common/errors.ts";
+import { checkOptionNames } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { awaitIncomingDropped } from "./manage/incoming.ts";
 import type { QueueHost } from "./queue_host.ts";
@@ -72,10 +73,11 @@ export async function createQueue(
   options: CreateQueueOptions,
   isDeclaration = false,
 ): Promise<QueueInfo> {
-  if (options.temporary) {
+  const { temporary, acceptExisting = false } = options;
+  checkOptionNames<CreateQueueOptions>("create a queue", { temporary }, ["temporary"]);
+  if (temporary) {
     return await createTemporaryQueue(core, name, settingsOf(options), waitOf(options));
   }
-  const { acceptExisting = false } = options;
   const create = (accepts: boolean) =>
     core.queues.create(name, settingsOf(options), accepts, { ...waitOf(options), isDeclaration });
   try {
@@ -128,6 +130,12 @@ export async function editQueue(
   { acceptLoss, ...options }: EditQueueOptions,
   isDeclaration = false,
 ): Promise<QueueInfo> {
+  const { temporary, acceptExisting } = options as CreateQueueOptions;
+  if (!isDeclaration && (temporary ?? acceptExisting) !== undefined) {
+    throw argumentTypeError(
+      "Cannot change a queue with temporary or acceptExisting: pass them to createQueue()",
+    );
+  }
   const change = { settings: settingsOf(options), ...acceptLoss !== undefined && { acceptLoss } };
   return await core.queues.edit(name, change, { ...waitOf(options), isDeclaration });
 }

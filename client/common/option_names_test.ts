@@ -67,6 +67,8 @@ Deno.test("an invalid value of an option throws before anything is sent", async 
   const cases: [() => unknown, string][] = [
     [() => queue.publish("x", { jobId: "acme/invoice-1" }), "invalid job id"],
     [() => queue.publish("x", loose({ create: "false" })), "create must be true or false"],
+    [() => client.createQueue("a", loose({ temporary: "false" })), "must be true or false"],
+    [() => client.editQueue("orders", loose({ temporary: true })), "pass them to createQueue()"],
     [() => network.connect(loose({ tls: { ca: "PEM" } })), 'unknown option "ca"'],
     [() => queue.prepare("x", loose({ unique: "u", uniqueForMs: 5 })), "using uniqueForMs"],
     [() => queue.prepare("x", loose({ unique: "u", debounceMs: 5 })), "using debounceMs"],

@@ -312,6 +312,9 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
         () => source.settle([{ leaseId, operation: "ack", publish }]),
       ]
     ) await assertRejects(call as () => Promise<unknown>, TopicNotFoundError);
+    for (const options of [{}, { acceptExisting: true }, { temporary: true }]) {
+      await assertFails(client.createQueue(missing.name, options), ErrorCode.queueNameInvalid);
+    }
     await assertRejects(() => missing.info(), QueueNotFoundError);
     await assertRejects(() => topic.publish("x", { routingKey: "k".repeat(256) }), TypeError);
   });

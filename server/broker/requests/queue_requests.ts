@@ -15,6 +15,7 @@ import {
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { describeLoss } from "../../../format/rules/edit_effects.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
+import { topicNameOf, topicNotFoundMessage } from "../../../format/topic.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
 import { queuePage } from "../inspection/queue_page.ts";
@@ -99,6 +100,15 @@ function proposeCreation(
   // Clients would retry `queueDeleting` until the lift.
   if (awaitsLift(call, catalog?.find(name))) {
     return call.rejectWithReply(quarantinedQueueReply(name));
+  }
+  const topic = topicNameOf(name);
+  if (topic !== undefined && catalog?.find(name) === undefined) {
+    // A publisher that would have created the queue may retry once the topic exists.
+    if (command.acceptExisting) return call.reject("queueNotFound", topicNotFoundMessage(topic));
+    return call.reject(
+      "queueNameInvalid",
+      `Cannot create queue "${name}": the prefix is reserved. Create a topic, or choose another name`,
+    );
   }
   // A shard without the catalog rejects the command.
   const settings = catalog?.withDefaults(name, request.settings) ?? queueSettings(request.settings);
