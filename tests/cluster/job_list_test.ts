@@ -183,6 +183,7 @@ Deno.test("mistakes in a listing name their fix", async () => {
   await using client = await cluster.connect();
   const queue = client.queue("q");
   await assertRejects(() => queue.jobPage({ state: "failed" }), QueueNotFoundError);
+  await client.createQueue("q", { resultTtlMs: 0 });
   await queue.publishBatch([{ body: "a" }, { body: "b" }]);
   await assertRejects(() => list(queue, { state: "completed" }), FlowMQError, "--result-ttl");
   assertMatch((await queue.jobPage({ state: "canceled" })).notice!, /keeps no records/);

@@ -173,6 +173,6 @@ Deno.test("without a shortage, the results of a queue and the entries that they 
   rig.ack(3, settings, 2_000, 100);
   rig.lead();
   await rig.clock.advance(10_000);
-  assertEquals([rig.records(1), rig.records(2), rig.records(3)], [1_597, 12, 2_000]);
+  assertEquals([rig.records(1), rig.records(2), rig.records(3)], [1_598, 12, 2_000]);
   assertEquals(rig.clock.timerCount, 0);
 });

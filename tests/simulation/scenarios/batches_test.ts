@@ -89,7 +89,8 @@ Deno.test("a cancellation reaches all members although its caller is gone and al
   for (const queue of queues) {
     assertEquals((await stage.wait(client.queue(queue).info())).purged, 20);
   }
-  await stage.wait(client.queue("done").work(() => {}, { maxJobs: 1 }));
+  assertEquals((await stage.wait(client.queue("done").info())).ready, 0);
+  await stage.wait(client.queue("done.dead").work(() => {}, { maxJobs: 1 }));
   await stage.end();
 });
 
@@ -156,6 +157,8 @@ Deno.test("members whose verdict is late cost no job of a newer batch or another
   assertEquals(ran.sort(), expected.sort());
   const { state, succeeded } = await stage.wait(client.batches.wait(newer.id));
   assertEquals([state, succeeded], ["completed", keys.length]);
-  await stage.wait(client.queue("ends").work(() => {}, { maxJobs: 2 }));
+  for (const queue of ["ends", "ends.dead"]) {
+    await stage.wait(client.queue(queue).work(() => {}, { maxJobs: 1 }));
+  }
   await stage.end();
 });

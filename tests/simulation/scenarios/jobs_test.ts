@@ -228,7 +228,7 @@ Deno.test("isLastAttempt does not count releases", async () => {
 });
 
 Deno.test("an id survives repeated dead-lettering, redrives and added partitions", async () => {
-  const { stage, client, queue, publish } = await start({ maxDeliveries: 1 });
+  const { stage, client, queue, publish } = await start({ maxDeliveries: 1, order: "fifo" });
   const ids: string[] = [];
   for (const key of "abcdef") ids.push(await publish(`job-${key}`, { key }));
   // A publisher cannot take over an id, even through a redrive.
