@@ -75,7 +75,12 @@ Deno.test("an idle worker gets its share, and all concurrent jobs can come from 
 Deno.test("failed jobs are retried or dead-lettered, and none is lost when a worker stops", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await client.createQueue("jobs", { maxDeliveries: 3, backoffFirstMs: 0, partitions: 2 });
+  await client.createQueue("jobs", {
+    order: "fifo",
+    maxDeliveries: 3,
+    backoffFirstMs: 0,
+    partitions: 2,
+  });
   const queue = client.queue("jobs");
   await queue.publishBatch(jobs(20));
   const stop = new AbortController();
