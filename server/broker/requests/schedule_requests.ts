@@ -19,7 +19,7 @@ import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
 import { isSameTiming } from "../../../format/schedule.ts";
 import { ROUTING_KEY_HEADER } from "../../../format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../../lib/wire/mod.ts";
-import { TYPE_HEADER } from "../../../lib/wire/commands/type_header.ts";
+import { TYPE_HEADER } from "../../../lib/wire/commands/message_record.ts";
 import { hashToken } from "../../../lib/wire/format/token_hash.ts";
 import type { scheduleRequests } from "../../../lib/wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
