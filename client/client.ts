@@ -207,8 +207,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a queue. Creating it again with the same settings does nothing. {@linkcode ensureQueue}
-   * also accepts a queue that has other settings, and changes them.
+   * Creates a queue. It does nothing if the queue exists with the given settings.
+   * {@linkcode ensureQueue} also accepts a queue that has other settings, and changes them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
    * @param options Settings of the queue, timeout and abort signal.

@@ -184,6 +184,7 @@ Deno.test("mistakes in a listing name their fix", async () => {
   const queue = client.queue("q");
   await assertRejects(() => queue.jobPage({ state: "failed" }), QueueNotFoundError);
   await client.createQueue("q", { resultTtlMs: 0 });
+  await client.createQueue("q", { resultTtlMs: 0 });
   await queue.publishBatch([{ body: "a" }, { body: "b" }]);
   await assertRejects(() => list(queue, { state: "completed" }), FlowMQError, "--result-ttl");
   assertMatch((await queue.jobPage({ state: "canceled" })).notice!, /keeps no records/);

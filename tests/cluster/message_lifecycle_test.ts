@@ -54,7 +54,6 @@ Deno.test("a message that fails too often or is rejected is dead-lettered once",
 Deno.test("a dead letter keeps its priority, does not expire, and starts afresh after a redrive", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await client.createQueue("mail", { order: "fifo" });
   const mail = client.queue("mail");
   await mail.publish("plain", { key: "k" });
   await mail.publish("urgent", { priority: 7, ttlMs: 400, unique: "u" });

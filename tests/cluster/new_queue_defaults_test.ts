@@ -71,6 +71,24 @@ Deno.test("the caller's settings come first, then a policy's, then the new defau
   assertEquals(await defaultsOf(client, "both"), expected);
 });
 
+Deno.test("a declaration gets the same defaults if a publisher has created its queue", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const declarations = [{ fairKeys: true }, { keyConcurrency: 4 }, { resultTtlMs: 48 * HOUR_MS }];
+  for (const [at, given] of declarations.entries()) {
+    await client.queue(`used${at}`).publish("x", { key: "k" });
+    const { settings } = await client.ensureQueue(`used${at}`, given);
+    assertEquals(settings, (await client.ensureQueue(`new${at}`, given)).settings);
+  }
+
+  // Neither an order that was chosen nor an operator's edit follows that rule.
+  const limit = { keyRatePerSecond: 5 };
+  await client.createQueue("chosen", { order: "key" });
+  assertEquals((await client.ensureQueue("chosen", limit)).settings.order, "key");
+  await client.createQueue("edited");
+  assertEquals((await client.editQueue("edited", limit)).settings.order, "key");
+});
+
 Deno.test("the queues of ports, replies and dead letters keep the baseline", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();

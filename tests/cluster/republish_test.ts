@@ -52,7 +52,6 @@ Deno.test("a message's options can be reused by every publish method", async () 
 Deno.test("messages from peek() and deadLetters() can be republished unchanged", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await client.createQueue("jobs", { order: "fifo" });
   const jobs = client.queue("jobs");
   await jobs.publishBatch([{ body: "1", headers: { a: "b" } }, { body: "2", key: "k" }]);
   const told = await captureWarnings(async () => {

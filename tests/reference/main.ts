@@ -213,7 +213,8 @@ function queueSettingsPage(): string {
     "A new queue gets the settings of its creator, then the defaults of [policies](../operations/policies.md), " +
       "and then the defaults below. The queues of SQS and AMQP clients, dead-letter queues and reply queues " +
       'start with `order: "fifo"`, a `backoffMaxMs` of one minute and no job records. An existing or restored ' +
-      "queue keeps its settings.",
+      "queue keeps its settings. If a queue has only default settings, as after a first publish, its first " +
+      "`ensureQueue()` has the same result as if it created the queue.",
     settingsTable(false),
     "## SQS and AMQP compatibility",
     "These settings make a queue behave as SQS and RabbitMQ clients expect. The SQS API and the AMQP port set " +

@@ -124,7 +124,7 @@ Deno.test("a file that the cluster would reject changes nothing", () =>
       "- name: p.a\n  maxMessages: 10": /^stdin:4: Policy "p" limits maxMessages/,
       "- name: p.a\n- name: p.b": /^stdin:4: Policy "p" has reached its limit of 1/,
       "- name: a\n  deadLetterTopic: t": /^stdin:4: Topic "t" not found: declare it/,
-      "- name: a\n  maxResults: 5": /^stdin:4: maxResults has no effect/,
+      "- name: a\n  maxResults: 5\n  resultTtlMs: 0": /^stdin:4: maxResults has no effect/,
       "- name: a\n  feeds: [{ queue: a }]": /^stdin:3: .*loop/,
       "topics: [{ name: t }]\nsubscriptions:\n- topic: t\n  target: b": /^stdin:6: Queue "b" not/,
       "schedules:\n- queue: fine\n  id: s\n  cron: 61 * * * *": /^stdin:6: Cannot read the cron/,
@@ -259,7 +259,7 @@ Deno.test("pruning spares messages, protected, temporary and dead-letter queues,
     const { stdout } = await apply(call, complete, `${flags} --delete-messages`);
     assertMatch(
       stdout,
-      /^- queue full\n +warning: deletes 1 message\n0 created, 0 updated, 1 deleted/,
+      /^- queue full\n +warning: deletes 1 message\n +warning: deletes its job records\n0 created, 0 updated, 1 deleted/,
     );
   }));
 

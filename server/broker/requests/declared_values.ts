@@ -5,7 +5,13 @@
  */
 
 import { hasFeature } from "../../../format/feature_level.ts";
-import { pickSettings, queueSettings } from "../../../format/settings.ts";
+import { newQueueDefaults } from "../../../format/rules/new_queue_defaults.ts";
+import {
+  type GivenSettings,
+  pickSettings,
+  queueSettings,
+  settingsDifferences,
+} from "../../../format/settings.ts";
 import { changedTags } from "../../../format/tags.ts";
 import { topicTarget } from "../../../format/topic.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
@@ -69,6 +75,26 @@ function compare(call: ShardCall, name: string, values: object, current?: object
 export function withoutEdited<Given extends object>(given: Given, { edited }: Comparison): Given {
   const entries = Object.entries(given).filter(([name]) => !edited.includes(settingOf(name)));
   return Object.fromEntries(entries) as Given;
+}
+
+/**
+ * Adds its defaults to a declaration, if no program or operator has given the queue settings. Some
+ * defaults depend on other settings, such as `order` on `fairKeys`, and must be the same whether a
+ * publisher or the declaration has created the queue.
+ */
+export function withFirstDefaults(
+  call: ShardCall,
+  name: string,
+  given: GivenSettings,
+): GivenSettings {
+  const { catalog } = call.shard.machine;
+  const queue = catalog?.find(name);
+  if (!catalog || !queue || catalog.declaredFor(name).length > 0) return given;
+  const createdWith = (settings: GivenSettings) =>
+    catalog.policies.completed(name, catalog.withDefaults(name, settings), Object.keys(settings));
+  if (settingsDifferences(queue.settings, createdWith({})).length > 0) return given;
+  const defaults = newQueueDefaults(name, given, catalog.policies.of(name));
+  return { ...pickSettings(createdWith(given), Object.keys(defaults)), ...given };
 }
 
 function settingOf(field: string): string {

@@ -20,7 +20,7 @@ import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
 import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
-import { compareQueueDeclaration, withoutEdited } from "./declared_values.ts";
+import { compareQueueDeclaration, withFirstDefaults, withoutEdited } from "./declared_values.ts";
 import { withLosses } from "./edit_losses.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { placementOf, type ShardCall } from "./shard_call.ts";
@@ -135,7 +135,9 @@ function checkEdit(call: ShardCall, request: RequestOf<"editQueue">): void {
   const { isDeclaration: _, acceptLoss = request.portTags, ...given } = request;
   const { catalog } = call.shard.machine;
   const comparison = compareQueueDeclaration(call, request);
-  const settings = withoutEdited(request.settings, comparison);
+  const settings = comparison.stored.declared === undefined
+    ? request.settings
+    : withFirstDefaults(call, request.name, withoutEdited(request.settings, comparison));
   const command = { ...given, settings, ...comparison.stored };
   const queue = catalog?.find(request.name);
   if (queue !== undefined && rejectUnusedMaxResults(call, queue.settings, settings)) return;
