@@ -187,7 +187,7 @@ export const COMMANDS = {
   },
   /** Free the keys whose dead letters no longer exist. Unknown tokens are ignored. */
   unblockKeys: {
-    code: 220,
+    code: 225,
     from: ["leader"],
     level: FEATURES.blockedKeys,
     fields: { partitionId: "uint", tokens: "texts" },

@@ -38,9 +38,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   keyRatePerSecond:
     "Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit.",
   fairKeys:
-    "Deliver round-robin across keys, so that a busy key does not delay the others. Key order and per-key limits imply it.",
-  orderedDebounce:
-    "With key order, a later message of a key makes the key's debounced message ready, instead of overtaking it.",
+    "Deliver round-robin across keys, so that a busy key does not delay the others. Per-key limits imply it.",
   historyMs:
     "How long message history is kept, and how long acked messages stay on disk for replay. 0 disables history.",
   delayMs: "Delivery delay for messages that are published without one.",

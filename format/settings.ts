@@ -101,8 +101,8 @@ export interface QueueSettings {
    */
   readonly keyRatePerSecond: number;
   /**
-   * Deliver round-robin across keys, so that a busy key does not delay the others. Key order and
-   * per-key limits imply it. @default {false}
+   * Deliver round-robin across keys, so that a busy key does not delay the others. Per-key limits
+   * imply it. @default {false}
    */
   readonly fairKeys: boolean;
   /**
@@ -176,8 +176,9 @@ export interface QueueSettings {
   readonly resultBytesMax: number;
   /**
    * Maximum number of finished jobs whose records are kept, within the result TTL. It is split
-   * evenly across the partitions. 0 means no limit, which is the default for a queue that is
-   * created with a result TTL. @default {100000}
+   * evenly across the partitions. With a limit, the oldest records are also dropped when memory or
+   * disk space is short. 0 means no limit, which is the default for a queue that is created with a
+   * result TTL. @default {100000}
    */
   readonly maxResults: number;
   /**
@@ -258,11 +259,12 @@ export interface QueueSettings {
    * over AMQP. @default {""}
    */
   readonly uniqueHeader: string;
-  /**
-   * With key order, a later message of a key makes the key's debounced message ready, instead of
-   * overtaking it. @default {false}
-   */
-  readonly orderedDebounce: boolean;
+}
+
+/** The settings in stored data, which may include one that no interface offers. */
+export interface StoredSettings extends QueueSettings {
+  /** Below the feature `debounceKeys`: whether a debounce keeps its key's order. Absent if not. */
+  readonly orderedDebounce?: boolean;
 }
 
 /** The settings that the SQS and AMQP ports maintain. */
@@ -351,18 +353,23 @@ export const QUEUE_SETTINGS = {
   deletionProtection: since("deletionProtection", booleanSetting()),
   keyHeader: since("keyHeaders", headerName()),
   uniqueHeader: since("keyHeaders", headerName()),
-  orderedDebounce: since("orderedDebounce", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
+
+/** The rows of {@linkcode StoredSettings}. Logs, snapshots and older clients can have all of them. */
+export const STORED_SETTINGS = {
+  ...QUEUE_SETTINGS,
+  orderedDebounce: since("orderedDebounce", booleanSetting()),
+};
 
 /** Marks a setting that a queue can use only once its feature is enabled. */
 function since<S extends { readonly default: unknown }>(feature: Feature, setting: S): S {
   return { ...setting, levelOf: () => FEATURES[feature] };
 }
 
-const NAMES = Object.keys(QUEUE_SETTINGS) as (keyof QueueSettings)[];
+const NAMES = Object.keys(STORED_SETTINGS) as (keyof QueueSettings)[];
 
 const DEFAULTS = Object.fromEntries(
-  NAMES.map((name) => [name, QUEUE_SETTINGS[name].default]),
+  Object.entries(QUEUE_SETTINGS).map(([name, setting]) => [name, setting.default]),
 ) as unknown as QueueSettings;
 
 /** Applies `changeTags` to `tags`. */
@@ -385,10 +392,11 @@ export function queueSettings(given: GivenSettings = {}): QueueSettings {
   const settings: Record<string, unknown> = {};
   const wanted = withChangedTags(given);
   for (const name of NAMES) {
-    const { normal }: Setting<unknown> = QUEUE_SETTINGS[name];
+    const { normal }: Setting<unknown> = STORED_SETTINGS[name];
     const value = wanted[name] ?? DEFAULTS[name];
     settings[name] = normal === undefined ? value : normal(value);
   }
+  if (!settings["orderedDebounce"]) delete settings["orderedDebounce"];
   return settings as unknown as QueueSettings;
 }
 
@@ -414,7 +422,7 @@ export function isSameSetting<N extends keyof QueueSettings>(
 export function levelOfSettings(given: GivenSettings): number {
   const levels = NAMES.filter((name) =>
     given[name] !== undefined && !isSameSetting(given[name], DEFAULTS[name])
-  ).map((name) => (QUEUE_SETTINGS[name] as Setting<unknown>).levelOf?.(given[name]) ?? 0);
+  ).map((name) => (STORED_SETTINGS[name] as Setting<unknown>).levelOf?.(given[name]) ?? 0);
   return Math.max(given.changeTags === undefined ? 0 : FEATURES.tags, ...levels);
 }
 
@@ -478,7 +486,7 @@ export function nonDefaultSettings(settings: QueueSettings): Partial<QueueSettin
 
 /** The settings that need a feature level above 0. */
 const NEWER_SETTING_NAMES = NAMES.filter((name) => {
-  const setting: Setting<unknown> = QUEUE_SETTINGS[name];
+  const setting: Setting<unknown> = STORED_SETTINGS[name];
   return (setting.levelOf?.(setting.default) ?? 0) > 0;
 });
 
@@ -499,12 +507,12 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
   for (const name of Object.keys(given)) {
     const value = given[name as keyof QueueSettings];
     if (value === undefined || value === DEFAULTS[name as keyof QueueSettings]) continue;
-    const isKnown = name === "changeTags" || Object.hasOwn(QUEUE_SETTINGS, name);
+    const isKnown = name === "changeTags" || Object.hasOwn(STORED_SETTINGS, name);
     // Clients match this text to detect a node that is too old for a setting.
     if (!isKnown) return `A queue has no setting "${name}"`;
     const problem = name === "changeTags"
       ? tagChangesProblem(value)
-      : QUEUE_SETTINGS[name as keyof QueueSettings].problem(value, name);
+      : STORED_SETTINGS[name as keyof QueueSettings].problem(value, name);
     if (problem !== undefined) return problem;
   }
   return undefined;

@@ -29,11 +29,18 @@ Deno.test("The default of a setting never changes, because snapshots omit it", (
     Object.values(queueSettings()).join(" "),
     "1 30000 0 reject 10 100 60000 2 20 0 false 0 0 fifo 0 0 false 0 0 0  false  false 0 " +
       "[object Object] 0 0 0 false false false 0 65536 0 0 false -1 -1 false   {routingKey} false false 15 " +
-      "[object Object] [object Object] false   false",
+      "[object Object] [object Object] false  ",
   );
   const settings = queueSettings({ leaseMs: 500, fairKeys: true });
   assertEquals(nonDefaultSettings(settings), { leaseMs: 500, fairKeys: true });
   assertEquals(queueSettings(nonDefaultSettings(settings)), settings);
+});
+
+Deno.test("orderedDebounce is stored if it is on, although no interface offers it", () => {
+  const [on, off] = [true, false].map((orderedDebounce) => ({ leaseMs: 500, orderedDebounce }));
+  assertEquals([queueSettingsProblem(on!), queueSettingsProblem(off!)], [undefined, undefined]);
+  assertEquals(nonDefaultSettings(queueSettings(on)), on);
+  assertEquals(queueSettings(off), queueSettings({ leaseMs: 500 }));
 });
 
 Deno.test("queueSettingsProblem() checks the bounds of every field, and rejects unknown names", () => {

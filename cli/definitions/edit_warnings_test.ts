@@ -81,7 +81,6 @@ const EFFECTS: { readonly [N in keyof QueueSettings]: "keeps" | Deleting<QueueSe
   deletionProtection: "keeps",
   keyHeader: "keeps",
   uniqueHeader: "keeps",
-  orderedDebounce: "keeps",
 };
 
 const SIZE = 10;

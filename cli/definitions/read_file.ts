@@ -72,6 +72,16 @@ export interface FileContent {
 /** Tokens are stored as unsalted hashes, and guesses are cheap, so they must be long. */
 const TOKEN_LENGTH_MIN = 20;
 
+/** Drops `orderedDebounce`, which a stored file may have for a queue or in a policy's defaults. */
+function withoutRetiredSetting(value: unknown, key = ""): unknown {
+  if (Array.isArray(value)) return value.map((item) => withoutRetiredSetting(item, key));
+  if (!isMapping(value) || !["", "queues", "policies", "defaults"].includes(key)) return value;
+  return Object.fromEntries(
+    Object.entries(value).filter(([name]) => name !== "orderedDebounce")
+      .map(([name, field]) => [name, withoutRetiredSetting(field, name)]),
+  );
+}
+
 /** @param impliedVersion The version of the file, unless it states one. */
 export function readDefinitions(
   value: unknown,
@@ -83,7 +93,7 @@ export function readDefinitions(
   const sections = isMapping(value)
     ? Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith("x-")))
     : value ?? {};
-  const file = decode(FILE_SCHEMA, sections, [], problems) as FileContent;
+  const file = decode(FILE_SCHEMA, withoutRetiredSetting(sections), [], problems) as FileContent;
   if (problems.length > 0) return { definitions: {}, problems, unmapped: [] };
 
   const section = <Name extends keyof FileContent & keyof Definitions>(

@@ -23,6 +23,11 @@ function errorsOf(text: string): string {
   return all.map(({ line, message }) => `${line}: ${message}`).join("\n");
 }
 
+Deno.test("a stored file with orderedDebounce opens", () => {
+  const policy = "policies:\n- name: p\n  pattern: a*\n  defaults: { orderedDebounce: true }";
+  assertEquals(errorsOf(`${policy}\nqueues:\n- name: a\n  orderedDebounce: true`), "");
+});
+
 const user = (token: string) => `users:\n- name: a\n  allow: []\n  tokens:\n  - ${token}`;
 
 /** Files that the JSON Schema rejects too. */

@@ -87,7 +87,6 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   keyConcurrency: { show: (count) => `per-key concurrency ${count}` },
   keyRatePerSecond: { flag: "keyRate", show: (rate) => `per-key rate limit ${showRate(rate)}` },
   fairKeys: { show: (on) => on ? "round-robin across keys" : "no round-robin across keys" },
-  orderedDebounce: { show: (on) => on ? "debounce keeps key order" : "debounce ignores key order" },
   keyHeader: {
     valueName: "NAME",
     show: (name) => name === "" ? "no key header" : `key from AMQP header ${JSON.stringify(name)}`,

@@ -35,7 +35,6 @@ import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { childMembership } from "../publish/batch_membership.ts";
-import { warnOfSettings } from "../publish/setting_warnings.ts";
 import { findDestination } from "../topics/routing_key.ts";
 
 const messageNames: readonly string[] = ["queue", "create", "joinBatch", "body", ...propertyNames];
@@ -97,7 +96,6 @@ export async function prepareMessages(
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
     }
-    warnOfSettings(core, queue, message);
     const { place } = checked[i]!;
     const partition = place === undefined
       ? Math.floor(core.runtime.random() * partitions.length)

@@ -19,7 +19,6 @@ import {
   fitted,
   uniqueRefusal,
 } from "./checked_message.ts";
-import { warnOfSettings } from "./setting_warnings.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
@@ -208,7 +207,6 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       const refusal = uniqueRefusal(this.#core, this.#partition.queue, message);
       if (refusal !== undefined) throw refusal;
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
-      warnOfSettings(this.#core, this.#partition.queue, properties);
       this.#core.keepAlive.acquire();
       this.#nextSequence++;
       if (this.#unconfirmed++ === 0) this.#progressMs = this.#core.nowMs;

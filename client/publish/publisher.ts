@@ -46,7 +46,6 @@ import type { ClientPart } from "../cluster/parts.ts";
 import { groupsOf, inCallOrder, RedistributedBatches, type Unsent } from "./redistribution.ts";
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/errors.ts";
-import { dependsOnSettings, withSettingWarnings } from "./setting_warnings.ts";
 import { GrowthBuffer } from "./growth_buffer.ts";
 import {
   checkMessageFields,
@@ -208,9 +207,6 @@ export class Publisher implements ProducerEvents, ClientPart {
     checkOptionNames("publish", options, publishNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
-    if (dependsOnSettings(options)) {
-      stored = withSettingWarnings(this.#core, this.#queue, [options], stored);
-    }
     let { create = true } = options;
     const needsTopic = isForTopic(this.#queue, options);
     if (needsTopic) [create, failed] = [false, withTopicError(failed)];
@@ -266,15 +262,12 @@ export class Publisher implements ProducerEvents, ClientPart {
       this.#checkCall(options);
       const timeoutMs = this.#timeoutOf(options);
       const checked: CheckedMessage[] = [];
-      let needsSettings = false;
       let needsTopic = false;
       for (const message of messages) {
         checkMessageFields("publish a message", message, messageNames);
         checked.push(checkMessage(this.#core, message.body, message));
-        needsSettings ||= dependsOnSettings(message);
         needsTopic ||= isForTopic(this.#queue, message);
       }
-      if (needsSettings) resolve = withSettingWarnings(this.#core, this.#queue, messages, resolve);
       let { create = true } = options;
       if (needsTopic) [create, reject] = [false, withTopicError(reject)];
       const fails = options.failWhenFull === true;

@@ -142,8 +142,8 @@ export class JobSource {
 
   /**
    * Whether the queue is paused or has no ready message, as for `consume({ drain })`. Messages that
-   * wait for a rate limit or for their key count as ready. A delivery may still be in transit to
-   * the worker.
+   * wait for a rate limit or for their key count as ready, unless the key waits for a dead letter.
+   * A delivery may still be in transit to the worker.
    */
   async isEmpty(): Promise<boolean> {
     // A consumer that is detaching may requeue a message that the worker has not seen.
@@ -172,8 +172,8 @@ export class JobSource {
     );
     // Count the empty partitions, because one that is moving appears in no response and must not
     // pass as empty.
-    const empty = replies.flatMap(({ partitions }) => partitions).filter(({ ready }) =>
-      ready === 0
+    const empty = replies.flatMap(({ partitions }) => partitions).filter((one) =>
+      one.ready === (one.readyBlocked ?? 0)
     );
     return empty.length === info.partitions.length && this.#retiredCount === retiredCount;
   }

@@ -65,7 +65,8 @@ export interface WorkOptions<Value = unknown> {
   readonly leaseMs?: number | undefined;
   /**
    * Stops the worker when no job runs and the queue is paused or has no ready messages. Messages
-   * that wait for a rate limit or for their key are ready; delayed ones are not.
+   * that wait for a rate limit or for their key are ready; delayed ones, and those whose key waits
+   * for a dead letter, are not.
    * @default {false}
    */
   readonly drain?: boolean | undefined;

@@ -19,6 +19,8 @@ import {
   type QueueSettings,
   queueSettings,
   queueSettingsProblem,
+  STORED_SETTINGS,
+  type StoredSettings,
 } from "../settings.ts";
 import { topicNameOf } from "../topic.ts";
 import { matches, matchesLocally } from "./glob.ts";
@@ -27,6 +29,7 @@ export type SettingName = keyof QueueSettings;
 export type LimitName = keyof PolicyLimits;
 
 const SETTING_NAMES = Object.keys(QUEUE_SETTINGS) as SettingName[];
+const STORED_NAMES = Object.keys(STORED_SETTINGS) as SettingName[];
 
 /** These name other queues or define a queue's role, so one value cannot suit all matches. */
 const WITHOUT_DEFAULT: ReadonlySet<SettingName> = new Set([
@@ -98,7 +101,7 @@ export function normalPolicy(
 ): Policy {
   const ordered = <T extends Partial<QueueSettings>>(values: T): T =>
     Object.fromEntries(
-      SETTING_NAMES.filter((one) => values[one] !== undefined).map((one) => [one, values[one]]),
+      STORED_NAMES.filter((one) => values[one] !== undefined).map((one) => [one, values[one]]),
     ) as T;
   return {
     name,
@@ -114,13 +117,14 @@ export function normalPolicy(
 /** Validates a policy. Returns an error message, or `undefined` if it is valid. */
 export function policyProblem(policy: Policy): string | undefined {
   const { name, pattern, defaults, limits } = policy;
+  const { orderedDebounce: _, ...offered }: Partial<StoredSettings> = defaults;
   // The character set is restricted, because names appear in logs, metrics and shell commands.
   if (!/^[A-Za-z0-9][\w.-]{0,99}$/.test(name)) {
     return `${JSON.stringify(name.slice(0, 100))} is not a valid policy name: use 1 to 100 ASCII ` +
       "letters, digits, dots, dashes and underscores, starting with a letter or digit";
   }
   return nameProblem("The pattern of a policy", pattern) ??
-    namesProblem("default", defaults, POLICY_DEFAULT_NAMES) ??
+    namesProblem("default", offered, POLICY_DEFAULT_NAMES) ??
     namesProblem("limit", limits, POLICY_LIMIT_NAMES) ??
     queueSettingsProblem(defaults) ?? queueSettingsProblem(limits) ??
     limitsProblem(defaults, limits) ?? quotasProblem(policy) ??

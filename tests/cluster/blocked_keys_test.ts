@@ -34,6 +34,7 @@ Deno.test("a key waits for its dead letter, which a redrive runs first", async (
   await sleep(1_200);
   assertEquals((await client.job("contacts/0/0")).state, "failed");
   assertEquals((await client.explain("contacts"))[0]!.reason, "keyDeadLetter");
+  assertEquals((await queue.work(() => {}, { drain: true })).acked, 0);
   assertEquals((await queue.redriveDeadLetters()).moved, 1);
   assertEquals(await take(queue, 2), ["London", "Paris"]);
   assertEquals((await client.job("contacts/0/0")).state, "completed");

@@ -70,7 +70,7 @@ Deno.test("new partitions hold back only the keys that a cooldown keeps in the o
 Deno.test("a publish with unique waits only for a paused key that has such a message", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
   await using client = await cluster.connect();
-  await client.createQueue("jobs", { order: "key", partitions: 2, orderedDebounce: true });
+  await client.createQueue("jobs", { order: "key", partitions: 2 });
   const queue = client.queue("jobs");
   const moved = KEYS.filter((key) => partitionOfKey(key, 6) >= 2);
   const [held, plain, free] = moved as [string, string, string];

@@ -463,12 +463,12 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a key resumes once its message is settled",
     edits: [{
       file: "server/queue/messages/keyed_messages.ts",
-      find: "    this.#line.wake(key);\n    keys.freeIfUnused(key);\n",
+      find: "    this.#line.wake(key);\n    this.#noteUrgent(key);\n    keys.freeIfUnused(key);\n",
       replace:
-        "    if (state !== MessageState.leased) this.#line.wake(key);\n    keys.freeIfUnused(key);\n",
+        "    if (state !== MessageState.leased) this.#line.wake(key);\n    this.#noteUrgent(key);\n    keys.freeIfUnused(key);\n",
     }, {
       file: "server/queue/keys/key_line.ts",
-      find: "places[key] !== Place.none || !this.#isDeliverable(key),",
+      find: "places[key] !== Place.none || !this.isDeliverable(key),",
       replace: "true,",
     }],
     foundBy: "cluster",

@@ -75,7 +75,6 @@ const QUEUE_SETTINGS: Table<GivenSettings> = {
   retroactiveTtl: flag,
   retroactiveDelay: flag,
   purgeDeduplication: flag,
-  orderedDebounce: flag,
   resultTtlMs: oneOf(0, 300, 60_000),
   resultBytesMax: oneOf(1, 1_000),
   maxResults: oneOf(0, 2),

@@ -56,7 +56,7 @@ const jobs = await create("jobs", {
   maxDeliveries: 2,
   backoffFirstMs: 1,
 });
-const keyed = await create("keyed", { order: "key", orderedDebounce: true, keyRatePerSecond: 100 });
+const keyed = await create("keyed", { order: "key", keyRatePerSecond: 100 });
 const [items, orders] = [await create("orders.items"), await create("orders.done")];
 const reminders = await create("reminders");
 const events = client.topic("app.events");

@@ -67,7 +67,7 @@ export function expectedState(state: State, defaults: Facts): State {
     ...state,
     queues: mapValues(state.queues, (queue) => ({
       ...queue,
-      settings: withoutReservedTags({ ...defaults, ...queue.settings }),
+      settings: without(withoutReservedTags({ ...defaults, ...queue.settings }), "orderedDebounce"),
       messages: queue.messages.map((message) => expectedMessage(message, queue)),
     })),
     // A revision only invalidates the caches of clients.

@@ -8,7 +8,8 @@
  * @module
  */
 
-import type { Client, Delivery, Queue, QueueSettings } from "../../mod.ts";
+import type { StoredSettings } from "../../format/settings.ts";
+import type { Client, Delivery, Queue } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { asJson, type Facts } from "./state.ts";
 
@@ -18,7 +19,7 @@ export const DAY_MS = 86_400_000;
 export const PREFIXES = ["snapshot", "log"] as const;
 
 /** Values other than the defaults, by the level that has introduced the settings. */
-const EXPLICIT: readonly Partial<QueueSettings>[] = [
+const EXPLICIT: readonly Partial<StoredSettings>[] = [
   {
     partitions: 3,
     leaseMs: 45_000,

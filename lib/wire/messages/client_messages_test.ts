@@ -816,8 +816,8 @@ Deno.test("every reply round-trips through encodeReply() and decodeReply()", () 
 });
 
 Deno.test("decodeRequest() returns undefined for the types of a later version", () => {
-  // 90 and 91 are the internal requests of nodes.
-  for (const type of [0, 90, 91, 99, 128, 200, 255]) {
+  // 90, 91 and 95 are the internal requests of nodes.
+  for (const type of [0, 90, 91, 95, 99, 128, 200, 255]) {
     assertEquals(decodeRequest(type, encodeCbor({})), undefined);
   }
 });

@@ -9,9 +9,10 @@ import type { PartitionStats } from "../../../format/views/partition_stats.ts";
 import type { PartitionInfo, QueueInfo } from "../../../format/queue_info.ts";
 import {
   type GivenSettings,
-  QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
+  STORED_SETTINGS,
+  type StoredSettings,
 } from "../../../format/settings.ts";
 import { type TopicSettings, topicSettings } from "../../../format/topic.ts";
 import { topicOptions } from "./topic_messages.ts";
@@ -50,6 +51,8 @@ export interface PartitionCounts extends PartitionStats, Partial<JobCounts> {
    * or consumers started on it. Present with `oldestAtMs` if messages are ready.
    */
   readonly progressAtMs?: number;
+  /** How many of the ready messages wait for the dead letter of their key; absent for none. */
+  readonly readyBlocked?: number;
   /** Set while it has messages, and it or one of its keys is in a cooldown. */
   readonly hasCooldown?: boolean;
   /**
@@ -95,8 +98,8 @@ export const partialSettings: Reader<GivenSettings> = (value, field) => {
     : { changeTags: map(changeTags, "changeTags") };
   for (const name of Object.keys(values)) {
     const setting = values[name];
-    if (setting === undefined || !Object.hasOwn(QUEUE_SETTINGS, name)) continue;
-    const { default: defaultValue } = QUEUE_SETTINGS[name as keyof QueueSettings];
+    if (setting === undefined || !Object.hasOwn(STORED_SETTINGS, name)) continue;
+    const { default: defaultValue } = STORED_SETTINGS[name as keyof QueueSettings];
     if (typeof setting !== typeof defaultValue) {
       throw new MalformedFrameError(
         `Cannot read setting ${name}: expected ${typeof defaultValue}, found ${typeof setting}`,
@@ -109,7 +112,8 @@ export const partialSettings: Reader<GivenSettings> = (value, field) => {
 
 /** Complete queue settings. Those unknown to the version that wrote them get their defaults. */
 export const allSettings: Reader<QueueSettings> = (value, field) => {
-  return queueSettings(partialSettings(value, field));
+  const { orderedDebounce: _, ...offered }: Partial<StoredSettings> = partialSettings(value, field);
+  return queueSettings(offered);
 };
 
 /** Settings requested by a client. The broker validates every name and value and reports errors. */
@@ -177,6 +181,7 @@ export const partitionCounts: Reader<PartitionCounts> = record({
   "moving?": record<MoveProgress>({ shard: uint, percent: uint, "obstacle?": text }),
   "oldestAtMs?": uint,
   "progressAtMs?": uint,
+  "readyBlocked?": uint,
   "hasCooldown?": boolean,
   "receivers?": uint,
   "isQuarantined?": boolean,

@@ -29,7 +29,12 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
-import { packCheckpoints, packMessages, packResults, packState } from "./packed_partition.ts";
+import {
+  packCheckpoints,
+  packMessages,
+  packResults,
+  packState,
+} from "../replication/packed_partition.ts";
 import { refusalMessage } from "../common/demand.ts";
 
 /** The maximum number of messages per round of copying. */

@@ -92,7 +92,15 @@ function countsOf(
     return { ...stats, ...jobs, isQuarantined: true };
   }
   const receivers = waits.receivers(stats);
-  return { ...stats, ...jobs, ...(moving && { moving }), ...(receivers > 0 && { receivers }) };
+  const blocked = machine.withBlockedKeys.has(partitionId) &&
+    { readyBlocked: machine.partition(partitionId)!.readyBlocked };
+  return {
+    ...stats,
+    ...jobs,
+    ...blocked,
+    ...(moving && { moving }),
+    ...(receivers > 0 && { receivers }),
+  };
 }
 
 /** The partitions that have consumers, but none with a connection. */

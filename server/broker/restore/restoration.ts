@@ -29,7 +29,7 @@ import {
   packMessages,
   packResults,
   packState,
-} from "../reconcilers/packed_partition.ts";
+} from "../replication/packed_partition.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { RestoreScope } from "./restore_scope.ts";
 import type { RestoringCluster } from "./restoring_cluster.ts";

@@ -16,7 +16,7 @@ import {
 import { hasByteLimit, hasSizeLimit, QUEUE_SETTINGS } from "../../../format/settings.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand, stampCommand } from "../../../lib/wire/mod.ts";
-import type { MessageSource } from "../reconcilers/packed_partition.ts";
+import type { MessageSource } from "../replication/packed_partition.ts";
 
 export type SavedEntry = Pick<Entry, "index" | "term" | "data">;
 

@@ -5,6 +5,7 @@
  */
 
 import type { CommandOf } from "../../../format/commands.ts";
+import type { KeyModel } from "./key_model.ts";
 import type { ModelConsumer, ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { HeldMessage } from "../../../format/views/message_view.ts";
@@ -12,6 +13,7 @@ import type { QueueSettings } from "../../../format/settings.ts";
 
 export interface SharedPartition {
   readonly paused: boolean;
+  readonly keys: Pick<KeyModel, "blockers">;
   readonly settings: QueueSettings;
   readonly messages: readonly ModelMessage[];
 }
@@ -133,8 +135,9 @@ export class ConsumersModel {
   }
 
   reportDrained(): void {
-    const { paused, messages } = this.#partition;
-    if (!paused && messages.some(({ state }) => state === "ready")) return;
+    const { paused, messages, keys } = this.#partition;
+    const isFree = ({ key }: ModelMessage) => !keys.blockers.some((one) => one.key === key);
+    if (!paused && messages.some((one) => one.state === "ready" && isFree(one))) return;
     for (const consumer of this.all) {
       if (!consumer.draining || !this.isReceiving(consumer)) continue;
       if (this.held(consumer).some(({ isPending }) => isPending)) continue;

@@ -37,7 +37,7 @@ import type { ModelShard } from "./model_shard.ts";
 import { OutcomesModel } from "./outcomes_model.ts";
 import type { PartitionStats } from "../../../format/views/partition_stats.ts";
 import type { Duplicate } from "../../../format/replies.ts";
-import type { QueueSettings } from "../../../format/settings.ts";
+import type { QueueSettings, StoredSettings } from "../../../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
 import type { MemberLabels } from "../../../format/job_batch.ts";
 import { JobBatchesModel, keyIn } from "./job_batch_model.ts";
@@ -466,7 +466,9 @@ export class PartitionModel {
   }
 
   get #ordersBursts(): boolean {
-    return this.#shard.level >= 7 ? this.settings.order === "key" : this.settings.orderedDebounce;
+    return this.#shard.level >= 7
+      ? this.settings.order === "key"
+      : !!(this.settings as StoredSettings).orderedDebounce;
   }
 
   #isOutsideBurst({ key, isOpenBurst }: ModelMessage): boolean {

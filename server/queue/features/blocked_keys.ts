@@ -51,8 +51,9 @@ export class BlockedKeys {
 
   add(blocker: KeyBlocker): void {
     this.byToken.set(blocker.token, blocker);
-    this.byHash.set(blocker.hash, [...this.byHash.get(blocker.hash) ?? [], blocker]);
-    this.#messages.ensureKeyed()?.setBlockers(this.byHash);
+    const others = this.byHash.get(blocker.hash) ?? [];
+    this.byHash.set(blocker.hash, [...others, blocker]);
+    if (others.length === 0) this.#messages.ensureKeyed()?.block(blocker.hash, this.byHash);
   }
 
   /** Removes a blocker, if present. */
@@ -61,9 +62,9 @@ export class BlockedKeys {
     if (hash === undefined) return;
     this.byToken.delete(token);
     const others = this.byHash.get(hash)!.filter((other) => other.token !== token);
-    if (others.length > 0) this.byHash.set(hash, others);
-    else this.byHash.delete(hash);
-    this.#messages.keyed?.wake(hash);
+    if (others.length > 0) return void this.byHash.set(hash, others);
+    this.byHash.delete(hash);
+    this.#messages.keyed?.unblock(hash);
   }
 }
 

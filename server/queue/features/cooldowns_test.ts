@@ -57,7 +57,7 @@ Deno.test("cooldowns wait for the upgrade", () => {
 function growingShard(partitionNumber: number) {
   const shard = new JobsShard();
   shard.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
-  const settings = queueSettings({ order: "key", orderedDebounce: true, partitions: 3 });
+  const settings = queueSettings({ order: "key", partitions: 3 });
   const queue = { queueId: 1, queueName: "jobs", partitionNumber, settings };
   shard.apply({ kind: "createPartition", partitionId: 1, ...queue });
   const target = { sessionId: shard.session(), partitionId: 1 };

@@ -10,6 +10,7 @@
 
 import { hasFeature } from "../../../format/feature_level.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
+import type { StoredSettings } from "../../../format/settings.ts";
 import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
@@ -24,7 +25,7 @@ const ENTRY_BYTES = 80;
 export function ordersBursts({ identity: { settings }, shard }: FeatureHost): boolean {
   return hasFeature(shard.level, "debounceKeys")
     ? settings.order === "key"
-    : settings.orderedDebounce;
+    : (settings as StoredSettings).orderedDebounce === true;
 }
 
 /** The live debounced messages that are the last of their key. */

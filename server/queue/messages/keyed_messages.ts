@@ -51,8 +51,10 @@ export type VisibleKeys = Pick<
   | "hasUnusedKeys"
   | "freeUnusedKeys"
   | "setCooldowns"
-  | "setBlockers"
+  | "block"
+  | "unblock"
   | "isRetrying"
+  | "readyBlocked"
   | "wake"
   | "hasMessages"
 >;
@@ -68,6 +70,7 @@ export class KeyedMessages {
   readonly #line = new KeyLine(this.#keys, this.#runs);
   #size = 0;
   #ready = 0;
+  #readyBlocked = 0;
   readonly #returned = new OffsetSet();
   /**
    * The next message of every deliverable key, if it has a priority. Messages that no longer
@@ -96,6 +99,11 @@ export class KeyedMessages {
   /** The number of ready messages, including those blocked by their key. */
   get ready(): number {
     return this.#ready;
+  }
+
+  /** The number of ready messages whose key waits for a dead letter. */
+  get readyBlocked(): number {
+    return this.#readyBlocked;
   }
 
   /** An upper bound for the messages deliverable now, because a key may be rate-limited. */
@@ -143,9 +151,21 @@ export class KeyedMessages {
     this.#line.cooldowns = cooldowns;
   }
 
-  /** Sets the keys that dead letters block. Call `wake` for each key that leaves the table. */
-  setBlockers(blockers: KeyBlockers): void {
+  /** Call when a key has entered the table of the keys that dead letters block. */
+  block(hash: number, blockers: KeyBlockers): void {
     this.#line.blockers = blockers;
+    this.#readyBlocked += this.#readyOf(hash);
+  }
+
+  /** Call when a key has left that table. */
+  unblock(hash: number): void {
+    this.#readyBlocked -= this.#readyOf(hash);
+    this.wake(hash);
+  }
+
+  #readyOf(hash: number): number {
+    const key = this.#keys.find(hash);
+    return key === NO_SLOT ? 0 : this.#keys.ready[key]!;
   }
 
   /** Sets the hashes of the keys that a growth holds back, and wakes those that it releases. */
@@ -194,6 +214,7 @@ export class KeyedMessages {
       const rank = rankOf(deliveryCount, table.priorityOf(offset));
       table.setPlace(offset, this.#links.add(key, offset, rank));
       this.#ready++;
+      if (this.#line.blockers?.has(hash)) this.#readyBlocked++;
       if (offset < this.#oldest) this.#oldest = offset;
       keys.ready[key]!++;
       if (wakes) this.#line.wake(key);
@@ -360,7 +381,7 @@ export class KeyedMessages {
     this.#line.clear();
     this.#returned.clear();
     this.#urgent.clear();
-    this.#size = this.#ready = 0;
+    this.#size = this.#ready = this.#readyBlocked = 0;
     this.#line.restoreRates(rates);
   }
 
@@ -475,6 +496,7 @@ export class KeyedMessages {
     if (this.#urgent.has(offset, priority)) this.#urgent.delete(offset, priority);
     this.#links.remove(key, link);
     this.#ready--;
+    if (this.#line.blockers?.has(this.#keys.hashes[key]!)) this.#readyBlocked--;
     this.#keys.ready[key]!--;
   }
 }

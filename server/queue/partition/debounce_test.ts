@@ -155,7 +155,8 @@ const UPDATE = { key: "k", unique: "u", debounceMs: 100 };
 function orderedBench(orderedDebounce = true): Bench {
   const bench = new Bench({ order: "key" });
   bench.apply({ kind: "raiseLevel", level: FEATURES.orderedDebounce });
-  const settings = queueSettings({ order: "key", orderedDebounce });
+  const stored = { order: "key", orderedDebounce } as const;
+  const settings = queueSettings(stored);
   bench.apply({ kind: "updatePartition", partitionId: 1, revision: 1, paused: false, settings });
   return bench;
 }

@@ -129,7 +129,9 @@ export class Dispatcher {
     this.#deliverReady(nowMs, effects);
     if (this.rate.isLimited) this.#updateThrottle(nowMs);
     const { paused, id } = this.#partition.identity;
-    if (paused || this.#messages.ready === 0) this.#consumers.reportDrained(effects);
+    // A key that waits for its dead letter needs an operator, as a paused queue does.
+    const { ready, keyed } = this.#messages;
+    if (paused || ready === (keyed?.readyBlocked ?? 0)) this.#consumers.reportDrained(effects);
     if (this.available > 0) effects.available.push(id);
   }
 

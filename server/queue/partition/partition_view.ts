@@ -124,6 +124,11 @@ export class PartitionView {
     return this.features.get(BLOCKED_KEYS)?.byToken.values() ?? [];
   }
 
+  /** The number of ready messages whose key waits for a dead letter. */
+  get readyBlocked(): number {
+    return this.#lifecycle.messages.keyed?.readyBlocked ?? 0;
+  }
+
   /** Whether a live message has a deduplication key that has no window. */
   hasLiveUnique(text: string): boolean {
     return this.features.get(DEDUPLICATION)?.isLive(text) ?? false;

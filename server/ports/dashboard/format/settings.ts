@@ -65,7 +65,6 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   keyConcurrency: { group: "order", name: "Concurrency per key" },
   keyRatePerSecond: { group: "order", name: "Rate limit per key" },
   fairKeys: { group: "order", name: "Fair keys" },
-  orderedDebounce: { group: "order", name: "Ordered debounce" },
   keyHeader: { group: "order", name: "AMQP header for the key", example: "customer" },
   uniqueHeader: {
     group: "order",
