@@ -635,7 +635,7 @@ Deno.test("flowmq queue edit, pause, resume and purge", async () => {
     );
     const refused = await call("queue edit mail --no-dead-letter-expired");
     assertEquals(refused.code, ExitCode.refused);
-    assertMatch(refused.stderr.join(), /can delete 2 messages of queue "mail".*--accept-loss/);
+    assertMatch(refused.stderr.join(), /can delete 1 message of queue "mail".*--accept-loss/);
     const off = await call("queue edit mail --no-dead-letter-expired --accept-loss --json");
     assertEquals(JSON.parse(off.stdout).settings.deadLetterExpired, false);
     await call("queue edit mail --max-messages 0 --max-bytes 1KiB");

@@ -78,7 +78,9 @@ export function retentionAdvice(use: Use): string | undefined {
     case "job results":
       return `Job results use ${size(use.resultBytes)}, and a purge keeps them. To delete older ` +
         "ones, lower --result-ttl, or run: " +
-        `${edit} --max-results ${Math.max(1, Math.floor((use.resultCount ?? 0) / 10))}`;
+        `${edit} --accept-loss --max-results ${
+          Math.max(1, Math.floor((use.resultCount ?? 0) / 10))
+        }`;
     case "history":
       return `Acked messages in the history use ${size(use.historyBytes)}, and a purge keeps ` +
         `them. Shorten the history, or delete it with: ${edit} --history 0`;
