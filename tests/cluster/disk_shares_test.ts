@@ -242,7 +242,7 @@ for (
       diskProblems([await client.cluster.nodeStatus()])[0]!.message,
       (await client.explain("jobs")).find(({ reason }) => reason === "diskFull")!.sentence,
     ];
-    const flag = kept === "history" ? "--history 0" : "--max-results 2.";
+    const flag = kept === "history" ? "--history 0" : "--accept-loss --max-results 2.";
     for (const text of texts) {
       assertStringIncludes(text, `flowmq queue edit jobs ${flag}`);
       assertNotMatch(text, /or purge/);

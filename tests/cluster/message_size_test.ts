@@ -25,7 +25,8 @@ Deno.test("a queue rejects messages over its limit, and accepts others published
     [reason.constructor, reason.message, reason.maybeApplied],
     [
       MessageTooLargeError,
-      'Cannot publish a message over 100 bytes to queue "small": its size is 101 bytes',
+      'Cannot publish a message over 100 bytes to queue "small": its size is 101 bytes ' +
+      "(raise the limit with: flowmq queue edit --max-message-bytes)",
       false,
     ],
   );
