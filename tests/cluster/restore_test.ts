@@ -541,6 +541,28 @@ Deno.test("a restored growth still holds back only its paused key", async () => 
   assertEquals([await take(to), await take(to)], ["first", "second"]);
 });
 
+Deno.test("a restored key still waits for its dead letter, and runs its redrive first", async () => {
+  const { cluster, inside } = await startNode(2);
+  await using _ = cluster;
+  await using from = await cluster.connect();
+  await from.createQueue("jobs", { order: "key", maxDeliveries: 1 });
+  for (const city of ["London", "Paris"]) await from.queue("jobs").publish(city, { key: "ada" });
+  await from.queue("jobs").work((job) => job.nack(), { maxJobs: 1 });
+  await until("the dead letter is stored", async () => {
+    return (await from.queue("jobs").deadLetters()).length === 1;
+  });
+  const backup = backupOf(inside);
+
+  await using restored = await TestCluster.start(1, { shards: 3 });
+  await using to = await restored.connect();
+  await restoreInto(to, backup);
+  assertEquals(await to.queue("jobs").receive({ waitMs: 2_000 }), []);
+  await to.queue("jobs").redriveDeadLetters();
+  const cities: string[] = [];
+  await to.queue("jobs").work((job) => void cities.push(job.text()), { maxJobs: 2 });
+  assertEquals(cities, ["London", "Paris"]);
+});
+
 Deno.test("an impossible restore is rejected before it changes anything", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;

@@ -304,7 +304,7 @@ export function drawFanOutTargets(
 /** Draws a queue's key settings, usually the defaults. */
 export function drawKeys(random: Random) {
   return {
-    order: random.pick(["fifo", "fifo", "key"] as const),
+    order: random.pick(["fifo", "key"] as const),
     keyConcurrency: random.pick([0, 0, 0, 1, 3]),
     keyRatePerSecond: random.pick([0, 0, 0, 20, 500]),
     fairKeys: random.chance(0.2),
