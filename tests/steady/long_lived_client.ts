@@ -58,6 +58,7 @@ const jobs = await create("jobs", {
 });
 const keyed = await create("keyed", { order: "key", keyRatePerSecond: 100 });
 const [items, orders] = [await create("orders.items"), await create("orders.done")];
+const unrecorded = await create("unrecorded", { resultTtlMs: 0 });
 const reminders = await create("reminders");
 const events = client.topic("app.events");
 await client.topics.create("app.events");
@@ -86,6 +87,10 @@ async function useJobFeatures(): Promise<void> {
   await jobs.publish(BODY, { unique: id, uniqueForMs: KEEP_MS });
   await jobs.publish(BODY, { unique: `debounce ${id}`, debounceMs: 10 });
   await jobs.publish("fail");
+  // It blocks its key until its dead letter is purged.
+  await jobs.publish("fail", { key: `fail ${id}` });
+  await unrecorded.publish(BODY, { jobId: id });
+  await client.cancelJob(`${unrecorded.name}/jobs/${id}`);
   await client.cancelJob((await jobs.publish(BODY, { delayMs: KEEP_MS })).id);
   await keyed.publish(BODY, { key: id, unique: id, debounceMs: 1_000 });
   await keyed.publish(BODY, { key: id });

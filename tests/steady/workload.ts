@@ -20,7 +20,7 @@ import { NATIVE_SAMPLES, send } from "../tenants/repeat/native_samples.ts";
 import { asRejection } from "../tenants/repeat/repetition.ts";
 import { SQS_SAMPLES } from "../tenants/repeat/sqs_samples.ts";
 import type { Tenant } from "../tenants/shared_cluster.ts";
-import { within } from "../waiting.ts";
+import { until, within } from "../waiting.ts";
 import { SHARDS, type Stage } from "./stage.ts";
 
 const SAMPLES = [NATIVE_SAMPLES, AMQP_SAMPLES, HTTP_SAMPLES, SQS_SAMPLES]
@@ -195,6 +195,14 @@ export class Workload implements AsyncDisposable {
     await admin.policies.set(name, { pattern: `${name}*` });
     await admin.policies.set(name, { pattern: `${name}*`, maxMemoryBytes: 1 << 20 });
     await admin.policies.delete(name);
+
+    // The sample of this route names a dead letter that does not exist, which is refused.
+    const failing = admin.queue((await app.createQueue({})).name);
+    await failing.publish("a");
+    await failing.work((job) => job.reject(), { maxJobs: 1, onFailure(): void {} });
+    await until("it is a dead letter", async () => (await failing.deadLetters()).length > 0);
+    const ids = (await failing.deadLetters()).map(({ id }) => id);
+    await app.http(`POST /v1/queues/${failing.name}/dead-letters:delete`, { ids });
 
     const { name: queue } = await app.createQueue({});
     await admin.queue(queue).publish("a");
