@@ -68,9 +68,12 @@ interface Owner {
   cancel(offset: number): unknown;
 }
 
-/** A deduplication key within a batch, or outside all batches. */
+/**
+ * A deduplication key within a batch, or outside all batches. It has the same text as in the
+ * machine, because a debounced message uses it as its key, and keys are compared by hash.
+ */
 export function keyIn(scope: string | undefined, unique: string | undefined): string | undefined {
-  return scope === undefined || unique === undefined ? unique : `${unique} in ${scope}`;
+  return scope === undefined || unique === undefined ? unique : `\0${scope}${unique}`;
 }
 
 function cancels({ state, reason }: BatchModel): boolean {
