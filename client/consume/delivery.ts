@@ -168,6 +168,8 @@ export interface SettleObserver {
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
   /** Called for a nack or a reject, with the reason as the application gave it. */
   failing(reason: unknown): void;
+  /** Called for a nack, a release or a cooldown that throws because of its options. */
+  refused(error: unknown): void;
 }
 
 /** How often a worker repeats an ack while the memory for job records is full. */
@@ -491,9 +493,11 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   nack(options: NackOptions = {}): Promise<NackResult> {
-    const checked = readSettleOptions("nack", options);
-    this.#observer?.failing(reasonIn(options));
-    return this.#observed(SettleOperation.nack, this.#requeue(SettleOperation.nack, checked));
+    return this.#observed(SettleOperation.nack, () => {
+      const checked = readSettleOptions("nack", options);
+      this.#observer?.failing(reasonIn(options));
+      return this.#requeue(SettleOperation.nack, checked);
+    });
   }
 
   /**
@@ -516,12 +520,12 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   release(options: ReleaseOptions = {}): Promise<NackResult> {
-    const checked = readSettleOptions("release", options, releaseOptionNames);
-    const saved = options?.checkpoint === undefined
-      ? undefined
-      : this.saveCheckpoint(options.checkpoint);
-    const released = this.#requeue(SettleOperation.return, checked, saved);
-    return this.#observed(SettleOperation.return, released);
+    return this.#observed(SettleOperation.return, () => {
+      const checked = readSettleOptions("release", options, releaseOptionNames);
+      const checkpoint = options?.checkpoint;
+      const saved = checkpoint === undefined ? undefined : this.saveCheckpoint(checkpoint);
+      return this.#requeue(SettleOperation.return, checked, saved);
+    });
   }
 
   /**
@@ -542,20 +546,28 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   cooldown(options: JobCooldownOptions): Promise<CooldownResult> {
-    const { core } = this.#source;
-    const { forMs, key } = readCooldown(core, this, options);
-    this.#recordOperation(SettleOperation.return);
-    const released = coolDownFor(core, this, key, forMs).then(async (untilMs) => {
-      const delayMs = untilMs === undefined ? forMs : 0;
-      const checked = readSettleOptions("release", { delayMs, reason: options.reason });
-      return { ...await this.#requeue(SettleOperation.return, checked), untilMs };
+    return this.#observed(SettleOperation.return, () => {
+      const { core } = this.#source;
+      const { forMs, key } = readCooldown(core, this, options);
+      this.#recordOperation(SettleOperation.return);
+      return coolDownFor(core, this, key, forMs).then(async (untilMs) => {
+        const delayMs = untilMs === undefined ? forMs : 0;
+        const checked = readSettleOptions("release", { delayMs, reason: options.reason });
+        return { ...await this.#requeue(SettleOperation.return, checked), untilMs };
+      });
     });
-    return this.#observed(SettleOperation.return, released);
   }
 
-  #observed<T extends AckResult>(operation: SettleOperation, result: Promise<T>): Promise<T> {
-    this.#observer?.settling(operation, result, false);
-    return result;
+  #observed<T extends AckResult>(operation: SettleOperation, settle: () => Promise<T>): Promise<T> {
+    try {
+      const result = settle();
+      this.#observer?.settling(operation, result, false);
+      return result;
+    } catch (error) {
+      // The handler may catch this error and return, which must not ack its unfinished job.
+      this.#observer?.refused(error);
+      throw error;
+    }
   }
 
   async #requeue(
@@ -586,7 +598,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    */
   reject(reason?: unknown): Promise<AckResult> {
     this.#observer?.failing(reason);
-    return this.#observed(SettleOperation.reject, this.#reject(reason));
+    return this.#observed(SettleOperation.reject, () => this.#reject(reason));
   }
 
   async #reject(reason: unknown): Promise<AckResult> {

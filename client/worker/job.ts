@@ -81,6 +81,8 @@ export class Job implements SettleObserver {
   #attempts: Promise<SettleAttempt>[] | undefined;
   /** The reason of the handler's first `nack()` or `reject()`. */
   #reason: unknown;
+  /** The outcome of a handler that returns although its request for a retry has thrown. */
+  #refusal: Outcome | undefined;
 
   constructor(
     host: JobHost,
@@ -131,6 +133,10 @@ export class Job implements SettleObserver {
 
   failing(reason: unknown): void {
     this.#reason ??= reason;
+  }
+
+  refused(error: unknown): void {
+    this.#refusal = { has: "failed", error };
   }
 
   /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
@@ -187,6 +193,7 @@ export class Job implements SettleObserver {
     if (this.#isSettling || this.#attempts !== undefined || this.#end !== undefined) {
       return this.#finish({ has: "returned", value });
     }
+    if (this.#refusal !== undefined) return this.#finish(this.#refusal);
     // Fast path for nearly all jobs, with as few promises as possible.
     this.#isSettling = true;
     this.#host.handled();

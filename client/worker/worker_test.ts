@@ -597,6 +597,27 @@ Deno.test("onFailure sees nack() and reject(), and replaces the log", async () =
   await client.close();
 });
 
+Deno.test("a job is not acked if its handler catches the error of an invalid retry", async () => {
+  const retries: ((job: Delivery) => unknown)[] = [
+    (job) => job.nack({ delayMs: NaN }),
+    (job) => job.release({ checkpoint: new Date() }),
+    (job) => job.cooldown({ forMs: NaN }),
+  ];
+  const { client, deliver, settled } = await startWorker(async (job) => {
+    try {
+      await retries[job.offset]!(job);
+    } catch {
+      // A program would log the error here.
+    }
+  });
+  for (const offset of retries.keys()) await deliver(offset);
+  assertEquals(
+    settled().map((settle) => settle.slice(0, 2)),
+    retries.map((_retry, offset) => [SettleOperation.nack, [offset]]),
+  );
+  await client.close();
+});
+
 Deno.test("an async onFailure may fail, and the worker waits for it", async () => {
   const logged = Promise.withResolvers<void>();
   const { client, deliver, end, outcome } = await startWorker(() => Promise.reject("failed"), {
