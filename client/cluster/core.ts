@@ -151,6 +151,7 @@ export class ClientCore {
   /** Stops the sweep and closes all connections. */
   close(): void {
     EventLoop.of(this.runtime.clock).removeSweep(this.#sweep);
+    this.failureLog.sweep(Infinity);
     this.cluster.close();
     this.keepAlive.close();
   }
@@ -195,6 +196,7 @@ export class ClientCore {
     this.cluster.sweep(nowMs);
     this.parts.sweep(nowMs);
     this.tables.sweep(nowMs);
+    this.failureLog.sweep(nowMs);
     this.sessions.sweep(this.cluster.closed);
     if (this.keepAlive.isActive && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
   };

@@ -38,16 +38,26 @@ const FAILURE_INTERVAL_MS = 1_000;
 /** Logs at most one failure per second. Each line counts the failures that were skipped. */
 export class FailureLog {
   #loggedAtMs = -Infinity;
-  #skipped = 0;
+  /** The failures since the last line, and the newest of them. */
+  #count = 0;
+  #describe: (() => string) | undefined;
 
   /** `describe` is called only if the failure is logged. Its text is prefixed with "FlowMQ". */
   add(nowMs: number, describe: () => string): void {
     if (areFailuresMuted) return;
-    if (nowMs - this.#loggedAtMs < FAILURE_INTERVAL_MS) return void this.#skipped++;
-    const skipped = this.#skipped === 0 ? "" : ` (and ${this.#skipped} more since the last line)`;
+    this.#count++;
+    this.#describe = describe;
+    this.sweep(nowMs);
+  }
+
+  /** Logs a failure that had to wait, so that a burst does not look like a single failure. */
+  sweep(nowMs: number): void {
+    if (this.#describe === undefined || nowMs - this.#loggedAtMs < FAILURE_INTERVAL_MS) return;
+    const skipped = this.#count === 1 ? "" : ` (and ${this.#count - 1} more since the last line)`;
+    console.warn(`FlowMQ ${this.#describe()}${skipped}`);
     this.#loggedAtMs = nowMs;
-    this.#skipped = 0;
-    console.warn(`FlowMQ ${describe()}${skipped}`);
+    this.#count = 0;
+    this.#describe = undefined;
   }
 }
 

@@ -557,7 +557,7 @@ async function failuresLogged(work: () => Promise<void>): Promise<string[]> {
   return await captureWarnings(work).finally(() => muteFailures(true));
 }
 
-Deno.test("without onFailure, failed attempts are logged, at most once per second", async () => {
+Deno.test("without onFailure, failed attempts are logged once per second, and all are counted", async () => {
   const { clock, client, deliver } = await startWorker((job) => {
     if (job.offset === 3) return job.nack({ reason: "busy" });
     throw new TypeError("no such user");
@@ -566,12 +566,13 @@ Deno.test("without onFailure, failed attempts are logged, at most once per secon
     await deliver(0, 1, 2);
     await clock.advance(1_000);
     await deliver(3);
+    await client.close();
   });
   assertEquals(lines, [
     "FlowMQ job orders/0/0 failed: no such user",
-    "FlowMQ job orders/0/3 failed: busy (and 2 more since the last line)",
+    "FlowMQ job orders/0/2 failed: no such user (and 1 more since the last line)",
+    "FlowMQ job orders/0/3 failed: busy",
   ]);
-  await client.close();
 });
 
 Deno.test("onFailure sees nack() and reject(), and replaces the log", async () => {
