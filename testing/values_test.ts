@@ -195,6 +195,13 @@ Deno.test("the type mark does not count toward a size limit", async () => {
   deepStrictEqual(await take({ queue }), body);
 });
 
+Deno.test("a copied type mark does not change a JSON value of the same length", async () => {
+  await using broker = await startTestBroker();
+  const queue = (await broker.connect()).queue("copies");
+  await queue.publish({ a: 1 }, { headers: { "flowmq-type": "text 7" } });
+  assertEquals(await take({ queue }), { a: 1 });
+});
+
 const RUNS = 24;
 
 for (const [seed, [place, travel]] of Object.entries(trips).entries()) {

@@ -17,6 +17,7 @@ import {
   type QueueInfo,
   type ReplyAddress,
   RequestHeader,
+  TYPE_HEADER,
   utf8Length,
   withoutBatchHeaders,
   withoutDeathHistory,
@@ -124,11 +125,18 @@ export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessag
   return measureMessage(body, key, headers, bytesMax) > bytesMax ? untraced : message;
 }
 
-/** The type mark of a new message. A stored message that is republished keeps its own. */
-export function markOf(core: ClientCore, body: unknown, message: object): string | undefined {
+/**
+ * The type mark of a new message. A stored message that is republished keeps its own, and so does
+ * an exported one that a gateway publishes.
+ */
+export function markOf(
+  core: ClientCore,
+  body: unknown,
+  message: Pick<MessageProperties, "headers">,
+): string | undefined {
   const isStored = "offset" in message || "death" in message;
   if (isStored && isBytes(body)) return (message as { typeMark?: string }).typeMark;
-  return core.isGateway ? undefined : typeMarkOf(body);
+  return core.isGateway ? message.headers?.[TYPE_HEADER] : typeMarkOf(body);
 }
 
 function headersOf(

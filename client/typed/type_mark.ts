@@ -39,12 +39,12 @@ export function typeMarkOf(value: unknown): string | undefined {
   return isBytes(value) && isUtf8(value, 0, value.length) ? `bytes ${value.length}` : undefined;
 }
 
-/** Adds the mark as the first header, where size limits ignore it. It replaces a copied one. */
+/** Adds the mark as the first header, where size limits ignore it. It removes a copied one. */
 export function withTypeMark<Headers extends MessageHeaders | undefined>(
   headers: Headers,
   mark: string | undefined,
 ): Headers | MessageHeaders {
-  if (mark === undefined) return headers;
+  if (mark === undefined) return headers && withoutTypeMark(headers);
   return { [TYPE_HEADER]: mark, ...withoutTypeMark(checkHeaders(headers ?? {})) };
 }
 
