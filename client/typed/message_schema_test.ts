@@ -40,6 +40,13 @@ Deno.test("a schema that changes the structure stores only the properties that i
   }
 });
 
+Deno.test("an object that a schema passes on unread is stored whole", async () => {
+  const schema = z.object({ payload: z.unknown() })
+    .transform(({ payload }) => ({ read: () => payload }));
+  const payload = { user: { id: 7 } };
+  assertEquals(await stored(schema, { payload, card: "4242" }), { payload });
+});
+
 Deno.test("a value is refused if its schema would give each attempt another output", async () => {
   const schema = z.object({}).transform(() => ({ id: crypto.randomUUID() }));
   await assertRejects(() => stored(schema, {}), TypeError, "another value each time");

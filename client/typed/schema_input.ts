@@ -41,7 +41,10 @@ export function withPropertiesOf(output: unknown, input: unknown): unknown {
   );
 }
 
-/** Parses an input for a schema. `readPart()` then omits the properties that it did not read. */
+/**
+ * Parses an input for a schema. `readPart()` then omits the properties that it did not read. An
+ * object that it has passed on without a look stays whole, because the output may hide it.
+ */
 export function trackReads(json: string): { input: unknown; readPart(): string } {
   const readParts = new Map<unknown, object>();
   const input = JSON.parse(json, (_name, part) => {
@@ -49,11 +52,12 @@ export function trackReads(json: string): { input: unknown; readPart(): string }
     const read: Record<string, unknown> = Object.create(null);
     const proxy = new Proxy(part, {
       get(_target, name: string): unknown {
+        // `JSON.stringify()` and promises look for these methods in every object.
+        if (name !== "toJSON" && name !== "then") readParts.set(proxy, read);
         if (Object.hasOwn(part, name)) read[name] = part[name];
         return part[name];
       },
     });
-    readParts.set(proxy, read);
     return proxy;
   });
   const readPart = () => JSON.stringify(input, (_name, part) => readParts.get(part) ?? part);
