@@ -38,8 +38,8 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
 
 /** The options that are on or off. Their code tests for truth, so `"false"` would turn them on. */
 const switchNames: ReadonlySet<string> = new Set(
-  ("all create details drain end exclusive failWhenFull force ifEmpty ifUnused joinBatch leased " +
-    "shared skipCooldowns sqs temporary unfinished").split(" "),
+  ("acceptExisting all create details drain end exclusive failWhenFull force ifEmpty ifUnused " +
+    "joinBatch keyRuns leased local shared skipCooldowns sqs temporary unfinished").split(" "),
 );
 
 /**

@@ -32,10 +32,10 @@ export async function purgeQueue(
 export async function purgeAndCount(
   core: ClientCore,
   name: string,
-  { leased = false, ...rest }: PurgeOptions,
+  given: PurgeOptions,
 ): Promise<{ readonly stored: number; readonly incoming: number }> {
-  checkNoSelection(rest, ["leased", ...waitOptionNames]);
-  const options = waitOf(rest);
+  checkNoSelection(given, ["leased", ...waitOptionNames]);
+  const options = waitOf(given);
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
   const queue = await queues.refresh(name, options, "manage");
@@ -46,7 +46,7 @@ export async function purgeAndCount(
     queue,
     (shard, partitions) =>
       Promise.all(partitions.map(({ id }) => {
-        const kind = leased ? "emptyPartition" : "purgePartition";
+        const kind = given.leased ? "emptyPartition" : "purgePartition";
         const request = { kind, partitionId: id } as const;
         return shards.request(what, request, options, shard);
       })),

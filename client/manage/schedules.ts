@@ -17,6 +17,7 @@ import { uniqueRefusal } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
+import { checkOptionNames } from "../common/option_names.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
 import { type CheckedSchedule, checkSchedule, type ScheduleOptions } from "./schedule_options.ts";
@@ -113,6 +114,7 @@ export class Schedules<Body = string | Uint8Array> {
       throw argumentTypeError(`Cannot declare schedule ${id} with another id in its options`);
     }
     const { create = true, ...options } = schedule;
+    checkOptionNames<EnsureScheduleOptions>("declare a schedule", { create }, ["create"]);
     const checked = checkSchedule(await this.#encode(options), this.#core);
     try {
       return await this.#add(id, checked, true, options);
