@@ -87,9 +87,18 @@ interface Dialect {
   readonly skipLocked: string;
   /** NULL, unless a transaction has written on this connection before the statement. */
   readonly openTransaction: string;
+  /**
+   * Completes a `DELETE`, which returns `packed` for each deleted row. Inside an open transaction,
+   * it deletes nothing, and returns one row in which `deletionSkipped` is not NULL.
+   */
+  deletion(statement: string, packed: string): string;
+  readonly deletionSkipped: string;
 }
 
 const sqliteNow = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
+
+// As a subquery, it is evaluated once, before the statement's own first write.
+const postgresTransaction = "(SELECT pg_current_xact_id_if_assigned())";
 
 // JSON parameters are cast to text first. Otherwise the `postgres` driver encodes them again.
 const dialects: Record<RelayOptions["dialect"], Dialect> = {
@@ -108,8 +117,16 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     members: (json) => `json_each_text(${json}::text::json)`,
     tokenType: "uuid",
     skipLocked: "FOR UPDATE SKIP LOCKED",
-    // As a subquery, it is evaluated once, before the statement's own first write.
-    openTransaction: "(SELECT pg_current_xact_id_if_assigned())",
+    openTransaction: postgresTransaction,
+    deletion: (
+      statement,
+      packed,
+    ) => `WITH flowmq_deleted AS (${statement} AND ${postgresTransaction} IS NULL RETURNING 1)
+      SELECT ${packed} FROM (
+        SELECT 1 AS skipped WHERE ${postgresTransaction} IS NOT NULL
+        UNION ALL SELECT NULL FROM flowmq_deleted
+      ) AS flowmq_rows`,
+    deletionSkipped: "skipped",
   },
   sqlite: {
     placeholder: () => "?",
@@ -125,6 +142,8 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     skipLocked: "",
     // `SqliteGuard` detects transactions.
     openTransaction: "NULL",
+    deletion: (statement, packed) => `${statement} RETURNING ${packed}`,
+    deletionSkipped: "NULL",
   },
 };
 
@@ -262,10 +281,12 @@ export class OutboxTable {
 
   /** Returns the rows that are still pending, because a policy or a trigger has kept them. */
   async delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
-    const deleted = await this.#select(
+    const { deletion, deletionSkipped } = this.#dialect;
+    const deleted = await this.#committed(
       { fields: [], read: () => true },
-      (bind, packed) => `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)}
-        AND ${this.#dialect.openTransaction} IS NULL RETURNING ${packed}`,
+      (bind, packed) =>
+        deletion(`DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)}`, packed),
+      deletionSkipped,
     );
     // Usually another relay, or an attempt whose result was lost, has deleted the rest.
     return deleted.length === rows.length ? [] : await this.#pending(rows);
@@ -356,10 +377,10 @@ export class OutboxTable {
   #committed<Row>(
     { fields, read }: Columns<Row>,
     statement: (bind: Bind, packed: string) => string,
+    openTransaction = this.#dialect.openTransaction,
   ): Promise<Row[]> {
-    const { encoded, openTransaction } = this.#dialect;
     return this.#select({
-      fields: [encoded(openTransaction), ...fields],
+      fields: [this.#dialect.encoded(openTransaction), ...fields],
       read(row) {
         if (row.bytes() !== null) throw new DatabaseBusyError(undefined);
         return read(row);

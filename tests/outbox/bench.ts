@@ -90,7 +90,7 @@ async function sustain(cluster: LocalCluster, db: TestDatabase, rows: number): P
     batchSize: 10_000,
     async query(sql, values) {
       const result = await db.query(sql, values) as { rows: unknown[] };
-      if (sql.startsWith("DELETE")) deleted += result.rows.length;
+      if (sql.includes("DELETE")) deleted += result.rows.length;
       if (deleted - reported < rows / 10) return result;
       const rate = Math.round((deleted - reported) / (performance.now() - startMs) * 1_000);
       console.log(`${deleted} rows: ${rate} rows/s, ${await nodeMemory(cluster)}`);

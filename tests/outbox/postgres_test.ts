@@ -87,6 +87,23 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
     assertEquals(await takeValues(client, "shared"), [2, 3]);
   });
 
+  await step("a DELETE that meets a short transaction is repeated", async () => {
+    const shared = new pg.Client(db.url);
+    await shared.connect();
+    await using stack = new AsyncDisposableStack();
+    stack.defer(() => shared.end());
+    let deletes = 0;
+    const query: RelayOptions["query"] = async (text, values) => {
+      if (!text.includes("DELETE") || deletes++ > 0) return await shared.query(text, values);
+      await shared.query("BEGIN; SELECT pg_current_xact_id()");
+      return await shared.query(text, values).finally(() => shared.query("COMMIT"));
+    };
+    await insertNumbers(db, "short", [1, 2]);
+    const report = await client.relay(relayOf(db, { query, drain: true }));
+    assertEquals([report, deletes], [{ published: 2, failed: 0 }, 2]);
+    await untilEmpty(db);
+  });
+
   await step("SIGKILL at every step publishes each row once", async () => {
     await client.createQueue("killed");
     await insertNumbers(db, "killed", [1, 50]);

@@ -370,7 +370,7 @@ export const scenarios: Record<string, Scenario> = {
     await client.createQueue("undeleted");
     await insertNumbers(db, "undeleted", [1, 2]);
     const query: RelayOptions["query"] = (sql, values) =>
-      sql.startsWith("DELETE") ? Promise.reject(new Error("denied")) : db.query(sql, values);
+      sql.includes("DELETE") ? Promise.reject(new Error("denied")) : db.query(sql, values);
     const relay = client.relay(relayOf(db, { query, drain: true, timeoutMs: 400 }));
     await assertRejects(() => relay, Error, "denied");
     assertEquals(await countRows(db, "error LIKE 'Cannot delete%denied'"), 1);
@@ -381,7 +381,7 @@ export const scenarios: Record<string, Scenario> = {
     for (let n = 0; n < 4; n++) await insert(db, { queue: "bounded", body: "x".repeat(800_000) });
     const rounds: number[] = [];
     const query: RelayOptions["query"] = (sql, values) => {
-      if (sql.startsWith("DELETE")) rounds.push(JSON.parse(String(values[0])).length);
+      if (sql.includes("DELETE")) rounds.push(JSON.parse(String(values[0])).length);
       return db.query(sql, values);
     };
     await client.relay(relayOf(db, { query, drain: true, batchSize: 7 }));
