@@ -77,7 +77,8 @@ Deno.test("every command escapes user-controlled text", async () => {
         }
       }
       await using client = await connect(server, { name: nasty });
-      await tellBoth("queue add", queue, "--history", "1h", "--max-deliveries", "1");
+      const settings = ["--history", "1h", "--max-deliveries", "1", "--order", "fifo"];
+      await tellBoth("queue add", queue, ...settings);
       await tellBoth("queue edit", queue, "--lease", "1m", "--tag", `${nasty}=${nasty}`);
       const properties = ["--key", nasty, "--header", `${nasty}: ${nasty}`, "--unique"];
       for (const unique of ["a", "b", "c", "d", "e"]) {

@@ -183,7 +183,7 @@ Deno.test("many histories shrink instead of blocking their publishers", async ()
   const failure = { operation: "nack", reason: "x".repeat(900) } as const;
   // The first history is idle and not throttled when the others lower its share.
   for (const queue of queues) {
-    await client.createQueue(queue.name, { historyMs: 3_600_000, ...BACKOFF });
+    await client.createQueue(queue.name, { historyMs: 3_600_000, resultTtlMs: 0, ...BACKOFF });
     await queue.publishBatch(Array(10).fill({ body: "a" }));
     for (let i = 0; i < (queue === queues[0] ? 40 : 10); i++) {
       const received = await queue.receive({ max: 10 });
