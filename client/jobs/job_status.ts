@@ -245,8 +245,9 @@ export async function statusOf<Result>(
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
-        `resultTtlMs of ${found.resultTtlMs} ms or made room for newer jobs, the job finished ` +
-        "before the queue kept records, a large purge deleted it, or it was a discarded duplicate",
+        `resultTtlMs of ${found.resultTtlMs} ms or gave way to newer work (see maxResults), the ` +
+        "job finished before the queue kept records, a large purge deleted it, or it was a " +
+        "discarded duplicate",
       { code: ErrorCode.jobRecordExpired },
     );
   }
