@@ -123,6 +123,31 @@ Deno.test("flowmq restore leaves existing queues alone unless --replace is given
     );
   }));
 
+Deno.test("a restore keeps the timing of a schedule that could not be added, as it is ambiguous", () =>
+  withNode(async (call, server) => {
+    const shard = new ShardOfOne(0);
+    shard.apply({ kind: "raiseLevel", level: 6 });
+    const partitionId = createQueue([shard], "reports")[0]!.id;
+    const timing = { cron: "0 9 */2 * MON", timeZone: "BST" };
+    const message = { headers: {}, body: new Uint8Array() };
+    const nextMs = Date.UTC(2099, 0, 1, 3);
+    shard.apply({ kind: "addSchedule", partitionId, id: "a", timing, message, nextMs });
+    assertEquals((await call("restore -", await backupOf([shard]))).code, ExitCode.ok);
+    await using client = await connect(server);
+    const [restored] = await client.queue("reports").schedules.list();
+    assertEquals(restored!.timing, timing);
+    // BST is Bangladesh, which is six hours ahead.
+    assertEquals(new Date(restored!.nextMs).getUTCHours(), 3);
+  }));
+
+Deno.test("flowmq restore --users fails for a backup without users, and restores nothing", () =>
+  withNode(async (call) => {
+    const { code, stderr } = await call("restore - --users", await backupOf(sampleShards()));
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stderr[0]!, /has no users: .*Omit --users$/);
+    assertEquals((await call("queue info jobs")).code, ExitCode.notFound);
+  }));
+
 Deno.test("a restore cleans up the leftovers of an interrupted one", () =>
   withBackup(async (call, client, path) => {
     const queue = { name: "jobs", settings: queueSettings(), paused: false };

@@ -17,6 +17,8 @@ import {
   parseDocument,
   visit,
 } from "npm:yaml@2.9.1";
+import { safeLine } from "../terminal/safe_text.ts";
+import { hasExportedSections } from "./file_version.ts";
 import type { Finding, Path } from "./model.ts";
 
 /** A finding whose line is known. */
@@ -32,6 +34,8 @@ export interface ParsedDocument {
   readonly problems: readonly LineFinding[];
   /** Whether the text cannot have been truncated: it is JSON, or ends with YAML's end marker. */
   readonly isComplete: boolean;
+  /** 1 for an export that states no version (`file_version.ts`). */
+  readonly impliedVersion: number | undefined;
   readonly lastLine: number;
   locate(finding: Finding): LineFinding;
 }
@@ -42,6 +46,8 @@ const ALIASES_MAX = 100_000;
 const NO_COMMENTS = "JSON has no // comments: remove it, or start it with #";
 
 const NO_BREAK_SPACE = "The line has a no-break space (U+00A0): replace it with a normal space";
+
+const INVISIBLE_CHARACTER = "The value starts or ends with an invisible character";
 
 /** A name that is copied with such a character looks the same, but names another queue. */
 const INVISIBLE_EDGE = /^[\p{Zs}\p{Cf}]|[\p{Zs}\p{Cf}]$/u;
@@ -81,6 +87,7 @@ export function parseText(saved: string): ParsedDocument {
     problems[0] = { line: lineAt(text.search(foreign[0])), message: foreign[1] };
   }
   const anchors = new Set<string>();
+  const invisibles: LineFinding[] = [];
   visit(document, (role, node, ancestors) => {
     if (isAlias(node) && !anchors.has(node.source)) {
       const message = "Unknown YAML alias: put a value that starts with * in quotes";
@@ -90,7 +97,8 @@ export function parseText(saved: string): ParsedDocument {
     const key = role === "value" ? String((ancestors.at(-1) as Pair).key) : undefined;
     const mistake = isScalar(node) && node.type === "PLAIN" && plainValueProblem(node.source!, key);
     if (mistake && mistake !== foreign?.[1]) {
-      problems.push({ line: lineOf(node), message: mistake });
+      const list = mistake.startsWith(INVISIBLE_CHARACTER) ? invisibles : problems;
+      list.push({ line: lineOf(node), message: mistake });
     }
     if (!isMap(node)) return;
     const seen = new Map<unknown, unknown>();
@@ -115,10 +123,14 @@ export function parseText(saved: string): ParsedDocument {
   } catch (error) {
     problems.push({ line: 1, message: `Invalid YAML: ${(error as Error).message}` });
   }
+  const isExport = hasExportedSections(value) && hasExportedLayout(text, value);
+  // An export of version 1 does not quote these values, and its names are those of a cluster.
+  const all = isExport ? problems : [...problems, ...invisibles].sort((a, b) => a.line - b.line);
   const { contents, directives } = document;
   return {
-    value,
-    problems,
+    value: all.length === 0 ? value : undefined,
+    problems: all,
+    impliedVersion: isExport ? 1 : undefined,
     isComplete: directives.docEnd || isCollection(contents) && contents.flow === true,
     lastLine: lineAt(text.trimEnd().length),
     locate: ({ path = [], first, message }) => ({
@@ -128,6 +140,13 @@ export function parseText(saved: string): ParsedDocument {
         : message,
     }),
   };
+}
+
+/** Compares without quotes and escapes, because releases differ in the values that they quote. */
+function hasExportedLayout(text: string, value: unknown): boolean {
+  const layoutOf = (one: string): string => one.replaceAll(/["\\]/g, "").trim();
+  return [writeText(value, "yaml"), writeText(value, "json"), safeLine(JSON.stringify(value))]
+    .map(layoutOf).includes(layoutOf(text));
 }
 
 /**
@@ -140,8 +159,7 @@ function plainValueProblem(text: string, key?: string): string | undefined {
   const [invisible] = INVISIBLE_EDGE.exec(text) ?? [];
   if (invisible !== undefined) {
     const code = invisible.codePointAt(0)!.toString(16).toUpperCase().padStart(4, "0");
-    return `The value starts or ends with an invisible character (U+${code}): remove it, or put ` +
-      "the value in quotes";
+    return `${INVISIBLE_CHARACTER} (U+${code}): remove it, or put the value in quotes`;
   }
   if (/^[“”‘’„]/.test(text)) return 'The value starts with a typographic quote: use "';
   if (text.startsWith("//")) return NO_COMMENTS;

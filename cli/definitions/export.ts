@@ -22,6 +22,7 @@ import {
   type UserRecord,
 } from "../../format/users.ts";
 import { type QueueInfo, statedQuotas } from "../../format/queue_info.ts";
+import { unambiguous } from "../../server/broker/time/ambiguous_timing.ts";
 import type { Policies } from "../../server/queue/policies/policies.ts";
 import { isDeletedExchange } from "../../server/queue/topics/topics.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -134,7 +135,14 @@ function exportSchedule(schedule: StoredSchedule): Mapping {
   const content = isUtf8(bytes)
     ? { body: bytes.toString() }
     : { bodyBase64: bytes.toString("base64") };
-  return { queue, id, ...timing, ...options, routingKey, ...withoutEmpty({ ...content, headers }) };
+  return {
+    queue,
+    id,
+    ...unambiguous(timing),
+    ...options,
+    routingKey,
+    ...withoutEmpty({ ...content, headers }),
+  };
 }
 
 function exportUser({ name, allow, tokens, ...rest }: UserRecord): Mapping {

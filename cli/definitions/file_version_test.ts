@@ -1,11 +1,13 @@
 import { assertEquals } from "@std/assert";
 import { NEW_QUEUE_SETTINGS } from "../../format/rules/new_queue_defaults.ts";
 import { type QueueSettings, queueSettings } from "../../format/settings.ts";
+import { decodeText } from "../../lib/text/decode_text.ts";
+import { safeLine } from "../terminal/safe_text.ts";
 import { EMPTY } from "./_testing.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import { parseText, writeText } from "./document.ts";
 import { exportDefinitions } from "./export.ts";
-import { FILE_VERSION, impliedVersion } from "./file_version.ts";
+import { FILE_VERSION } from "./file_version.ts";
 import { makePlan } from "./plan.ts";
 import type { Planner } from "./planner.ts";
 import { readDefinitions } from "./read_file.ts";
@@ -21,8 +23,8 @@ function stateWith(settings: QueueSettings): ClusterState {
 
 /** The settings of the queue after a file is applied. */
 function applied(text: string, state = EMPTY): QueueSettings {
-  const { value } = parseText(text);
-  const { definitions, problems } = readDefinitions(value, () => "", impliedVersion(text, value));
+  const { value, impliedVersion } = parseText(text);
+  const { definitions, problems } = readDefinitions(value, () => "", impliedVersion);
   const plan = makePlan(state, definitions) as Planner;
   assertEquals([...problems, ...plan.problems], []);
   return plan.catalog.find("jobs")!.settings;
@@ -52,6 +54,36 @@ Deno.test("an export without a version creates queues with the baseline", () => 
   const windows = UNVERSIONED_EXPORT.replaceAll("\n", "\r\n");
   for (const text of [UNVERSIONED_EXPORT, windows, writeText(SECTIONS, "json")]) {
     assertEquals(applied(text), queueSettings());
+  }
+});
+
+Deno.test("an export without a version is recognized however it was quoted, printed or saved", () => {
+  // Exports of version 1 have such a value without quotes.
+  const queues = [{ name: "jobs", tags: { note: '\u200ea"b\u00a0' } }];
+  const content = { policies: [], ...SECTIONS, queues, users: [] };
+  const yaml = writeText(content, "yaml").replace(/note: .*/, `note: ${queues[0]!.tags.note}`);
+  for (const text of [yaml, writeText(content, "json"), safeLine(JSON.stringify(content))]) {
+    for (const lineEnd of ["\n", "\r\n", "\r"]) {
+      const saved = new TextEncoder().encode(`\ufeff${text.replaceAll("\n", lineEnd)}`);
+      assertEquals(
+        applied(decodeText(saved, "the file")),
+        queueSettings({ tags: queues[0]!.tags }),
+      );
+    }
+  }
+});
+
+Deno.test("a tidy or generated file with every section is not taken for an export", () => {
+  const { queues, ...others } = SECTIONS;
+  const contents = [
+    { ...others, queues },
+    { ...SECTIONS, users: [] },
+    { ...SECTIONS, queues: [{ name: "mail" }, ...queues] },
+  ];
+  for (const content of contents) {
+    for (const format of ["yaml", "json"] as const) {
+      assertEquals(applied(writeText(content, format)), NEW_QUEUE_SETTINGS);
+    }
   }
 });
 

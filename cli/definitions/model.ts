@@ -78,6 +78,8 @@ export interface ScheduleDefinition extends Located {
   readonly id: string;
   readonly timing: ScheduleTiming;
   readonly message: ScheduledMessage;
+  /** The version of its file, which decides whether the timing may be ambiguous. */
+  readonly fileVersion?: number;
 }
 
 export interface PolicyDefinition extends Policy, Located {}

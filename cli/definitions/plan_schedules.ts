@@ -4,13 +4,15 @@
  * @module
  */
 
+import { withTypeMark } from "../../client/basics.ts";
 import { scheduleSizeProblem } from "../../server/broker/requests/schedule_requests.ts";
+import { unambiguous } from "../../server/broker/time/ambiguous_timing.ts";
 import { readTiming } from "../../server/broker/time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../../server/broker/time/schedule_times.ts";
-import type { ScheduledMessage, ScheduleTiming } from "../../format/schedule.ts";
+import { isSameTiming, type ScheduledMessage, type ScheduleTiming } from "../../format/schedule.ts";
 import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../format/topic.ts";
 import { scheduleTimingProblem } from "../../server/queue/mod.ts";
-import { checkHeaders, isArgumentError } from "../../lib/wire/mod.ts";
+import { checkHeaders, isArgumentError, TYPE_HEADER } from "../../lib/wire/mod.ts";
 import { type StoredSchedule, unreadableScheduleMessage } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { ScheduleDefinition } from "./model.ts";
@@ -23,19 +25,23 @@ export function scheduleStep(
   definition: ScheduleDefinition,
   current: StoredSchedule | undefined,
 ): Step | undefined {
-  const { queue, id, message, path = [] } = definition;
+  const { queue, id, fileVersion, path = [] } = definition;
   const reject = (key: string, problem: string): undefined =>
     planner.reject([...path, key], problem);
   const entry = planner.catalog.find(queue);
   if (entry === undefined) return reject("queue", missingTargetMessage(queue));
   if (current && !current.message) return reject("id", unreadableScheduleMessage(current));
   const before = current ? fieldsOf(current.timing, current.message!) : {};
-  // A stored schedule needs no future due time to be repeated.
-  if (fieldChanges(before, fieldsOf(definition.timing, message)).length === 0) return undefined;
-  let timing: ScheduleTiming;
+  // An export has the unambiguous form of a stored timing.
+  const isExported = current && isSameTiming(unambiguous(current.timing), definition.timing);
+  let { timing } = isExported ? current : definition;
+  let { message } = definition;
   try {
-    timing = storedTiming(definition.timing, current, planner.state.nowMs);
     checkHeaders(message.headers);
+    message = withStoredMark(message, current?.message);
+    // A stored schedule needs no future due time to be repeated.
+    if (fieldChanges(before, fieldsOf(timing, message)).length === 0) return undefined;
+    timing = storedTiming(timing, current, fileVersion === 1, planner.state.nowMs);
   } catch (error) {
     if (isArgumentError(error)) return reject("headers", (error as Error).message);
     if (!(error instanceof ScheduleError)) throw error;
@@ -63,15 +69,22 @@ export function scheduleStep(
   };
 }
 
+/** A client adds a type mark by itself, so a file that repeats the stored body need not state it. */
+function withStoredMark(message: ScheduledMessage, stored?: ScheduledMessage): ScheduledMessage {
+  if (TYPE_HEADER in message.headers || stored?.body.join() !== message.body.join()) return message;
+  return { ...message, headers: withTypeMark(message.headers, stored.headers[TYPE_HEADER]) };
+}
+
 /** Validates a timing and normalizes it, as the leader does. */
 function storedTiming(
   given: ScheduleTiming,
   current: StoredSchedule | undefined,
+  wasStored: boolean,
   nowMs: number,
 ): ScheduleTiming {
   const problem = scheduleTimingProblem(given);
   if (problem !== undefined) throw new ScheduleError(problem);
-  const timing = readTiming(given, current && [current.timing]);
+  const timing = readTiming(given, current && [current.timing], wasStored);
   if (new ScheduleTimes(timing).after(nowMs) > 0) return timing;
   throw new ScheduleError("The schedule has no future due time: correct it, or remove it");
 }

@@ -96,6 +96,8 @@ export function readDefinitions(
   const file = decode(FILE_SCHEMA, withoutRetiredSetting(sections), [], problems) as FileContent;
   if (problems.length > 0) return { definitions: {}, problems, unmapped: [] };
 
+  const fileVersion = file.version ?? impliedVersion;
+  const version = fileVersion === undefined ? {} : { fileVersion };
   const section = <Name extends keyof FileContent & keyof Definitions>(
     name: Name,
     read: (
@@ -110,14 +112,7 @@ export function readDefinitions(
     ...section("policies", (policy) => ({ defaults: {}, limits: {}, maxQueues: 0, ...policy })),
     ...section("queues", (queue) => {
       const { name, exceedsPolicy = false, allowMissingTargets = false, ...settings } = queue;
-      const fileVersion = file.version ?? impliedVersion;
-      return {
-        name,
-        settings,
-        exceedsPolicy,
-        allowMissingTargets,
-        ...fileVersion && { fileVersion },
-      };
+      return { name, settings, exceedsPolicy, allowMissingTargets, ...version };
     }),
     ...section("topics", ({ name, amqpDeclaration, ...topic }) => {
       const { exceedsPolicy = false, allowMissingTargets = false, ...options } = topic;
@@ -125,7 +120,7 @@ export function readDefinitions(
       return { name, options, ...exchange, exceedsPolicy, allowMissingTargets };
     }),
     ...section("subscriptions", (subscription) => subscription),
-    ...section("schedules", (schedule, path) => readSchedule(schedule, path, problems)),
+    ...section("schedules", (one, path) => ({ ...readSchedule(one, path, problems), ...version })),
     ...section("users", (user, path) => readUser(user, path, readSecret, problems)),
   };
   if (Object.keys(definitions).length === 0) {

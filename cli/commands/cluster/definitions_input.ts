@@ -6,7 +6,6 @@
 
 import { decodeText } from "../../../lib/text/decode_text.ts";
 import { type LineFinding, parseText } from "../../definitions/document.ts";
-import { impliedVersion } from "../../definitions/file_version.ts";
 import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
 import { isManagementUrl, readManagementApi } from "../../definitions/rabbitmq/management_api.ts";
 import {
@@ -86,7 +85,9 @@ export async function readInput(
   const text = isStdin
     ? decodeText(await new Response(terminal.stdin).bytes(), "stdin")
     : readFile(path);
-  const { value, problems: syntaxErrors, isComplete, lastLine, locate } = parseText(text);
+  const { value, problems: syntaxErrors, isComplete, impliedVersion, lastLine, locate } = parseText(
+    text,
+  );
   const input = { name: isStdin ? "stdin" : path, locate };
   if (syntaxErrors.length > 0) {
     return { ...input, definitions: {}, problems: syntaxErrors, unmapped: [] };
@@ -101,7 +102,7 @@ export async function readInput(
     if (!PLACEHOLDER.test(secret)) return secret;
     throw new Error(`${file ?? env} holds an unexpanded placeholder: set it to the secret itself`);
   };
-  const read = readDefinitions(value, secretOf, impliedVersion(text, value));
+  const read = readDefinitions(value, secretOf, impliedVersion);
   const problems = read.problems.map(locate);
   if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";

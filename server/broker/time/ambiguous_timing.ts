@@ -1,12 +1,12 @@
 /**
  * Rejects a new timing that users or other schedulers read in two ways. Stored timings are not
- * checked, so that they keep their due times.
+ * checked, so that they keep their due times, and each has an unambiguous form.
  *
  * @module
  */
 
 import type { ScheduleTiming } from "../../queue/mod.ts";
-import { CronFieldError, WEEKDAY_NUMBER } from "./cron_fields.ts";
+import { CronFieldError, WEEKDAY_NUMBER, withWeekdayNames } from "./cron_fields.ts";
 import { ScheduleError } from "./schedule_times.ts";
 
 /**
@@ -29,6 +29,16 @@ export function rejectAmbiguous(
   rejectAbbreviation(read.timeZone);
 }
 
+/** Rewrites a stored timing so that it has the same due times, and a new schedule can have it. */
+export function unambiguous(timing: ScheduleTiming): ScheduleTiming {
+  if ("everyMs" in timing) return timing;
+  const { cron, timeZone } = timing;
+  return {
+    cron: withWeekdayNames(readingsOfDays(cron)?.either ?? cron),
+    timeZone: isAbbreviation(timeZone) ? placeOf(timeZone) : timeZone,
+  };
+}
+
 /** Quartz always has a `?` among its seven fields, and other libraries have seven without one. */
 function rejectUnclearWeekday(cron: string): void {
   const fields = cron.trim().split(/\s+/).filter((field) => !field.includes("TZ="));
@@ -39,23 +49,42 @@ function rejectUnclearWeekday(cron: string): void {
   );
 }
 
-/**
- * If a day field starts with `*`, cron requires both day fields to match. Most libraries require
- * only one of them, unless a field is a plain `*`.
- */
 function rejectUnclearDays(cron: string): void {
+  const readings = readingsOfDays(cron);
+  if (readings === undefined) return;
+  throw new CronFieldError(
+    "schedulers disagree on whether both day fields must match: " +
+      `use "${readings.both}" for both, as in crontab, or "${readings.either}" for either`,
+  );
+}
+
+/**
+ * If a day field starts with `*`, cron requires both day fields to match. Most libraries, and stored
+ * schedules, require only one of them, unless a field is a plain `*`.
+ */
+function readingsOfDays(cron: string): { both: string; either: string } | undefined {
   const fields = cron.split(" ");
   const at = fields.length === 5 ? 2 : 3;
   const [day = "*", , weekday = "*"] = fields.slice(at);
-  if (day === "*" || weekday === "*" || weekday.startsWith("+")) return;
-  if (!day.startsWith("*") && !weekday.startsWith("*")) return;
+  if (day === "*" || weekday === "*" || weekday.startsWith("+")) return undefined;
+  if (!day.startsWith("*") && !weekday.startsWith("*")) return undefined;
   const both = fields.with(at + 2, `+${weekday}`);
   const either = fields.with(at, day.replace("*", "1-31"))
     .with(at + 2, weekday.replace("*", "0-6"));
-  throw new CronFieldError(
-    "schedulers disagree on whether both day fields must match: " +
-      `use "${both.join(" ")}" for both, as in crontab, or "${either.join(" ")}" for either`,
-  );
+  return { both: both.join(" "), either: either.join(" ") };
+}
+
+function isAbbreviation(timeZone: string): boolean {
+  return /^[a-z]{3}$/i.test(timeZone) && !/^(UTC|GMT)$/i.test(timeZone);
+}
+
+/** The place that an abbreviation stands for. An unknown one is left to be rejected. */
+function placeOf(timeZone: string): string {
+  try {
+    return new Intl.DateTimeFormat("en", { timeZone }).resolvedOptions().timeZone;
+  } catch {
+    return timeZone;
+  }
 }
 
 /**
@@ -63,7 +92,7 @@ function rejectUnclearDays(cron: string): void {
  * daylight saving time.
  */
 function rejectAbbreviation(timeZone: string): void {
-  if (!/^[a-z]{3}$/i.test(timeZone) || /^(UTC|GMT)$/i.test(timeZone)) return;
+  if (!isAbbreviation(timeZone)) return;
   throw new ScheduleError(
     `Ambiguous time zone ${JSON.stringify(timeZone)}: use the name of a place, such as ` +
       "Europe/London or America/New_York, or an offset, such as +01:00",

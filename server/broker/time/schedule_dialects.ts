@@ -9,8 +9,8 @@
 
 import { parseDuration } from "../../../lib/text/times.ts";
 import { isSameTiming, type ScheduleTiming } from "../../../format/schedule.ts";
-import { rejectAmbiguous } from "./ambiguous_timing.ts";
-import { CronFieldError, readCronFields, withWeekdayNames } from "./cron_fields.ts";
+import { rejectAmbiguous, unambiguous } from "./ambiguous_timing.ts";
+import { CronFieldError, readCronFields } from "./cron_fields.ts";
 import { CRON_ALIASES } from "./cron_times.ts";
 import { readOnCalendar } from "./on_calendar.ts";
 import { ScheduleError } from "./schedule_times.ts";
@@ -20,6 +20,8 @@ import { ScheduleError } from "./schedule_times.ts";
  *
  * @param stored The timings of the schedules that this one may repeat. A repeated timing is returned
  *   as it is stored, even if a new schedule could not have it.
+ * @param wasStored Whether another cluster has stored the timing. If it is ambiguous, it is then
+ *   rewritten with the due times that it had there.
  * @throws {ScheduleError} If it is invalid, or the dialects disagree on its meaning.
  *
  * @example
@@ -36,14 +38,15 @@ import { ScheduleError } from "./schedule_times.ts";
 export function readTiming(
   timing: ScheduleTiming,
   stored: readonly ScheduleTiming[] = [],
+  wasStored = false,
 ): ScheduleTiming {
   const isStored = (form: ScheduleTiming): boolean => stored.some((one) => isSameTiming(one, form));
   if ("everyMs" in timing || isStored(timing)) return timing;
   try {
     const read = readExpression(timing.cron.trim(), timing.timeZone);
     if (isStored(read)) return read;
-    rejectAmbiguous(timing, read);
-    return "cron" in read ? { ...read, cron: withWeekdayNames(read.cron) } : read;
+    if (!wasStored) rejectAmbiguous(timing, read);
+    return unambiguous(read);
   } catch (error) {
     if (!(error instanceof CronFieldError || error instanceof SyntaxError)) throw error;
     throw new ScheduleError(
