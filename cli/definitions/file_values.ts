@@ -102,13 +102,7 @@ function parseWithUnit(key: string, text: string): unknown {
   if (key.endsWith("Ms") && /^[1-9]\d*$/.test(text)) {
     throw new SyntaxError(`remove the quotes, or write ${text}ms`);
   }
-  // A duration or a limit that is a thousand times too small would delete messages.
-  const [number] = /(?<![\d.])[1-9]\d{0,2}\.\d{3}(?!\d)/.exec(text) ?? [];
-  if (number === undefined) return unit.parse(text);
-  throw new SyntaxError(
-    `the point is ambiguous: write ${number.replace(".", "")} for thousands, or ${number}0 for a ` +
-      "fraction",
-  );
+  return unit.parse(text);
 }
 
 function decodeFields(schema: Schema, value: Mapping, path: Path, problems: Finding[]): Mapping {

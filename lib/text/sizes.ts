@@ -4,6 +4,8 @@
  * @module
  */
 
+import { parseDecimal } from "./decimals.ts";
+
 /** Formats a size with three digits and a binary unit. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
@@ -68,7 +70,7 @@ export function parseSize(text: string): number {
   const unit = sizeUnitOf(name);
   const bytes = unit === undefined || number === ""
     ? NaN
-    : Math.round(Number(number.replaceAll("_", "")) * SIZE_UNITS[unit]);
+    : Math.round(parseDecimal(number.replaceAll("_", "")) * SIZE_UNITS[unit]);
   if (!Number.isSafeInteger(bytes)) {
     throw new SyntaxError("expected a size, such as 4096, 64KiB or 1MiB");
   }

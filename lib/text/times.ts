@@ -7,6 +7,8 @@
  * @module
  */
 
+import { parseDecimal } from "./decimals.ts";
+
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
 /** The shortest name of a unit. */
@@ -51,7 +53,11 @@ export function parseDuration(text: string): number {
     throw new SyntaxError("expected a duration with a unit, such as 500ms, 10s, 2m or 1h30m");
   }
   let ms = 0;
-  for (const [, number, name] of parts) ms += Number(number) * UNIT_MS[unitOf(name!, number!)];
+  for (const [, number, name] of parts) {
+    // Programs print durations such as `1.234s`, without trailing zeros, or in ISO 8601.
+    const isFraction = !number!.endsWith("0") || trimmed.startsWith("P");
+    ms += (isFraction ? Number(number) : parseDecimal(number!)) * UNIT_MS[unitOf(name!, number!)];
+  }
   if (ms > Number.MAX_SAFE_INTEGER) throw new SyntaxError("the duration is too long");
   // Zero often means "forever", so never round a positive duration down to it.
   return ms > 0 ? Math.max(1, Math.round(ms)) : 0;
