@@ -26,6 +26,8 @@ export interface LocatedJob {
 interface Lookup {
   /** Also requests the job's checkpoint, block and attempts. */
   readonly withDetails?: boolean;
+  /** Requests only the state of a job by its place, for which the permission to cancel is enough. */
+  readonly toCancel?: boolean;
 }
 
 const ARRIVAL_POLL_MS_MIN = 25;
@@ -217,6 +219,7 @@ async function askPartition(
     kind: "findJob",
     offset: job.offset,
     ...(partition.number === job.partition ? {} : { home: job.partition }),
+    ...job.toCancel && { toCancel: true },
   } as const;
   const found = await core.shards.request(
     `find job ${formatJobId(job)}`,

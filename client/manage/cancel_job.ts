@@ -6,11 +6,9 @@
 
 import { CANCELLATION_BOUNDS } from "../../format/cancellation.ts";
 import { isPendingJob } from "../../format/job_status.ts";
-import { ErrorCode } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { withFreshQueue } from "../cluster/partitions.ts";
-import { FlowMQError, hasCode } from "../common/errors.ts";
-import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
+import type { MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import type { CustomJob, JobTarget } from "../common/job_id.ts";
 import { locateJob, notFound, noTopicJob } from "../jobs/job_lookup.ts";
@@ -88,18 +86,9 @@ async function cancelByPlace(
     if (!settings.resultTtlMs) return cancellation;
     const { found: { state, offset }, partition: { number: partition } } = await locateJob(
       core,
-      place,
+      { ...place, toCancel: true },
       options,
-    ).catch((error) => {
-      if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
-      throw new FlowMQError(
-        `Cannot cancel job ${
-          formatMessageId(place)
-        }: its message has left the queue, and checking ` +
-          `whether the job was redriven requires the permission publish=${place.queue} or consume=${place.queue}`,
-        { code: ErrorCode.permissionDenied, cause: error },
-      );
-    });
+    );
     if (state === "unrecorded") return cancellation;
     const isTried = partition === message.partition && offset === message.offset;
     if (state === "canceled") {

@@ -9,6 +9,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { type Client, ErrorCode, FlowMQError, RequestTimeoutError } from "../../mod.ts";
 import { replyQueueOf } from "../../lib/wire/mod.ts";
+import { coreOf } from "../../client/internal.ts";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
@@ -153,5 +154,32 @@ Deno.test("the cancel permission cancels jobs and withdraws requests, and nothin
 
   for (const call of [() => queue.purge(), () => queue.pause(), () => app.deleteQueue("jobs")]) {
     await assertRejects(call, FlowMQError, "requires the permission manage=jobs");
+  }
+});
+
+Deno.test("the cancel permission follows a dead-lettered job, and reads nothing but its state", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using admin = await connectAdmin(cluster);
+  await admin.createQueue("jobs", { partitions: 2 });
+  const queue = admin.queue("jobs");
+  for (const verb of ["cancel", "manage"]) {
+    const { token } = await admin.users.add(verb, [`${verb}=jobs`]);
+    await using app = await cluster.connect(1, "test", { token });
+    const { id, partition, offset } = await queue.publish("x");
+    await using consumer = queue.consume();
+    await (await consumer.next()).value!.reject("a secret");
+    await consumer.close();
+    await until("it is dead-lettered", async () => (await queue.deadLetters()).length === 1);
+    assertEquals(await app.cancelJob(id), "finished");
+    await assertRejects(() => app.job(id), FlowMQError, "requires the permission");
+
+    const { id: partitionId, shard } = (await coreOf(app).queues.find("jobs"))
+      .partitions[partition]!;
+    const request = { kind: "findJob", partitionId, offset, toCancel: true } as const;
+    const found = await coreOf(app).shards.request("find", request, {}, shard);
+    assertEquals([found.state, found.error], ["failed", undefined]);
+
+    await queue.redriveDeadLetters();
+    assertEquals(await app.cancelJob(id), "canceledWaiting");
   }
 });

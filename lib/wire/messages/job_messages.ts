@@ -111,6 +111,8 @@ export const jobRequests = {
       "waitMs?": uint,
       /** Adds its checkpoint, block and attempts, for a user who may consume. */
       "withDetails?": boolean,
+      /** Needs the permission to cancel instead, and omits the job's error, progress and result. */
+      "toCancel?": boolean,
     },
     "jobFound",
     "reads",

@@ -11,6 +11,7 @@
  *   that is checked per message: `server/broker/reconcilers/redrive_reconciler.ts`.
  * - A queue that is used before it exists is created with default settings. That needs `publish` or
  *   `consume`.
+ * - A user who may cancel a job may find its state with `toCancel`, to follow it through redrives.
  * - A user with the permission to join may add nodes. Shard 0 counts the joins.
  * - A user who can see a queue may declare it with its current settings: `unchanged_queue.ts`.
  * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may
@@ -83,6 +84,8 @@ export type Permission<Request = ClientRequest> = readonly [
 /** The first publish or consumer creates its queue, so those permissions also allow creating it. */
 const FIRST_USE: Permission<RequestOf<"createQueue">> = ["queue", "publish", "consume", "manage"];
 
+const TO_CANCEL: Permission<RequestOf<"findJob">> = ["partition", "cancel", "manage"];
+
 /** The error for a request that is not permitted. */
 export interface Denial {
   readonly name: ErrorName;
@@ -150,10 +153,11 @@ function missingFor(
     return access.sees(user, request.queue) ? undefined : { verbs: VERBS, queue: request.queue };
   }
   if (request.kind === "joinCluster" && access.joinsLeft(user) !== undefined) return undefined;
+  const isToCancel = request.kind === "findJob" && request.toCancel === true;
   if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
   const hasDefaultSettings = request.kind === "createQueue" &&
     Object.keys(request.settings).length === 0;
-  const [about, ...verbs] = hasDefaultSettings ? FIRST_USE : permission;
+  const [about, ...verbs] = hasDefaultSettings ? FIRST_USE : isToCancel ? TO_CANCEL : permission;
   if (about === "login") return undefined;
   if (about === "cluster") {
     const [verb] = verbs as [Verb];

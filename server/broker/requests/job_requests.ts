@@ -112,6 +112,11 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
   };
   call.read(() => {
     const job = find();
+    if (job !== undefined && request.kind === "findJob" && request.toCancel) {
+      const { state, offset, attempts, resultTtlMs, finishedAtMs } = job;
+      const finish = finishedAtMs === undefined ? {} : { finishedAtMs: shard.dateOf(finishedAtMs) };
+      return call.respond({ kind: "jobFound", state, offset, attempts, resultTtlMs, ...finish });
+    }
     const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;
     if (!mustWait || waitMs === 0 || link.closed) {
       return respond(call, partitionId, job, request.withDetails);
