@@ -13,7 +13,8 @@ import { queueArgument, warnLocalMidnight } from "../../flags/common_arguments.t
 import { choiceFlag, integerFlag, pastTimeFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
-import { formatCount, formatMs, formatTable, oneLine } from "../../terminal/format.ts";
+import { formatCount, formatMs, oneLine } from "../../terminal/format.ts";
+import { TableWriter } from "../../terminal/table_writer.ts";
 
 const countOnTerminal = 20;
 const pageSizeMax = 1_000;
@@ -56,7 +57,7 @@ export const jobLs = clusterCommand({
     const count = flags.count ?? (stdout.isTerminal ? countOnTerminal : Infinity);
     warnLocalMidnight(given.get("from"), terminal);
     warnLocalMidnight(given.get("to"), terminal);
-    const rows: Record<string, string | undefined>[] = [];
+    let table: TableWriter | undefined;
     const { cursor, notice } = await withCluster(async (client) => {
       for (let { cursor } = flags, left = count;;) {
         const options = { state, order, key, jobId, batchId, from, to, cursor, signal };
@@ -68,20 +69,20 @@ export const jobLs = clusterCommand({
         );
         for (const job of page.jobs) {
           if (json) stdout.line(JSON.stringify(listedJobJson(job)));
-          else rows.push(cellsOf(job));
+          else {
+            const cells = cellsOf(job);
+            table ??= new TableWriter(Object.keys(cells), stdout, stdout.paint.bold);
+            table.add(table.titles.map((title) => cells[title as string] ?? ""));
+          }
         }
         left -= page.jobs.length;
         cursor = page.cursor;
         if (left === 0 || cursor === undefined) return page;
       }
     });
-    const titles = Object.keys(rows[0] ?? {}).filter((title) => rows.some((row) => row[title]));
-    const cells = rows.map((row) => titles.map((title) => row[title] ?? ""));
-    if (rows.length > 0) {
-      stdout.text(formatTable(titles, cells, stdout.paint.bold).join("\n") + "\n");
-    }
+    table?.end();
     if (notice !== undefined) stderr.line(`${notice}.`);
-    else if (!json && rows.length === 0) stderr.line(`No ${state} jobs found.`);
+    else if (!json && table === undefined) stderr.line(`No ${state} jobs found.`);
     if (cursor !== undefined) {
       stderr.line(`There may be more jobs. Continue with: --cursor ${cursor}`);
     }
@@ -89,7 +90,6 @@ export const jobLs = clusterCommand({
   },
 });
 
-/** The table omits the columns that are empty in every row. */
 function cellsOf(job: ListedJob): Record<string, string | undefined> {
   const dateOf = (ms?: number) =>
     ms === undefined ? "" : new Date(ms).toISOString().slice(0, 19) + "Z";

@@ -18,12 +18,14 @@ import {
   type StartRedriveOptions,
 } from "../../../mod.ts";
 import {
+  asPublished,
   coreOf,
   countDeadLetters,
   type DeadLetterCounts,
   type DeadLetterLocation,
   deadLetterLocationVia,
   hasCode,
+  peekDeadLetters,
   redriveFailure,
 } from "../../../client/internal.ts";
 import { deadLetterQueueOf, isDeadLetterQueue, sourceQueueOf } from "../../../format/queue_name.ts";
@@ -41,10 +43,10 @@ import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
-import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { formatCount, formatMany, oneLine, right } from "../../terminal/format.ts";
 import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
-import type { Paint } from "../../terminal/terminal.ts";
+import { TableWriter } from "../../terminal/table_writer.ts";
 import { shellWord } from "../../../lib/text/shell.ts";
 import { describeRoute } from "../../../format/rules/dead_letter_route.ts";
 
@@ -84,31 +86,39 @@ const queueDlqLs = clusterCommand({
 
   async answer({ flags, positionals: [name] }, withCluster, { stdout }) {
     const limit = flags.limit ?? (stdout.isTerminal ? limitOnTerminal : 2 ** 31 - 1);
-    const [deadLetters, incoming, deadQueue] = await withCluster(async (client) => {
+    const table = new TableWriter(TITLES, stdout, stdout.paint.dim, "-");
+    let shown = 0;
+    const [incoming, deadQueue] = await withCluster(async (client) => {
       const place = await deadLetterLocationVia(client, name!);
+      const show = (deadLetter: IncomingMessage, where: Whereabouts): void => {
+        shown++;
+        if (flags.json) stdout.line(JSON.stringify(deadLetterJson(deadLetter, where)));
+        else table.add(rowOf(deadLetter, where, place.queue));
+      };
       // Query the outbox before the dead-letter queue. A dead letter that arrives between the two
       // requests is then in both responses instead of neither.
       const inTransit = await client.queue(place.queue).incoming({ limit, diedIn: place.only });
-      const found = await client.queue(name!).deadLetters({ limit });
-      const pending = stillInTransit(inTransit, found, limit - found.length);
-      if (found.length + pending.count === 0) await checkSourceQueue(client, name!, place);
-      return [found, pending, place.queue] as const;
+      const expected = new Set(inTransit.messages.map(deadLetteringId));
+      const arrived: Pick<DeadLetter, "death">[] = [];
+      for await (const message of peekDeadLetters(coreOf(client), place, {})) {
+        const deadLetter = asPublished(message);
+        if (expected.has(deadLetteringId(deadLetter))) arrived.push({ death: deadLetter.death });
+        show(deadLetter, { id: message.id, offset: message.offset });
+        if (shown === limit) break;
+      }
+      const pending = stillInTransit(inTransit, arrived, limit - shown);
+      if (shown + pending.count === 0) await checkSourceQueue(client, name!, place);
+      for (const one of pending.messages) show(one, { arrived: false, obstacle: pending.obstacle });
+      return [pending, place.queue] as const;
     });
-    const isEmpty = deadLetters.length + incoming.count === 0;
-    const isAtLimit = deadLetters.length + incoming.messages.length === limit;
+    table.end();
+    const more = `There may be more dead letters. Raise --limit, which is ${limit}`;
     return {
-      json: [
-        ...deadLetters.map((deadLetter) =>
-          deadLetterJson(deadLetter, { id: deadLetter.id, offset: deadLetter.offset })
-        ),
-        ...incoming.messages.map((deadLetter) =>
-          deadLetterJson(deadLetter, { arrived: false, obstacle: incoming.obstacle })
-        ),
-      ],
-      text: isEmpty ? [] : tableOf([...deadLetters, ...incoming.messages], deadQueue, stdout.paint),
-      notes: isAtLimit ? [`There may be more dead letters. Raise --limit, which is ${limit}`] : [],
+      json: [],
+      text: [],
+      notes: shown === limit ? [more] : [],
       textNotes: [
-        isEmpty ? `queue ${name} has no dead letters` : undefined,
+        shown + incoming.count === 0 ? `queue ${name} has no dead letters` : undefined,
         inTransitNote(incoming, deadQueue),
       ],
       exitCode: incoming.isIncomplete ? ExitCode.unreachable : ExitCode.ok,
@@ -244,7 +254,11 @@ const queueDlqPurge = clusterCommand({
         remaining === 0 ? undefined : describeRemaining(name!, location, left),
         inTransitNote(left.incoming, location.queue),
       ],
-      exitCode: remaining === 0 ? ExitCode.ok : ExitCode.failed,
+      exitCode: remaining > 0
+        ? ExitCode.failed
+        : left.incoming.isIncomplete
+        ? ExitCode.unreachable
+        : ExitCode.ok,
     };
   },
 });
@@ -368,7 +382,7 @@ export async function checkSourceQueue(
  */
 export function stillInTransit(
   { count, messages, ...rest }: IncomingReport,
-  arrived: readonly DeadLetter[],
+  arrived: readonly Pick<DeadLetter, "death">[],
   limit: number,
 ): IncomingReport {
   const known = new Set(arrived.map(deadLetteringId));
@@ -393,44 +407,39 @@ function inTransitNote(incoming: IncomingReport, deadQueue: string): string | un
   return incomingLine(incoming, "dead letter", deadQueue);
 }
 
-function tableOf(
-  deadLetters: readonly (DeadLetter | IncomingMessage)[],
-  deadQueue: string,
-  paint: Paint,
-): string[] {
+const TITLES = [
+  ...right("offset"),
+  "message",
+  "custom id",
+  "reason",
+  ...right("deliveries"),
+  "dead-lettered",
+  "detail",
+  "body",
+];
+
+/** A dead letter's place in its dead-letter queue, or why it has not arrived there. */
+type Whereabouts =
+  | Pick<DeadLetter, "id" | "offset">
+  | { readonly arrived: false; readonly obstacle: string | undefined };
+
+function rowOf(deadLetter: IncomingMessage, where: Whereabouts, deadQueue: string): string[] {
   // Show only the offset for partition 0 of the current dead-letter queue, which is how `queue dlq
   // redrive` reads a bare offset. Otherwise show the full ID.
-  const nameOf = ({ id, offset }: DeadLetter): string =>
+  const nameOf = ({ id, offset }: Pick<DeadLetter, "id" | "offset">): string =>
     id === `${deadQueue}/0/${offset}` ? String(offset) : oneLine(id, 48);
-  const customIds = deadLetters.map(({ headers }) => customIdOf(headers));
-  const hasCustomIds = customIds.some((id) => id !== undefined);
-  return formatTable(
-    [
-      ...right("offset"),
-      "message",
-      ...hasCustomIds ? ["custom id"] : [],
-      "reason",
-      ...right("deliveries"),
-      "dead-lettered",
-      "detail",
-      "body",
-    ],
-    deadLetters.map((deadLetter, i) => {
-      const { message = "-", reason = "-", deliveries = "-", died = "-", detail = "-" } =
-        deadLetterInfoJson(deadLetter);
-      return [
-        "offset" in deadLetter ? nameOf(deadLetter) : "-",
-        oneLine(message, 48),
-        ...hasCustomIds ? [oneLine(customIds[i] ?? "-", 48)] : [],
-        reason,
-        String(deliveries),
-        died,
-        oneLine(detail, 40),
-        bodyPreview(deadLetter.body, 40),
-      ];
-    }),
-    paint.dim,
-  );
+  const { message = "-", reason = "-", deliveries = "-", died = "-", detail = "-" } =
+    deadLetterInfoJson(deadLetter);
+  return [
+    "id" in where ? nameOf(where) : "-",
+    oneLine(message, 48),
+    oneLine(customIdOf(deadLetter.headers) ?? "", 48),
+    reason,
+    String(deliveries),
+    died,
+    oneLine(detail, 40),
+    bodyPreview(deadLetter.body, 40),
+  ];
 }
 
 /** Checks that `text` is an offset in the dead-letter queue or a message id. */

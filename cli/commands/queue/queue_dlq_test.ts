@@ -1,5 +1,8 @@
-import { assertEquals, assertMatch } from "@std/assert";
-import type { IncomingMessage } from "../../../mod.ts";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { coreOf } from "../../../client/internal.ts";
+import { connect, ErrorCode, FlowMQError, type IncomingMessage } from "../../../mod.ts";
+import { before } from "../../backup/_testing.ts";
+import { MemoryTerminal } from "../../terminal/_memory_terminal.ts";
 import { DeadLetterHeader } from "../../../lib/wire/mod.ts";
 import { withNode } from "../../_testing.ts";
 import { stillInTransit } from "./queue_dlq.ts";
@@ -66,6 +69,56 @@ Deno.test("flowmq queue dlq ls reports that it has stopped at its limit", async 
     assertEquals((await call("queue dlq ls jobs --limit 4 --json")).stderr, []);
   });
 });
+
+const DIED_IN_MAIL = `-H ${DeadLetterHeader.queue}:mail -H ${DeadLetterHeader.reason}:rejected`;
+
+Deno.test("flowmq queue dlq ls prints a long list while it reads it", () =>
+  withNode(async (call, server) => {
+    await call(`pub mail.dead ${DIED_IN_MAIL}`, "x\n".repeat(2_500));
+    await using client = await connect(server);
+    for (const [flag, titleLines] of [[" --json", 0], ["", 1]] as const) {
+      const terminal = new MemoryTerminal();
+      let printedBeforeLastPage = 0;
+      using _ = before(Object.getPrototypeOf(coreOf(client).shards), "request", (kind) => {
+        if (kind === "peek") printedBeforeLastPage = terminal.stdout.lines.length;
+        return undefined;
+      });
+      await call(`queue dlq ls mail${flag}`, terminal);
+      assertEquals(terminal.stdout.lines.length, 2_500 + titleLines);
+      assert(printedBeforeLastPage >= 1_000, `${printedBeforeLastPage} lines were printed`);
+    }
+  }));
+
+Deno.test("flowmq queue dlq ls and purge exit with 3 if a shard may have more dead letters", () =>
+  withNode(async (call, server) => {
+    await call(`pub mail.dead x ${DIED_IN_MAIL}`);
+    await using client = await connect(server);
+    const timeout = new FlowMQError("No response", { code: ErrorCode.requestTimeout });
+    using _ = before(
+      Object.getPrototypeOf(coreOf(client).shards),
+      "request",
+      (kind) => kind === "incoming" ? Promise.reject(timeout) : undefined,
+    );
+    for (const [command, output] of [["ls", /rejected/], ["purge", /^purged 1 /]] as const) {
+      const { code, stdout, stderr } = await call(`queue dlq ${command} mail`);
+      assertEquals(code, ExitCode.unreachable);
+      assertMatch(stdout, output);
+      assertMatch(stderr.join(), /Shard 0 did not respond/);
+    }
+  }));
+
+Deno.test("flowmq queue dlq purge exits with 1 while a dead letter remains", () =>
+  withNode(async (call, server) => {
+    await call(`pub mail.dead x ${DIED_IN_MAIL}`);
+    await using client = await connect(server);
+    const consumer = client.queue("mail.dead").consume();
+    await consumer.next();
+    const { code, stderr } = await call("queue dlq purge mail");
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stderr[0]!, /^1 dead letter left \(1 leased\)/);
+    await consumer.close();
+    assertEquals((await call("queue dlq purge mail")).code, ExitCode.ok);
+  }));
 
 Deno.test("flowmq queue dlq distinguishes a missing queue from one without dead letters", async () => {
   await withNode(async (call) => {
