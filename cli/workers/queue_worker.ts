@@ -82,8 +82,8 @@ export async function runQueueWorker(
       if (unfinished.size < unfinishedMax) unfinished.delete(job.id);
       return result;
     } catch (error) {
+      if (isFinite && !job.isCanceled && unfinished.size < unfinishedMax) unfinished.add(job.id);
       if (signal.aborted) throw error;
-      if (isFinite && unfinished.size < unfinishedMax) unfinished.add(job.id);
       if (error instanceof ReleaseError) {
         const { message: reason, delayMs, cooldown: scope } = error;
         if (delayMs > 0) {

@@ -290,6 +290,20 @@ Deno.test("canceling a job stops its command", () =>
     assertEquals([code, stderr], [ExitCode.ok, ["flowmq: jobs/0/0 was canceled"]]);
   }));
 
+Deno.test("flowmq sub --exec --count exits with 1 if a lost lease has stopped its command", () =>
+  withNode(async (call) => {
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    const worker = call(
+      ["sub", "jobs", "--exec", "echo begun; exec sleep 10", "--count", "1", "--lease", "1s"],
+      terminal,
+    );
+    await until("the command runs", () => terminal.stdout.all.includes("begun"));
+    await call("queue purge jobs --leased");
+    const { code, stderr } = await worker;
+    assertEquals([code, stderr.at(-1)], [ExitCode.failed, "flowmq: 1 job did not succeed"]);
+  }));
+
 Deno.test("stdout is printed, and becomes the result if the queue keeps results", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
