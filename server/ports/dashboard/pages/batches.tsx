@@ -179,7 +179,7 @@ const STATE_DESCRIPTIONS: { readonly [State in Batch["state"]]: string } = {
   open: "The batch is not sealed yet, so its total can still grow.",
   sealed: "The batch ends when all members have finished.",
   completed: "All members have finished.",
-  failed: "A member failed, so the unfinished members are canceled.",
+  failed: "A member failed, so the completion job is dead-lettered.",
   canceled: "The batch was canceled, and so are its unfinished members.",
   expired: "The batch did not finish in time. Its unfinished members keep running.",
   removed: "The completion job was removed, and never runs. Unfinished members keep running.",
