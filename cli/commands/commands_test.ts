@@ -729,6 +729,14 @@ Deno.test("flowmq explain prefers an existing queue whose name looks like a mess
   });
 });
 
+Deno.test("flowmq queue replay rejects a --since in the future", () =>
+  withNode(async (call) => {
+    await call("queue add mail --history 1h");
+    const { code, stderr } = await call("queue replay mail --since 2199-01-01T00:00Z");
+    assertEquals(code, ExitCode.usage);
+    assertMatch(stderr[0]!, /--since 2199-01-01T00:00:00.000Z is in the future/);
+  }));
+
 Deno.test("flowmq msg history shows acked messages, and queue replay republishes them", async () => {
   await withNode(async (call) => {
     await call("pub mail early");

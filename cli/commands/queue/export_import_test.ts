@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { connect } from "../../../mod.ts";
 import { withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
+import { MemoryTerminal } from "../../terminal/_memory_terminal.ts";
 
 const HOUR = 3_600_000;
 
@@ -12,6 +13,16 @@ Deno.test("a value keeps its type through flowmq export and flowmq import", () =
     await client.queue("old").publishBatch(values.map((body) => ({ body })));
     await call("import new", (await call("export old")).stdout);
     assertEquals(await Array.fromAsync(client.queue("new").peek(), ({ value }) => value), values);
+  }));
+
+Deno.test("flowmq export exits with 1 if its reader closes the pipe", () =>
+  withNode(async (call) => {
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    terminal.stdout.isClosed = true;
+    const { code, stderr } = await call("export jobs", terminal);
+    assertEquals(code, ExitCode.failed);
+    assertEquals(stderr, ["flowmq: the export is incomplete: the reader closed the pipe"]);
   }));
 
 Deno.test("flowmq export writes all publish options, and flowmq import reads them", () =>
