@@ -4,7 +4,7 @@
  * @module
  */
 
-import { argumentTypeError, type QueueInfo, type TrendMinute } from "../lib/wire/mod.ts";
+import type { QueueInfo, TrendMinute } from "../lib/wire/mod.ts";
 import { type JobBatches, jobBatches } from "./batch_admin.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
@@ -12,7 +12,7 @@ import type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 import { jobTarget } from "./common/job_id.ts";
 import type { MessagePlace } from "./common/message_id.ts";
 import { checkNoOptions, checkOptionNames, type OptionNames } from "./common/option_names.ts";
-import type { WaitOptions } from "./common/options.ts";
+import { checkType, type WaitOptions } from "./common/options.ts";
 import {
   type JobOptions,
   type JobStatus,
@@ -193,11 +193,7 @@ export class Client implements AsyncDisposable {
     name: string,
   ): Queue<Value, unknown extends Value ? MessageBody : Value>;
   queue(name: string, options?: AnyQueueOptions): Queue<unknown, MessageBody> {
-    if (typeof name !== "string") {
-      throw argumentTypeError(
-        `Cannot use a queue name that is not a string: current type is ${typeof name}`,
-      );
-    }
+    checkType("a queue name", name, "string");
     return new Queue(
       name,
       this.#queues,
@@ -319,11 +315,7 @@ export class Client implements AsyncDisposable {
    * @throws {TypeError} when the name is not a string.
    */
   topic<Body = MessageBody>(name: string): Topic<Body> {
-    if (typeof name !== "string") {
-      throw argumentTypeError(
-        `Cannot use a topic name that is not a string: current type is ${typeof name}`,
-      );
-    }
+    checkType("a topic name", name, "string");
     checkNoOptions("use a topic", arguments[1]);
     return new Topic(name, this.#queues);
   }

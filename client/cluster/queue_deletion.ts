@@ -4,7 +4,7 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
+import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
@@ -54,9 +54,6 @@ export async function deleteQueueIf(
 ): Promise<number> {
   const { name } = queue;
   const { ifEmpty = false, ifUnused = false } = options;
-  if (typeof ifEmpty !== "boolean" || typeof ifUnused !== "boolean") {
-    throw argumentTypeError("Cannot delete a queue: ifEmpty and ifUnused must be true or false");
-  }
   const what = `delete queue ${JSON.stringify(name)}`;
   const wait = waitOf(options);
   if (queue.partitions.length > 1 && !ifEmpty && !ifUnused) {

@@ -39,7 +39,7 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
 /** The options that are on or off. Their code tests for truth, so `"false"` would turn them on. */
 const switchNames: ReadonlySet<string> = new Set(
   ("acceptExisting all create details drain end exclusive failWhenFull force ifEmpty ifUnused " +
-    "joinBatch keyRuns leased local shared skipCooldowns sqs temporary unfinished").split(" "),
+    "joinBatch keyRuns leased shared skipCooldowns sqs temporary unfinished").split(" "),
 );
 
 /**

@@ -77,7 +77,7 @@ Deno.test("an invalid value of an option throws before anything is sent", async 
     [() => queue.prepare("x", loose({ unique: "u", uniqueForMs: 5 })), "using uniqueForMs"],
     [() => queue.prepare("x", loose({ unique: "u", debounceMs: 5 })), "using debounceMs"],
     [() => queue.settle([loose({ leaseId, operation: "ack", checkpoint: 1 })]), "saveCheckpoint"],
-    [() => queue.settle([{ leaseId, operation: "ack", reason: "done" }]), "with a reason"],
+    [() => queue.settle([{ leaseId, operation: "ack", reason: "done" }]), "with reason"],
     [() => queue.jobPage(loose({ state: "waiting", to: null })), "Cannot use to"],
     [() => queue.jobPage(loose({ state: "waiting", to: "" })), "Cannot use to"],
     [() => queue.jobPage({ state: "waiting", to: 1_800_000_000 }), "looks like seconds"],

@@ -196,11 +196,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
   const { tls = false } = options;
   if (typeof tls !== "boolean") checkOptionNames("use TLS", tls, ["caCerts", "cert", "key"]);
   const name = options.name ?? "flowmq-client";
-  if (typeof name !== "string") {
-    throw argumentTypeError(
-      `Cannot use a client name that is not a string: current type is ${typeof name}`,
-    );
-  }
+  checkType("a client name", name, "string");
   if (name.length > COMMAND_BOUNDS.clientNameLengthMax) {
     throw argumentRangeError(
       `Cannot use a client name over ${COMMAND_BOUNDS.clientNameLengthMax} characters: ` +
@@ -208,11 +204,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
     );
   }
   const { token, onBlocked } = options;
-  if (onBlocked !== undefined && typeof onBlocked !== "function") {
-    throw argumentTypeError(
-      `Cannot use onBlocked: it must be a function, but is ${showValue(onBlocked)}`,
-    );
-  }
+  if (onBlocked !== undefined) checkType("an onBlocked", onBlocked, "function");
   if (token !== undefined && (typeof token !== "string" || token.trim() === "")) {
     throw argumentTypeError("Cannot authenticate: the token must be a non-empty string");
   }
@@ -274,7 +266,20 @@ export function epochMsOf(name: string, time: Date | number): number {
   return Math.max(0, Math.ceil(ms));
 }
 
-function inRange(name: string, value: number, min: number, max: number): number {
+/** Validates a maximum count. `Infinity` is the default, and means no limit. */
+export function limitOf(name: string, value = Infinity): number {
+  return value === Infinity ? value : positive(name, value);
+}
+
+/** Throws a `TypeError` unless the value has this type. */
+export function checkType(name: string, value: unknown, type: "string" | "function"): void {
+  const actual = typeof value;
+  if (actual === type) return;
+  throw argumentTypeError(`Cannot use ${name} that is not a ${type}: current type is ${actual}`);
+}
+
+/** Returns the value if it is an integer from `min` to `max`, and otherwise throws. */
+export function inRange(name: string, value: number, min: number, max: number): number {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
     throw argumentRangeError(
       `Cannot use ${name}: it must be an integer from ${min} to ${max}, but is ${showValue(value)}`,

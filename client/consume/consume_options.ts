@@ -4,16 +4,10 @@
  * @module
  */
 
-import { showValue } from "../../lib/runtime/realms.ts";
-import {
-  argumentRangeError,
-  argumentTypeError,
-  prefetchMax,
-  QUEUE_SETTINGS,
-} from "../../lib/wire/mod.ts";
+import { argumentRangeError, prefetchMax, QUEUE_SETTINGS } from "../../lib/wire/mod.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { clientLimits, wholeMs } from "../common/options.ts";
+import { clientLimits, inRange, wholeMs } from "../common/options.ts";
 
 /** Options for `consume()`. */
 export interface ConsumeOptions {
@@ -80,33 +74,12 @@ export type CheckedConsumeOptions = ReturnType<typeof checkConsumeOptions>;
 export function checkConsumeOptions(options: ConsumeOptions) {
   checkOptionNames("consume", options, consumeOptionNames);
   const { prefetch = 100 } = options;
-  const leaseMs = wholeMs(options.leaseMs);
+  const leaseMs = consumerLeaseMs(options.leaseMs);
   const extendForMs = wholeMs(options.extendForMs ?? clientLimits.extendForMsDefault);
   const { partitions, drain = false, create = false, exclusive = false } = options;
   const signal = signalOf(options.signal);
-  checkPrefetch(prefetch, 1);
-  for (const [name, value] of Object.entries({ drain, create, exclusive })) {
-    if (typeof value === "boolean") continue;
-    throw argumentTypeError(
-      `Cannot consume messages: ${name} must be true or false, but is ${showValue(value)}`,
-    );
-  }
-  if (!Number.isSafeInteger(extendForMs) || extendForMs < 0) {
-    throw argumentRangeError(
-      "Cannot consume messages: extendForMs must be a non-negative integer, " +
-        `but is ${showValue(extendForMs)}`,
-    );
-  }
-  const { min, max } = QUEUE_SETTINGS.leaseMs;
-  if (
-    leaseMs !== undefined &&
-    (!Number.isSafeInteger(leaseMs) || leaseMs < min || leaseMs > max)
-  ) {
-    throw argumentRangeError(
-      `Cannot consume messages: leaseMs must be an integer from ${min} to ${max}, ` +
-        `but is ${showValue(options.leaseMs)}`,
-    );
-  }
+  inRange("prefetch", prefetch, 1, prefetchMax);
+  inRange("extendForMs", extendForMs, 0, Number.MAX_SAFE_INTEGER);
   if (partitions !== undefined && !arePartitionNumbers(partitions)) {
     throw argumentRangeError(
       `Cannot consume from partitions ${JSON.stringify(partitions)}: ` +
@@ -116,13 +89,10 @@ export function checkConsumeOptions(options: ConsumeOptions) {
   return { prefetch, partitions, leaseMs, extendForMs, signal, drain, create, exclusive };
 }
 
-/** @throws {RangeError} when the prefetch is out of range. */
-export function checkPrefetch(prefetch: number, min: number): void {
-  if (Number.isSafeInteger(prefetch) && prefetch >= min && prefetch <= prefetchMax) return;
-  throw argumentRangeError(
-    `Cannot consume messages: prefetch must be an integer from ${min} to ${prefetchMax}, ` +
-      `but is ${showValue(prefetch)}`,
-  );
+/** Validates the `leaseMs` of a consumer or a worker. */
+export function consumerLeaseMs(leaseMs: number | undefined): number | undefined {
+  const { min, max } = QUEUE_SETTINGS.leaseMs;
+  return leaseMs === undefined ? undefined : inRange("leaseMs", wholeMs(leaseMs), min, max);
 }
 
 function arePartitionNumbers(numbers: readonly number[]): boolean {

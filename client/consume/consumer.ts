@@ -4,14 +4,12 @@
  * @module
  */
 
-import { showValue } from "../../lib/runtime/realms.ts";
-import { argumentRangeError, ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
+import { ErrorCode, prefetchMax, type QueueInfo } from "../../lib/wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_signals.ts";
 import { sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import {
   checkConsumeOptions,
   type CheckedConsumeOptions,
-  checkPrefetch,
   type ConsumeOptions,
 } from "./consume_options.ts";
 import { ConsumerBatch } from "./consumer_batch.ts";
@@ -27,6 +25,7 @@ import {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
+import { inRange, positive } from "../common/options.ts";
 import { LeaseRenewer } from "./lease_renewer.ts";
 import { PartitionConsumer, type PartitionConsumerEvents } from "./partition_consumer.ts";
 import type { LeaseEnd } from "./partition_leases.ts";
@@ -282,14 +281,7 @@ export class Consumer<Value = unknown>
    * ```
    */
   batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
-    if (!Number.isSafeInteger(countMax) || countMax < 1) {
-      throw argumentRangeError(
-        `Cannot consume batches: the size must be a positive integer, but is ${
-          showValue(countMax)
-        }`,
-      );
-    }
-    return this.#batches(countMax);
+    return this.#batches(positive("the batch size", countMax));
   }
 
   async *#batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
@@ -394,7 +386,7 @@ export class Consumer<Value = unknown>
    * @throws {RangeError} when `prefetch` is not an integer from 0 to 65,536.
    */
   setPrefetch(prefetch: number): void {
-    checkPrefetch(prefetch, 0);
+    inRange("prefetch", prefetch, 0, prefetchMax);
     this.#prefetch = prefetch;
     const share = {
       prefetch: this.#prefetchOfEach(this.#partitions.length),

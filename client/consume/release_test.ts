@@ -32,7 +32,7 @@ Deno.test("release() requeues a message with a delay and a reason, and throws on
   ]);
   assertEquals(results.map(({ offset, index }) => [offset, index]), [[0, 9], [1, 0]]);
   assertInstanceOf(results[1]!.failure, LeaseExpiredError);
-  assertThrows(() => c.release({ delayMs: NaN }), RangeError, "delayMs NaN");
+  assertThrows(() => c.release({ delayMs: NaN }), RangeError, "but is NaN");
   const release = SettleOperation.return;
   assertEquals(wordsOf(server.settles), [
     [release, [0], 5_000, "too many requests"],

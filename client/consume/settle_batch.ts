@@ -5,7 +5,6 @@
  */
 
 import {
-  argumentRangeError,
   messageTimeMsMax,
   reasonBytesMax,
   type SettleCommand,
@@ -21,7 +20,7 @@ import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
-import { showValue } from "../../lib/runtime/realms.ts";
+import { inRange } from "../common/options.ts";
 import { SettleList } from "./settle_list.ts";
 
 /** The optional fields of a nack, release or rejection. */
@@ -53,15 +52,9 @@ export function readSettleOptions(
   checkOptionNames<typeof options>(what, options, known);
   const { delayMs, reason } = options;
   if (delayMs === undefined || delayMs === null) return withReason(reason);
-  if (typeof delayMs !== "number" || !(delayMs <= messageTimeMsMax)) {
-    throw argumentRangeError(
-      `Cannot ${what} with delayMs ${
-        showValue(delayMs)
-      }: it must be a number up to ${messageTimeMsMax}`,
-    );
-  }
   // The time left until a moment that has just passed is negative.
-  return { delayMs: Math.max(0, Math.ceil(delayMs)), ...withReason(reason) };
+  const waitMs = typeof delayMs === "number" ? Math.max(0, Math.ceil(delayMs)) : delayMs as number;
+  return { delayMs: inRange("delayMs", waitMs, 0, messageTimeMsMax), ...withReason(reason) };
 }
 
 /** The options of a rejection, or a nack or a release without a delay. */

@@ -8,7 +8,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { ErrorCode, parseDeadLetterHeaders } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, ifQueueExists, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
-import { positive, type WaitOptions } from "../common/options.ts";
+import { limitOf, type WaitOptions } from "../common/options.ts";
 import { decodeText } from "../consume/received_message.ts";
 import { valueOf } from "../typed/type_mark.ts";
 import {
@@ -102,8 +102,7 @@ export async function listDeadLetters(
   options: DeadLettersOptions,
 ): Promise<DeadLetter[]> {
   checkOptionNames<DeadLettersOptions>("list dead letters", options, ["limit"]);
-  const { limit = Infinity } = options;
-  if (limit !== Infinity) positive("limit", limit);
+  const limit = limitOf("limit", options.limit);
   const deadLetters: DeadLetter[] = [];
   for await (const message of peekDeadLetters(core, await locateDeadLetters(core, queue), {})) {
     deadLetters.push(new ListedDeadLetter(message));

@@ -4,10 +4,11 @@
  * @module
  */
 
-import { argumentRangeError, argumentTypeError, uniqueForMsMax } from "../../lib/wire/mod.ts";
+import { argumentTypeError, uniqueForMsMax } from "../../lib/wire/mod.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { inRange } from "../common/options.ts";
 
 /**
  * Runs one SQL statement in its own transaction, on any connection.
@@ -141,8 +142,8 @@ export function checkRelayOptions(options: RelayOptions) {
     "TABLE or SCHEMA.TABLE, each of up to 63 letters, digits and underscores",
   );
   checkType("onError", onError, ["undefined", "function"].includes(typeof onError), "a function");
-  const leaseMs = integer("leaseMs", options.leaseMs ?? 10_000, 1, DAY_MS);
-  const timeoutMs = integer("timeoutMs", options.timeoutMs ?? 5_000, 1, DAY_MS);
+  const leaseMs = inRange("leaseMs", options.leaseMs ?? 10_000, 1, DAY_MS);
+  const timeoutMs = inRange("timeoutMs", options.timeoutMs ?? 5_000, 1, DAY_MS);
   // The window must outlast the round of a relay that crashes, and that of its successor.
   const windowMsMin = 2 * (leaseMs + timeoutMs);
   const { uniqueForMs = Math.max(900_000, windowMsMin) } = options;
@@ -151,9 +152,9 @@ export function checkRelayOptions(options: RelayOptions) {
     dialect,
     table,
     signal: signalOf(options.signal),
-    pollMs: integer("pollMs", options.pollMs ?? 500, 1, DAY_MS),
-    batchSize: integer("batchSize", options.batchSize ?? 1_000, 1, BATCH_SIZE_MAX),
-    uniqueForMs: integer("uniqueForMs", uniqueForMs, windowMsMin, uniqueForMsMax),
+    pollMs: inRange("pollMs", options.pollMs ?? 500, 1, DAY_MS),
+    batchSize: inRange("batchSize", options.batchSize ?? 1_000, 1, BATCH_SIZE_MAX),
+    uniqueForMs: inRange("uniqueForMs", uniqueForMs, windowMsMin, uniqueForMsMax),
     /** How long the window of a deleted row remains. */
     graceMs: Math.max(120_000, windowMsMin),
     leaseMs,
@@ -168,13 +169,5 @@ function checkType(name: string, value: unknown, isValid: boolean, expected: str
   if (isValid) return;
   throw argumentTypeError(
     `Cannot start a relay: ${name} must be ${expected}, but is ${showValue(value)}`,
-  );
-}
-
-function integer(name: string, value: number, min: number, max: number): number {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  throw argumentRangeError(
-    `Cannot start a relay: ${name} must be an integer from ${min} to ${max}, ` +
-      `but is ${showValue(value)}`,
   );
 }

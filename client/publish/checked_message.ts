@@ -27,6 +27,7 @@ import { isBytes } from "../../lib/runtime/realms.ts";
 import { newBytes } from "../../lib/wire/format/new_bytes.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
+import { checkType } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { typeMarkOf, withTypeMark } from "../typed/type_mark.ts";
 import {
@@ -86,11 +87,7 @@ export function checkMessage(
   const { key, unique } = properties;
   const headers = headersOf(properties, mark, request, membership);
   const body = encodeBody(given);
-  if (key !== undefined && typeof key !== "string") {
-    throw argumentTypeError(
-      `Cannot publish a key that is not a string: current type is ${typeof key}`,
-    );
-  }
+  if (key !== undefined) checkType("a key", key, "string");
   if (key !== undefined && key.length * 3 > keyBytesMax && utf8Length(key) > keyBytesMax) {
     throw argumentRangeError(
       `Cannot publish a key over ${keyBytesMax} bytes: current length is ${utf8Length(key)}`,

@@ -5,13 +5,11 @@
  */
 
 import {
-  argumentRangeError,
   argumentTypeError,
   type DedupWindowOptions,
   messageTimeMsMax,
 } from "../../lib/wire/mod.ts";
-import { showValue } from "../../lib/runtime/realms.ts";
-import { wholeMs } from "../common/options.ts";
+import { inRange, wholeMs } from "../common/options.ts";
 
 /** Options that also determine when a message is due, or how long its key applies. */
 const CONFLICTING = [
@@ -57,10 +55,5 @@ export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOp
 }
 
 function checkedMs(name: string, given: number, minimum: number): number {
-  const ms = wholeMs(given);
-  if (typeof ms === "number" && ms >= minimum && ms <= messageTimeMsMax) return ms;
-  throw argumentRangeError(
-    `Cannot publish a message: ${name} must be from ${minimum} to ${messageTimeMsMax}, ` +
-      `but is ${showValue(given)}`,
-  );
+  return inRange(name, wholeMs(given), minimum, messageTimeMsMax);
 }

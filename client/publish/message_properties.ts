@@ -15,10 +15,10 @@ import {
   uniqueForMsMax,
   utf8Length,
 } from "../../lib/wire/mod.ts";
-import { isDate, showValue } from "../../lib/runtime/realms.ts";
+import { isDate } from "../../lib/runtime/realms.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { wholeMs } from "../common/options.ts";
+import { checkType, inRange, wholeMs } from "../common/options.ts";
 import { debounceOptionsOf } from "./debounce_options.ts";
 
 /** The optional properties of a published message. */
@@ -197,18 +197,9 @@ export function uniqueTimeOf(properties: MessageProperties): DedupWindowOptions 
   if (uniqueForMs === undefined) {
     throw argumentTypeError("Cannot publish with uniqueDigest: it requires uniqueForMs");
   }
-  if (!(uniqueForMs >= 1 && uniqueForMs <= uniqueForMsMax)) {
-    throw argumentRangeError(
-      `Cannot publish a message: uniqueForMs must be from 1 to ${uniqueForMsMax}, ` +
-        `but is ${showValue(forMs)}`,
-    );
-  }
+  inRange("uniqueForMs", uniqueForMs, 1, uniqueForMsMax);
   if (uniqueDigest === undefined) return { uniqueForMs };
-  if (typeof uniqueDigest !== "string") {
-    throw argumentTypeError(
-      `Cannot publish a uniqueDigest that is not a string: current type is ${typeof uniqueDigest}`,
-    );
-  }
+  checkType("a uniqueDigest", uniqueDigest, "string");
   const bytes = utf8Length(uniqueDigest);
   if (bytes > uniqueDigestBytesMax) {
     throw argumentRangeError(

@@ -8,7 +8,6 @@
  */
 
 import {
-  argumentRangeError,
   argumentTypeError,
   COMMAND_BOUNDS,
   encodeSettle,
@@ -26,8 +25,14 @@ import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
+import { checkOptionNames } from "../common/option_names.ts";
+import {
+  inRange,
+  positiveMs,
+  waitOptionNames,
+  type WaitOptions,
+  wholeMs,
+} from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { type AckResult, withReason } from "../consume/settle_batch.ts";
 import { type SettleFields, SettleList } from "../consume/settle_list.ts";
@@ -370,21 +375,22 @@ export function checkLeaseId(leaseId: string): LeaseIdParts {
   return place;
 }
 
-const settleNames: OptionNames<LeaseSettle> = [
-  "leaseId",
-  "operation",
-  "delayMs",
-  "reason",
-  "leaseMs",
-  "answer",
-  "publish",
-];
+/** The operations to which each option of a settle applies. */
+const OPTION_OPERATIONS: Readonly<Record<string, readonly LeaseSettle["operation"][]>> = {
+  delayMs: ["nack", "release"],
+  reason: ["nack", "release", "reject"],
+  leaseMs: ["extend"],
+  answer: ["ack"],
+  publish: ["ack"],
+};
+
+const settleNames = ["leaseId", "operation", ...Object.keys(OPTION_OPERATIONS)];
 
 /** Validates a settle. Nothing is sent if any settle of the call is invalid. */
 function checkSettle(settle: LeaseSettle): CheckedSettle {
   const { leaseId, operation: name, delayMs, leaseMs, reason, answer, publish } = settle ?? {};
   const lease = checkLeaseId(leaseId);
-  checkOptionNames("settle a message", settle, settleNames);
+  checkOptionNames<Record<string, unknown>>("settle a message", settle, settleNames);
   const operation = operations.get(name);
   if (operation === undefined) {
     throw argumentTypeError(
@@ -392,28 +398,20 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
         "expected ack, nack, reject, extend or release",
     );
   }
-  const { nack, reject, extend, return: release } = SettleOperation;
-  if (answer !== undefined && operation !== SettleOperation.ack) {
-    throw argumentTypeError(`Cannot ${name} a message with an answer: only an ack has a result`);
-  }
-  if (publish !== undefined && operation !== SettleOperation.ack) {
-    throw argumentTypeError(`Cannot ${name} a message with publish: only an ack can publish`);
+  for (const option in OPTION_OPERATIONS) {
+    const value = settle[option as keyof LeaseSettle];
+    const allowed = OPTION_OPERATIONS[option]!;
+    // `null` stands for an absent option, but is a valid answer.
+    const isAbsent = value === undefined || value === null && option !== "answer";
+    if (isAbsent || allowed.includes(name)) continue;
+    throw argumentTypeError(
+      `Cannot ${name} a message with ${option}: it applies only to ${allowed.join(", ")}`,
+    );
   }
   checkPublishOption(publish);
-  const requeues = operation === nack || operation === release;
-  if (reason !== undefined && reason !== null && !requeues && operation !== reject) {
-    throw argumentTypeError(`Cannot ${name} a message with a reason: it would not be stored`);
-  }
   const options = {
-    ...checkDuration("delayMs", delayMs, name, requeues, 0, messageTimeMsMax),
-    ...checkDuration(
-      "leaseMs",
-      leaseMs,
-      name,
-      operation === extend,
-      1,
-      COMMAND_BOUNDS.looseLeaseMsMax,
-    ),
+    ...checkDuration("delayMs", delayMs, 0, messageTimeMsMax),
+    ...checkDuration("leaseMs", leaseMs, 1, COMMAND_BOUNDS.looseLeaseMsMax),
     ...withReason(reason),
   };
   return { leaseId, lease, operation, options, answer, publish };
@@ -421,18 +419,10 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
 
 function checkDuration(
   option: "delayMs" | "leaseMs",
-  given: number | undefined,
-  operation: string,
-  isPossible: boolean,
+  ms: number | undefined,
   min: number,
   max: number,
 ): { readonly [option: string]: number } {
-  const ms = wholeMs(given);
   if (ms === undefined || ms === null) return {};
-  if (!isPossible) throw argumentTypeError(`Cannot ${operation} a message with ${option}`);
-  if (Number.isSafeInteger(ms) && ms >= min && ms <= max) return { [option]: ms };
-  throw argumentRangeError(
-    `Cannot ${operation} a message with ${option} ${given}: ` +
-      `it must be a number from ${min} to ${max}`,
-  );
+  return { [option]: inRange(option, wholeMs(ms), min, max) };
 }

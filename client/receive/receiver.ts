@@ -12,8 +12,6 @@
  */
 
 import {
-  argumentRangeError,
-  argumentTypeError,
   COMMAND_BOUNDS,
   ErrorCode,
   type PartitionInfo,
@@ -23,7 +21,13 @@ import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
+import {
+  inRange,
+  positiveMs,
+  waitOptionNames,
+  type WaitOptions,
+  wholeMs,
+} from "../common/options.ts";
 import type { LeaseWatchingRuntime } from "../consume/lease_holder.ts";
 import { awaitMessages } from "./long_poll.ts";
 import { type ClaimOptions, Claims } from "./claims.ts";
@@ -110,16 +114,15 @@ export class Receiver {
     const { queues, settings } = this.#core;
     checkOptionNames("receive", options, receiveOptionNames);
     const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
-    const max = checkInteger("max", options.max ?? 1, 1, receiveCountMax);
+    const max = inRange("max", options.max ?? 1, 1, receiveCountMax);
     const leaseMs = options.leaseMs === undefined
       ? 0
-      : checkInteger("leaseMs", wholeMs(options.leaseMs), 1, looseLeaseMsMax);
+      : inRange("leaseMs", wholeMs(options.leaseMs), 1, looseLeaseMsMax);
     let waitMs = options.waitMs === undefined
       ? undefined
-      : checkInteger("waitMs", wholeMs(options.waitMs), 0, Number.MAX_SAFE_INTEGER);
+      : inRange("waitMs", wholeMs(options.waitMs), 0, Number.MAX_SAFE_INTEGER);
     const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? settings.requestTimeoutMs);
-    const shared = checkFlag("shared", options.shared);
-    const keyRuns = checkFlag("keyRuns", options.keyRuns);
+    const { shared = false, keyRuns = false } = options;
     const signal = signalOf(options.signal);
     const wait = { signal, timeoutMs };
     const startMs = this.#core.nowMs;
@@ -196,16 +199,4 @@ export class Receiver {
     const from = this.#turn++ % partitions.length;
     return [...partitions.slice(from), ...partitions.slice(0, from)];
   }
-}
-
-function checkFlag(name: "shared" | "keyRuns", value: boolean = false): boolean {
-  if (typeof value === "boolean") return value;
-  throw argumentTypeError(`Cannot receive with ${name} ${value}: it must be true or false`);
-}
-
-function checkInteger(name: string, value: number, min: number, max: number): number {
-  if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  throw argumentRangeError(
-    `Cannot receive with ${name} ${value}: it must be an integer from ${min} to ${max}`,
-  );
 }

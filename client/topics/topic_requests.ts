@@ -24,7 +24,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { TopicNotFoundError } from "../common/topic_not_found.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { limitOf, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /**
  * Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and
@@ -232,8 +232,7 @@ export async function listSubscriptions(
 ): Promise<Subscription[]> {
   const known = ["after", "limit", ...waitOptionNames] as const;
   checkOptionNames<ListSubscriptionsOptions>("list subscriptions", options, known);
-  const { limit = Infinity } = options;
-  if (limit !== Infinity) positive("limit", limit);
+  const limit = limitOf("limit", options.limit);
   const subscriptions: Subscription[] = [];
   let after: string | undefined = options.after === undefined ? "" : subscriptionKey(options.after);
   while (after !== undefined && subscriptions.length < limit) {

@@ -4,17 +4,12 @@
  * @module
  */
 
-import {
-  argumentRangeError,
-  argumentTypeError,
-  prefetchMax,
-  QUEUE_SETTINGS,
-} from "../../lib/wire/mod.ts";
-import { showValue } from "../../lib/runtime/realms.ts";
+import { prefetchMax } from "../../lib/wire/mod.ts";
+import { consumerLeaseMs } from "../consume/consume_options.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positiveMs, wholeMs } from "../common/options.ts";
+import { checkType, inRange, limitOf, positiveMs } from "../common/options.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
 /**
@@ -141,40 +136,16 @@ export function checkWorkOptions(options: WorkOptions) {
     create = true,
     onFailure,
   } = options;
-  if (!Number.isSafeInteger(concurrency) || concurrency < 1 || concurrency > prefetchMax) {
-    throw argumentRangeError(
-      `Cannot start a worker: concurrency must be an integer from 1 to ${prefetchMax}, ` +
-        `but is ${showValue(concurrency)}`,
-    );
-  }
-  const { maxJobs = Infinity } = options;
-  if (maxJobs !== Infinity && !(Number.isSafeInteger(maxJobs) && maxJobs >= 1)) {
-    throw argumentRangeError(
-      `Cannot start a worker: maxJobs must be a positive integer, but is ${showValue(maxJobs)}`,
-    );
-  }
-  const leaseMs = wholeMs(options.leaseMs);
-  const { min, max } = QUEUE_SETTINGS.leaseMs;
-  if (
-    leaseMs !== undefined && !(Number.isSafeInteger(leaseMs) && leaseMs >= min && leaseMs <= max)
-  ) {
-    throw argumentRangeError(
-      `Cannot start a worker: leaseMs must be an integer from ${min} to ${max}, ` +
-        `but is ${showValue(options.leaseMs)}`,
-    );
-  }
-  if (onFailure !== undefined && typeof onFailure !== "function") {
-    throw argumentTypeError(
-      `Cannot start a worker: onFailure must be a function, but its type is ${typeof onFailure}`,
-    );
-  }
+  inRange("concurrency", concurrency, 1, prefetchMax);
+  const maxJobs = limitOf("maxJobs", options.maxJobs);
+  if (onFailure !== undefined) checkType("an onFailure", onFailure, "function");
   return {
     concurrency: Math.min(concurrency, maxJobs),
     maxJobs,
     signal: signalOf(options.signal),
     timeoutMs: timeoutMs === Infinity ? timeoutMs : positiveMs("timeoutMs", timeoutMs),
     graceMs: graceMs === 0 || graceMs === Infinity ? graceMs : positiveMs("graceMs", graceMs),
-    leaseMs,
+    leaseMs: consumerLeaseMs(options.leaseMs),
     drain,
     create,
     onFailure,

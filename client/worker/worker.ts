@@ -28,6 +28,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
+import { checkType } from "../common/options.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { logFailure } from "../consume/failure_log.ts";
 import { validationFailureOf } from "../consume/schema_validation.ts";
@@ -53,11 +54,7 @@ export async function work<Value>(
   schema?: MessageSchema<Value>,
   resultSchema?: MessageSchema<unknown>,
 ): Promise<WorkReport> {
-  if (typeof handler !== "function") {
-    throw argumentTypeError(
-      `Cannot start a worker: the handler must be a function, but its type is ${typeof handler}`,
-    );
-  }
+  checkType("a handler", handler, "function");
   // Calling a generator function does not run its body, so every job would be acked unprocessed.
   if (/GeneratorFunction/.test(Object.prototype.toString.call(handler))) {
     throw argumentTypeError(

@@ -347,16 +347,15 @@ Deno.test("invalid worker options are rejected", async () => {
   const { client, queue } = await startClient();
   const cannot = (options: object, text: string) =>
     assertRejects(() => queue.work(() => {}, options), Error, text);
-  await cannot({ concurrency: 0 }, "concurrency must be an integer from 1 to 65536, but is 0");
+  await cannot({ concurrency: 0 }, "concurrency: it must be an integer from 1 to 65536, but is 0");
   await cannot({ concurrency: "5" }, 'but is the string "5"');
   await cannot({ concurency: 5 }, "did you mean concurrency?");
   await cannot({ timeoutMs: -1 }, "timeoutMs");
-  await cannot({ maxJobs: 0 }, "maxJobs must be a positive integer, but is 0");
+  await cannot({ maxJobs: 0 }, "maxJobs: it must be a positive integer, but is 0");
   await cannot({ leaseMs: 5 }, "leaseMs");
   await cannot({ signal: 1 }, "not an AbortSignal");
-  await cannot({ onFailure: "log" }, "onFailure must be a function");
-  // deno-lint-ignore no-explicit-any
-  await assertRejects(() => queue.work(undefined as any), TypeError, "handler must be a function");
+  await cannot({ onFailure: "log" }, "onFailure that is not a function");
+  await assertRejects(() => queue.work(undefined as never), TypeError, "handler that is not a");
   await assertRejects(() => queue.work(async function* () {}), TypeError, "generator function");
   await client.close();
 });
@@ -593,7 +592,7 @@ Deno.test("onFailure sees nack() and reject(), and replaces the log", async () =
   });
   assertEquals([lines, errors.length, errors[0], errors[1]], [[], 4, down, "invalid"]);
   assertMatch(String(errors[2]), /nacked the job without a reason/);
-  assertMatch(String(errors[3]), /RangeError: Cannot nack with delayMs NaN/);
+  assertMatch(String(errors[3]), /RangeError: Cannot use delayMs: .* but is NaN/);
   assertEquals(settled().at(-1)!.slice(0, 2), [SettleOperation.nack, [4]]);
   await client.close();
 });

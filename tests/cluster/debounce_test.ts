@@ -31,8 +31,8 @@ Deno.test("unsupported uses of debounceMs are rejected, and other messages are s
     [{ unique: "u", debounceMaxMs: 5 }, "requires debounceMs"],
     [{ ...HOUR, delayMs: 5 }, "both debounceMs and delayMs"],
     [{ ...HOUR, uniqueForMs: 5 }, "both debounceMs and uniqueForMs"],
-    [{ ...HOUR, debounceMs: 0 }, "debounceMs must be from 1"],
-    [{ ...HOUR, debounceMaxMs: 5 }, "debounceMaxMs must be from 3600000"],
+    [{ ...HOUR, debounceMs: 0 }, "debounceMs: it must be an integer from 1"],
+    [{ ...HOUR, debounceMaxMs: 5 }, "debounceMaxMs: it must be an integer from 3600000"],
   ];
   for (const [options, message] of invalid) {
     await assertRejects(() => queue.publish("x", options), Error, message);

@@ -37,7 +37,7 @@ Deno.test("jobs with sessionless leases", async (t) => {
 
     const { leaseId } = await lease("in", { shared: true });
     const nack = { ...ack(leaseId, "out", "nack"), operation: "nack" } as const;
-    await assertRejects(() => settle("in", nack), TypeError, "only an ack");
+    await assertRejects(() => settle("in", nack), TypeError, "applies only to ack");
     const publish = [{ queue: "missing", body: "", create: false }];
     const missing = { leaseId, operation: "ack", publish } as const;
     const error = await assertRejects(
