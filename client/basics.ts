@@ -6,10 +6,9 @@
  * @module
  */
 
-export { FlowMQError, MessageTooLargeError, QueueNotFoundError } from "./common/errors.ts";
+export { FlowMQError, isUpgradeDeferred, QueueNotFoundError } from "./common/errors.ts";
 export { parseJobId } from "./common/job_id.ts";
 export { parseMessageId } from "./common/message_id.ts";
-export { isUpgradeDeferred } from "./common/errors.ts";
 export { makeToken } from "./manage/users.ts";
 export { withTypeMark } from "./typed/type_mark.ts";
 export { asTopicError } from "./topics/routing_key.ts";

@@ -229,7 +229,6 @@ export class ClusterAdmin {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async removeNode(nodeId: number, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames("remove a node", options, waitOptionNames);
     const request = { kind: "removeNode", node: nodeId } as const;
     await this.#core.shards.request(`remove node ${nodeId}`, request, options);
   }

@@ -241,22 +241,7 @@ export class Job implements SettleObserver {
     if (failure === undefined) {
       const hasValue = outcome.has === "returned" && outcome.value !== undefined &&
         !attempts.some(({ receipt }) => receipt === outcome.value);
-      if (operation === SettleOperation.ack && hasValue && !hasReply && delivery.isRequest) {
-        warnOnce(
-          "reply after ack",
-          "cannot reply with the return value of a handler that has acked the request itself. " +
-            "Pass the reply to the ack: job.ack({ answer }).",
-        );
-      }
-      if (
-        operation === SettleOperation.ack && hasValue && !hasReply && delivery.resultBytesMax > 0
-      ) {
-        warnOnce(
-          "result after ack",
-          "cannot store the return value of a handler that has acked the job itself. " +
-            "Pass the result to the ack: job.ack({ answer }).",
-        );
-      }
+      if (operation === SettleOperation.ack && hasValue && !hasReply) warnOfUnusedValue(delivery);
       const count = countOf(operation);
       if (count !== "nacked" && count !== "rejected") return { count, ...thrown };
       const error = this.#reason ?? new Error(`The handler ${count} the job without a reason`);
@@ -331,6 +316,16 @@ export class Job implements SettleObserver {
     this.delivery.releaseOnDetach();
     return { count: "lost", error };
   }
+}
+
+/** For a handler that has acked without an `answer`, and then returned a value. */
+function warnOfUnusedValue({ isRequest, resultBytesMax }: Delivery): void {
+  if (!isRequest && resultBytesMax === 0) return;
+  warnOnce(
+    `value after ack ${isRequest}`,
+    `cannot ${isRequest ? "reply with" : "store"} the return value of a handler that has acked ` +
+      "the job itself. Pass the value to the ack: job.ack({ answer }).",
+  );
 }
 
 function countOf(operation: SettleOperation): keyof WorkReport {

@@ -16,6 +16,7 @@ import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../lib/wire/mo
 import type { TimerId } from "../../lib/runtime/runtime.ts";
 import { NO_LONGER_NEEDED, sleep } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { reportPartitions } from "../cluster/partitions.ts";
 import { QueueWatch } from "../cluster/queue_watch.ts";
 import {
   asFlowMQError,
@@ -160,21 +161,13 @@ export class JobSource {
     }
     if (info.paused) return true;
     const what = `get counts of queue ${JSON.stringify(this.#queue)}`;
-    const replies = await Promise.all(
-      [...Map.groupBy(info.partitions, ({ shard }) => shard)].map(([shard, own]) =>
-        shards.request(
-          what,
-          { kind: "queueStats", partitionIds: own.map(({ id }) => id) },
-          wait,
-          shard,
-        )
-      ),
-    );
+    const counts = await reportPartitions(info, async (shard, partitionIds) => {
+      const request = { kind: "queueStats", partitionIds } as const;
+      return (await shards.request(what, request, wait, shard)).partitions;
+    });
     // Count the empty partitions, because one that is moving appears in no response and must not
     // pass as empty.
-    const empty = replies.flatMap(({ partitions }) => partitions).filter((one) =>
-      one.ready === (one.readyBlocked ?? 0)
-    );
+    const empty = counts.filter(({ ready, readyBlocked = 0 }) => ready === readyBlocked);
     return empty.length === info.partitions.length && this.#retiredCount === retiredCount;
   }
 

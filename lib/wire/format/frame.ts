@@ -211,29 +211,10 @@ export class FrameParser {
       }
       if (length > this.#nextBytesMax) {
         if (isTls(this.#chunk, this.#start)) throw new UnexpectedTlsError();
-        if (isHttp(this.#chunk, this.#start)) {
-          throw new MalformedFrameError(
-            "Cannot read an HTTP request on this port: send it to the HTTP port (7401 by default)",
-            ErrorCode.frameTooLarge,
-          );
-        }
-        if (magicAt(this.#chunk, this.#start) === "HTTP") {
-          throw new MalformedFrameError(
-            "Cannot read an HTTP response: this is an HTTP port. Put http:// or https:// before " +
-              "the address, or use the client port (7400 by default)",
-            ErrorCode.frameTooLarge,
-          );
-        }
-        if (isAmqp(this.#chunk, this.#start)) {
-          throw new MalformedFrameError(
-            "Cannot read AMQP as FlowMQ's protocol: AMQP clients use the port of --amqp, and " +
-              "FlowMQ clients the client port (7400 by default)",
-            ErrorCode.frameTooLarge,
-          );
-        }
         const which = this.#nextBytesMax < this.#frameBytesMax ? "first frame" : "frame";
         throw new MalformedFrameError(
-          `Cannot read a ${which} over ${this.#nextBytesMax} bytes: its length is ${length}`,
+          foreignProtocolProblem(this.#chunk, this.#start) ??
+            `Cannot read a ${which} over ${this.#nextBytesMax} bytes: its length is ${length}`,
           ErrorCode.frameTooLarge,
         );
       }
@@ -330,9 +311,20 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   return new Frame(bytes, 0, bytes.length);
 }
 
-/** Whether the four bytes of a frame's length are the start of an HTTP request instead. */
-function isHttp(bytes: Uint8Array, at: number): boolean {
-  return ["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI"].includes(magicAt(bytes, at));
+const HTTP_METHODS = ["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI"];
+
+/** The error message if the four bytes of a frame's length are the start of another protocol. */
+function foreignProtocolProblem(bytes: Uint8Array, at: number): string | undefined {
+  if (HTTP_METHODS.includes(magicAt(bytes, at))) {
+    return "Cannot read an HTTP request on this port: send it to the HTTP port (7401 by default)";
+  }
+  if (magicAt(bytes, at) === "HTTP") {
+    return "Cannot read an HTTP response: this is an HTTP port. Put http:// or https:// before " +
+      "the address, or use the client port (7400 by default)";
+  }
+  if (!isAmqp(bytes, at)) return undefined;
+  return "Cannot read AMQP as FlowMQ's protocol: AMQP clients use the port of --amqp, and " +
+    "FlowMQ clients the client port (7400 by default)";
 }
 
 /** Whether the bytes start an AMQP protocol header. An AMQP server sends it to reject a client. */
