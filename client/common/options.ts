@@ -214,9 +214,9 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
     token: token?.trim(),
     connectTimeoutMs: positiveMs("connectTimeoutMs", options.connectTimeoutMs ?? 10_000),
     requestTimeoutMs: positiveMs("requestTimeoutMs", options.requestTimeoutMs ?? 30_000),
-    sessionTimeoutMs: inRange(
+    sessionTimeoutMs: msInRange(
       "sessionTimeoutMs",
-      wholeMs(options.sessionTimeoutMs ?? 30_000),
+      options.sessionTimeoutMs ?? 30_000,
       COMMAND_BOUNDS.sessionTimeoutMsMin,
       COMMAND_BOUNDS.sessionTimeoutMsMax,
     ),
@@ -278,11 +278,22 @@ export function checkType(name: string, value: unknown, type: "string" | "functi
   throw argumentTypeError(`Cannot use ${name} that is not a ${type}: current type is ${actual}`);
 }
 
-/** Returns the value if it is an integer from `min` to `max`, and otherwise throws. */
-export function inRange(name: string, value: number, min: number, max: number): number {
+/** Like `inRange()`, for a duration, which is rounded up. */
+export function msInRange(name: string, ms: number, min: number, max: number): number {
+  return inRange(name, wholeMs(ms), min, max, ms);
+}
+
+/** Returns the value if it is an integer from `min` to `max`. The error shows `given`. */
+export function inRange(
+  name: string,
+  value: number,
+  min: number,
+  max: number,
+  given = value,
+): number {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
     throw argumentRangeError(
-      `Cannot use ${name}: it must be an integer from ${min} to ${max}, but is ${showValue(value)}`,
+      `Cannot use ${name}: it must be an integer from ${min} to ${max}, but is ${showValue(given)}`,
     );
   }
   return value;

@@ -7,7 +7,7 @@
 import { argumentRangeError, prefetchMax, QUEUE_SETTINGS } from "../../lib/wire/mod.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { clientLimits, inRange, wholeMs } from "../common/options.ts";
+import { clientLimits, inRange, msInRange, wholeMs } from "../common/options.ts";
 
 /** Options for `consume()`. */
 export interface ConsumeOptions {
@@ -92,7 +92,7 @@ export function checkConsumeOptions(options: ConsumeOptions) {
 /** Validates the `leaseMs` of a consumer or a worker. */
 export function consumerLeaseMs(leaseMs: number | undefined): number | undefined {
   const { min, max } = QUEUE_SETTINGS.leaseMs;
-  return leaseMs === undefined ? undefined : inRange("leaseMs", wholeMs(leaseMs), min, max);
+  return leaseMs === undefined ? undefined : msInRange("leaseMs", leaseMs, min, max);
 }
 
 function arePartitionNumbers(numbers: readonly number[]): boolean {

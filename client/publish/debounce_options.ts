@@ -9,7 +9,7 @@ import {
   type DedupWindowOptions,
   messageTimeMsMax,
 } from "../../lib/wire/mod.ts";
-import { inRange, wholeMs } from "../common/options.ts";
+import { msInRange } from "../common/options.ts";
 
 /** Options that also determine when a message is due, or how long its key applies. */
 const CONFLICTING = [
@@ -55,5 +55,5 @@ export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOp
 }
 
 function checkedMs(name: string, given: number, minimum: number): number {
-  return inRange(name, wholeMs(given), minimum, messageTimeMsMax);
+  return msInRange(name, given, minimum, messageTimeMsMax);
 }

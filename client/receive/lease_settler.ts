@@ -26,13 +26,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
-import {
-  inRange,
-  positiveMs,
-  waitOptionNames,
-  type WaitOptions,
-  wholeMs,
-} from "../common/options.ts";
+import { msInRange, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { type AckResult, withReason } from "../consume/settle_batch.ts";
 import { type SettleFields, SettleList } from "../consume/settle_list.ts";
@@ -424,5 +418,5 @@ function checkDuration(
   max: number,
 ): { readonly [option: string]: number } {
   if (ms === undefined || ms === null) return {};
-  return { [option]: inRange(option, wholeMs(ms), min, max) };
+  return { [option]: msInRange(option, ms, min, max) };
 }

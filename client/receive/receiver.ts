@@ -23,10 +23,10 @@ import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import {
   inRange,
+  msInRange,
   positiveMs,
   waitOptionNames,
   type WaitOptions,
-  wholeMs,
 } from "../common/options.ts";
 import type { LeaseWatchingRuntime } from "../consume/lease_holder.ts";
 import { awaitMessages } from "./long_poll.ts";
@@ -117,10 +117,10 @@ export class Receiver {
     const max = inRange("max", options.max ?? 1, 1, receiveCountMax);
     const leaseMs = options.leaseMs === undefined
       ? 0
-      : inRange("leaseMs", wholeMs(options.leaseMs), 1, looseLeaseMsMax);
+      : msInRange("leaseMs", options.leaseMs, 1, looseLeaseMsMax);
     let waitMs = options.waitMs === undefined
       ? undefined
-      : inRange("waitMs", wholeMs(options.waitMs), 0, Number.MAX_SAFE_INTEGER);
+      : msInRange("waitMs", options.waitMs, 0, Number.MAX_SAFE_INTEGER);
     const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? settings.requestTimeoutMs);
     const { shared = false, keyRuns = false } = options;
     const signal = signalOf(options.signal);
