@@ -561,7 +561,7 @@ Deno.test("a value of the wrong type is rejected immediately, without affecting 
   await assertRejects(
     () => queue.peek({ from: wrong("monday") }).next(),
     TypeError,
-    "field fromMs",
+    "Cannot use from",
   );
   await assertRejects(() => queue.schedules.remove(wrong(7)), TypeError, "field id");
   const receipts = await Promise.allSettled([
