@@ -64,7 +64,8 @@ Deno.test("a waiter learns what replaced its job, and a batch does not wait for 
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("docs", { resultTtlMs: 60_000 });
-  const batch = await client.batches.create({ completion: { queue: "done", body: "done" } });
+  const completion = { queue: "done", body: "done" };
+  const batch = await client.batches.create({ completion, onFailure: "continue" });
   const { id } = await batch.add("docs", "first", HOUR);
   const waiting = assertRejects(() => client.waitForJob(id), FlowMQError, "replaced by docs/0/1");
   const second = await batch.add("docs", "second", HOUR);
