@@ -27,7 +27,7 @@ import { deadLetterQueueOf } from "../../format/queue_name.ts";
 import { closestWord } from "../../lib/text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { describeRoute } from "../../format/rules/dead_letter_route.ts";
-import { intendedTopic, topicHint } from "./topic_lookup.ts";
+import { HINT_TIMEOUT_MS, intendedTopic, topicHint } from "./topic_lookup.ts";
 import { readCertificates, readKey } from "../node/pem_files.ts";
 import { readSecret } from "../node/secret_file.ts";
 import { SecureFile } from "../node/secure_folder.ts";
@@ -50,15 +50,12 @@ const interruptedCloseMs = 500;
 /** The retry delay when the nodes are at their client limit. */
 const clientLimitRetryMs = 500;
 
-/** Timeout for looking up a hint, which is not worth a longer wait. */
-const hintTimeoutMs = 1_000;
-
 /** Adds a suggestion to a queue-not-found error. Returns other errors unchanged. */
 async function withQueueSuggestion(error: unknown, client: Client): Promise<unknown> {
   if (!(error instanceof QueueNotFoundError)) return error;
   // The user may lack the permission to list queues.
   const [queues, topic] = await Promise.all([
-    client.queues({ timeoutMs: hintTimeoutMs }).catch(() => []),
+    client.queues({ timeoutMs: HINT_TIMEOUT_MS }).catch(() => []),
     intendedTopic(client, error.queue),
   ]);
   const hint = topic === undefined ? missingQueueHint(error.queue, queues) : topicHint(topic.name);

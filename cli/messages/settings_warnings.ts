@@ -6,7 +6,8 @@
  */
 
 import { deduplicationWarning } from "../../server/ports/http/sqs/queues/fifo.ts";
-import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
+import type { Client, QueueInfo, QueueSettings } from "../../mod.ts";
+import { isMissing } from "./topic_lookup.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(
@@ -36,12 +37,8 @@ async function missingTargetsWarning(
   client: Client,
   { feeds }: QueueSettings,
 ): Promise<string | undefined> {
-  if (feeds.length === 0) return undefined;
-  // The note is advice: a lookup that fails for another reason must not fail the command.
-  const isMissing = (queue: string) =>
-    client.queue(queue).info().then(() => false, (error) => error instanceof QueueNotFoundError);
   const names = [...new Set(feeds.map(({ queue }) => queue))];
-  const results = await Promise.all(names.map(isMissing));
+  const results = await Promise.all(names.map((name) => isMissing(client, name)));
   const missing = names.filter((_, at) => results[at]);
   if (missing.length === 0) return undefined;
   return `fan-out target not found: ${missing.map((name) => JSON.stringify(name)).join(", ")}. ` +

@@ -15,7 +15,7 @@ import {
 import { topicNameOf } from "../../format/topic.ts";
 
 /** Timeout for looking up a hint, which is not worth a longer wait. */
-const HINT_TIMEOUT_MS = 1_000;
+export const HINT_TIMEOUT_MS = 1_000;
 
 /**
  * Returns the topic that a name such as `topic:orders` selects, or `undefined` for a queue.
@@ -59,20 +59,22 @@ export function topicHint(name: string): string {
     "consume from a queue that you add with flowmq topic subscribe";
 }
 
+/** Whether a queue or `topic:NAME` is known not to exist. It serves advice, so it never fails. */
+export function isMissing(client: Client, target: string): Promise<boolean> {
+  const topic = topicNameOf(target);
+  const destination = topic === undefined ? client.queue(target) : client.topic(topic);
+  return destination.info({ timeoutMs: HINT_TIMEOUT_MS }).then(
+    () => false,
+    (error) => error instanceof QueueNotFoundError || error instanceof TopicNotFoundError,
+  );
+}
+
 /** Warns of a fallback that does not exist, because its messages are dropped without an error. */
 export async function fallbackWarning(
   client: Client,
   { fallback }: TopicInfo,
 ): Promise<string | undefined> {
-  if (fallback === undefined) return undefined;
-  const topic = topicNameOf(fallback);
-  const wait = { timeoutMs: HINT_TIMEOUT_MS };
-  const found = (topic === undefined ? client.queue(fallback) : client.topic(topic)).info(wait);
-  const isMissing = await found.then(
-    () => false,
-    (error) => error instanceof QueueNotFoundError || error instanceof TopicNotFoundError,
-  );
-  if (!isMissing) return undefined;
+  if (fallback === undefined || !await isMissing(client, fallback)) return undefined;
   return `fallback ${JSON.stringify(fallback)} not found: unmatched messages are dropped until ` +
-    `you create it with flowmq ${topic === undefined ? "queue" : "topic"} add`;
+    `you create it with flowmq ${topicNameOf(fallback) === undefined ? "queue" : "topic"} add`;
 }

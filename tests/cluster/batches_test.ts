@@ -9,7 +9,7 @@ import {
   FlowMQError,
   RequestTimeoutError,
 } from "../../mod.ts";
-import { checkJoinable } from "../../server/ports/http/common/batch_ticket.ts";
+import { checkJoinable } from "../../server/ports/http/common/publish_checks.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";

@@ -11,7 +11,7 @@ import {
   QueueNotFoundError,
   type Topic,
 } from "../../../mod.ts";
-import { ROUTING_KEY_HEADER, routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
+import { routingKeyProblem, topicNameOf } from "../../../format/topic.ts";
 import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { suspiciousTimeWarning } from "../../../lib/text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../lib/wire/format/limits.ts";
@@ -35,7 +35,10 @@ import {
   timeFlag,
 } from "../../flags/flags.ts";
 import { atMostOne, messageSource } from "../../messages/message_source.ts";
-import { checkJoinable } from "../../../server/ports/http/common/batch_ticket.ts";
+import {
+  checkJoinable,
+  describeUnmatched,
+} from "../../../server/ports/http/common/publish_checks.ts";
 import {
   withProperties,
   withRoutingKey,
@@ -151,18 +154,9 @@ class UnmatchedWarning {
   }
 
   async #route(headers: MessageHeaders): Promise<void> {
-    const routingKey = headers[ROUTING_KEY_HEADER];
-    // The warning is advice. If the topic is missing, the publish reports that.
-    const route = await this.topic.route([{ routingKey, headers }]).then(
-      ({ routes }) => routes[0],
-      () => undefined,
-    );
-    if (this.#isDone || route !== undefined && route.queues.length + route.unlisted > 0) return;
+    const message = await describeUnmatched(this.topic, headers, "--routing-key");
+    if (this.#isDone || message === undefined) return;
     this.#isDone = true;
-    if (route === undefined) return;
-    const message = routingKey === undefined
-      ? "a message without --routing-key"
-      : `routing key ${JSON.stringify(routingKey)}`;
     this.terminal.stderr.line(
       `no subscription of topic ${JSON.stringify(this.topic.name)} matches ${message}, so the ` +
         "message is dropped (list the subscriptions with: flowmq topic info)",
@@ -311,10 +305,8 @@ export const pub = clusterCommand({
     "flowmq pub numbers -- -5": "Publish a body that starts with a dash.",
   },
 
-  async answer({ flags, positionals: [name, body], hasDash }, withCluster, terminal) {
+  async answer({ flags: values, positionals: [name, body], hasDash }, withCluster, terminal) {
     const hasPrefix = topicNameOf(name!) !== undefined;
-    // A new queue with the prefix would block the topic that the user meant.
-    const values = { ...flags, noCreate: flags.noCreate || hasPrefix };
     if (values.routingKey !== undefined && !hasPrefix) {
       throw new UsageError(`--routing-key needs a topic: did you mean flowmq pub topic:${name}?`);
     }
@@ -368,7 +360,7 @@ export const pub = clusterCommand({
           `published to queue ${name}, not to the topic of that name: for the topic, use topic:${name}`,
         );
       }
-      if (published === 0 && !values.noCreate && !terminal.interrupted.aborted) {
+      if (published === 0 && !hasPrefix && !values.noCreate && !terminal.interrupted.aborted) {
         await createIfMissing(queue, terminal);
       }
       if (!values.json) terminal.stderr.line(publishing.summary());

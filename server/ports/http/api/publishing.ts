@@ -11,7 +11,7 @@ import {
   priorityMax,
   uniqueForMsMax,
 } from "../../../../lib/wire/format/limits.ts";
-import { checkJoinable } from "../common/batch_ticket.ts";
+import { checkJoinable } from "../common/publish_checks.ts";
 import type { RequestHeaders } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { lineOutcome, lineResult } from "../common/line_results.ts";

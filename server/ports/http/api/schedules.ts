@@ -10,6 +10,7 @@ import { scheduleJson } from "../common/json_forms.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
 import { annotate, positive, text, uint, word } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
+import { decodeBase64 } from "../common/text_decoding.ts";
 
 const tag = "Schedules";
 
@@ -39,15 +40,10 @@ export function withDecodedBody<T extends { body?: string; bodyBase64?: string }
   if (bodyBase64 !== undefined && options.body !== undefined) {
     throw new RequestError("Pass either body or bodyBase64, not both");
   }
-  return { ...options, body: bodyBase64 === undefined ? options.body : decoded(bodyBase64) };
-}
-
-function decoded(base64: string): Uint8Array {
-  try {
-    return Uint8Array.fromBase64(base64);
-  } catch (error) {
-    throw new RequestError(`Invalid bodyBase64: ${(error as Error).message}`);
-  }
+  return {
+    ...options,
+    body: bodyBase64 === undefined ? options.body : decodeBase64(bodyBase64, "bodyBase64"),
+  };
 }
 
 export const scheduleOperations = [

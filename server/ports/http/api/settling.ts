@@ -21,6 +21,7 @@ import {
   word,
 } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
+import { decodeBase64 } from "../common/text_decoding.ts";
 import { publishedMessage } from "../common/published_message.ts";
 import { outgoing } from "../common/shapes.ts";
 
@@ -74,7 +75,9 @@ function readSettle(
   }
   return {
     ...settle,
-    ...(answerBase64 === undefined ? {} : { answer: decodeAnswer(leaseId, answerBase64) }),
+    ...(answerBase64 === undefined
+      ? {}
+      : { answer: decodeBase64(answerBase64, `answerBase64 of lease ${leaseId}`) }),
     publish: publish?.map(({ queue, create, joinBatch, ...message }, at) => {
       try {
         const { body, properties } = publishedMessage(message);
@@ -85,14 +88,6 @@ function readSettle(
       }
     }),
   };
-}
-
-function decodeAnswer(leaseId: string, base64: string): Uint8Array {
-  try {
-    return Uint8Array.fromBase64(base64);
-  } catch {
-    throw new RequestError(`The answerBase64 of lease ${leaseId} is not valid Base64`);
-  }
 }
 
 /** A queue whose acks wait for a full target leaves most commands to the token's other queues. */

@@ -12,7 +12,7 @@
 import type { Logger } from "../../../broker/mod.ts";
 import { type HttpRequest, pathOf } from "../common/host.ts";
 import type { Client, MessageHeaders } from "../../../../client/mod.ts";
-import { ROUTING_KEY_HEADER } from "../../../../format/topic.ts";
+import { describeUnmatched } from "../common/publish_checks.ts";
 import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/reference/http.md. */
@@ -68,22 +68,14 @@ export class Warnings {
 /** The lookup runs beside the publish, and must not hold up its response for long. */
 const ROUTE_TIMEOUT_MS = 1_000;
 
-/**
- * Warns if a topic has no queue for a message. A receipt does not have the route, so this is a
- * separate lookup, and best effort. It never fails.
- */
+/** Warns if a topic has no queue for a message. It never fails. */
 export async function warnIfUnmatched(
   { client, warn }: { client: Client; warn: Warn },
   topic: string,
   headers: MessageHeaders | undefined,
 ): Promise<void> {
-  const routingKey = headers?.[ROUTING_KEY_HEADER];
-  const route = await client.topic(topic)
-    .route([{ routingKey, headers }], { timeoutMs: ROUTE_TIMEOUT_MS })
-    .then(({ routes }) => routes[0], () => undefined);
-  if (route === undefined || route.queues.length + route.unlisted > 0) return;
-  const message = routingKey === undefined
-    ? "a message without a routing key"
-    : `routing key ${JSON.stringify(routingKey)}`;
+  const wait = { timeoutMs: ROUTE_TIMEOUT_MS };
+  const message = await describeUnmatched(client.topic(topic), headers, "a routing key", wait);
+  if (message === undefined) return;
   warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
 }

@@ -1,5 +1,5 @@
 /**
- * Decodes the text in the head of a request.
+ * Decodes the text in the headers, the query and the fields of a request.
  *
  * @module
  */
@@ -27,5 +27,14 @@ export function decodeQueryPart(part: string): string {
     return decodeURIComponent(part.replaceAll("+", " ").replace(/%(?![\da-f]{2})/gi, "%25"));
   } catch {
     throw new RequestError(`Invalid text ${part} in the query: it must be percent-encoded UTF-8`);
+  }
+}
+
+/** @throws {RequestError} If the value of the `field` is not Base64. */
+export function decodeBase64(base64: string, field: string): Uint8Array {
+  try {
+    return Uint8Array.fromBase64(base64);
+  } catch (error) {
+    throw new RequestError(`Invalid ${field}: ${(error as Error).message}`);
   }
 }
