@@ -361,8 +361,9 @@ Deno.test("canceling a job or losing its lease aborts its request", () =>
       await aborted(endpoint.requests[i]!.signal);
     }
     const { code, stderr } = await worker;
-    assertEquals([code, stderr[0]], [ExitCode.ok, "flowmq: jobs/0/0 was canceled"]);
+    assertEquals([code, stderr[0]], [ExitCode.failed, "flowmq: jobs/0/0 was canceled"]);
     assertMatch(stderr[1]!, /jobs\/0\/1 failed: .*lease/);
+    assertEquals(stderr.at(-1), "flowmq: 1 job did not succeed");
   }));
 
 Deno.test("a JSON result keeps its 64-bit integers, and loses a byte order mark", () =>
