@@ -16,6 +16,8 @@ import { Reconciler } from "./reconciler.ts";
 
 type Drop = CommandOf<"dropFinishedBatches" | "dropJobRecords">;
 
+type Resource = "memory" | "disk";
+
 /** The finished batches or the job records of one partition. */
 type Candidate = EvictableRecords & Pick<Drop, "kind">;
 
@@ -24,7 +26,8 @@ const PAUSE_MS = 250;
 const PAUSE_MS_PER_CANDIDATE = 0.1;
 
 /**
- * An owner keeps this much in each shard, so that a client can read what has just finished.
+ * An owner keeps this much in each shard, so that a client can read what has just finished. Only
+ * the records of a queue that is itself out of space go below it.
  */
 const KEPT_BYTES = 64 << 10;
 
@@ -98,11 +101,11 @@ export class EvictionReconciler extends Reconciler<Drop> {
   /** Shrinks the largest candidates of one owner, unless it could add their size again. */
   *#giveWay(
     candidates: Candidate[],
-    resource: "memory" | "disk",
+    resource: Resource,
     sizeOf: (candidate: Candidate) => number,
   ): Generator<Drop> {
     const totalBytes = candidates.reduce((sum, one) => sum + sizeOf(one), 0);
-    if (totalBytes <= KEPT_BYTES) return;
+    if (totalBytes <= KEPT_BYTES) return yield* this.#freeMargins(candidates, resource, sizeOf);
     candidates.sort((a, b) => sizeOf(b) - sizeOf(a));
     // The other shards are assumed to have as much.
     if (this.#fits(candidates[0]!, resource, totalBytes * this.host.shardCount())) return;
@@ -115,8 +118,21 @@ export class EvictionReconciler extends Reconciler<Drop> {
     }
   }
 
+  /** On a full node, a queue has only a small margin, which even a few records can fill. */
+  *#freeMargins(
+    candidates: readonly Candidate[],
+    resource: Resource,
+    sizeOf: (candidate: Candidate) => number,
+  ): Generator<Drop> {
+    for (const one of candidates) {
+      if (one.kind !== "dropJobRecords" || this.#fits(one, resource, sizeOf(one))) continue;
+      const drop = this.#dropOf(one, 1);
+      if (drop !== undefined) yield drop;
+    }
+  }
+
   /** Whether a candidate's owner could add `bytes`, up to all that it has, without waiting. */
-  #fits(candidate: Candidate, resource: "memory" | "disk", bytes: number): boolean {
+  #fits(candidate: Candidate, resource: Resource, bytes: number): boolean {
     const { memory } = this.host;
     const { id: partitionId, queueName } = candidate.identity;
     const tenant = memory.tenants.of(queueName);
