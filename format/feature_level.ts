@@ -333,7 +333,9 @@ export const FEATURES = {
   ttlFromDueTime: 7,
   /** A reject in a dead-letter queue is a nack (`lifecycle.ts`). */
   keptDeadLetters: 7,
-  /** The catalog stores what programs have declared for a queue or topic (`declared_settings.ts`). */
+  /**
+   * The catalog stores what programs have declared for a queue or topic (`declared_settings.ts`).
+   */
   declaredSettings: 7,
   /** The cap on the retry delay is never below the first delay (`backoff.ts`). */
   backoffFloor: 7,
@@ -353,7 +355,9 @@ export const FEATURES = {
   evictedRecords: 7,
   /** A queue without job records knows the custom ids of its unfinished jobs (`live_ids.ts`). */
   liveJobIds: 7,
-  /** A consumer's result that is too large is left out, and its ack succeeds (`job_commands.ts`). */
+  /**
+   * A consumer's result that is too large is left out, and its ack succeeds (`job_commands.ts`).
+   */
   omittedResults: 7,
 } as const;
 

@@ -355,7 +355,9 @@ export const QUEUE_SETTINGS = {
   uniqueHeader: since("keyHeaders", headerName()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
-/** The rows of {@linkcode StoredSettings}. Logs, snapshots and older clients can have all of them. */
+/**
+ * The rows of {@linkcode StoredSettings}. Logs, snapshots and older clients can have all of them.
+ */
 export const STORED_SETTINGS = {
   ...QUEUE_SETTINGS,
   orderedDebounce: since("orderedDebounce", booleanSetting()),

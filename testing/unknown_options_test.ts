@@ -15,7 +15,9 @@ const unknown = { [UNKNOWN]: 1 };
 const JOB = "jobs/0/0";
 const LEASE = "1.0.1";
 
-/** The arguments of each method for which `(unknown)` or `("jobs", unknown)` is not a valid call. */
+/**
+ * The arguments of each method for which `(unknown)` or `("jobs", unknown)` is not a valid call.
+ */
 const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   "Client.message": [JOB, unknown],
   "Client.job": [JOB, unknown],

@@ -2,9 +2,10 @@
  * The version of a definitions file, which decides what an omitted queue setting means, and whether
  * a schedule may be ambiguous.
  *
- * In version 1, an omitted setting has the baseline value, and in version 2 the default of a new queue. A file
- * without a version may be older or newer than those defaults. Its new queues get them, and its
- * existing queues keep their baseline values, so that an upgrade changes no declared queue.
+ * In version 1, an omitted setting has the baseline value, and in version 2 the default of a new
+ * queue. A file without a version may be older or newer than those defaults. Its new queues get
+ * them, and its existing queues keep their baseline values, so that an upgrade changes no declared
+ * queue.
  *
  * @module
  */

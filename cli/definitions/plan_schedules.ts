@@ -69,7 +69,9 @@ export function scheduleStep(
   };
 }
 
-/** A client adds a type mark by itself, so a file that repeats the stored body need not state it. */
+/**
+ * A client adds a type mark by itself, so a file that repeats the stored body need not state it.
+ */
 function withStoredMark(message: ScheduledMessage, stored?: ScheduledMessage): ScheduledMessage {
   if (TYPE_HEADER in message.headers || stored?.body.join() !== message.body.join()) return message;
   return { ...message, headers: withTypeMark(message.headers, stored.headers[TYPE_HEADER]) };

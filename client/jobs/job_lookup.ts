@@ -26,7 +26,9 @@ export interface LocatedJob {
 interface Lookup {
   /** Also requests the job's checkpoint, block and attempts. */
   readonly withDetails?: boolean;
-  /** Requests only the state of a job by its place, for which the permission to cancel is enough. */
+  /**
+   * Requests only the state of a job by its place, for which the permission to cancel is enough.
+   */
   readonly toCancel?: boolean;
 }
 

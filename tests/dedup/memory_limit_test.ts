@@ -89,7 +89,8 @@ Deno.test("messages that a growth holds back do not take the memory that it need
 Deno.test("shortening windows cannot take the memory of other queues", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1, memoryLimitBytes: 1 << 20 });
   await using client = await cluster.connect();
-  const { partitions } = await client.createQueue("jobs");
+  // The records of the purged jobs would give way, and so make room for the shortened windows.
+  const { partitions } = await client.createQueue("jobs", { resultTtlMs: 0 });
   await client.createQueue("other");
   const keysOf = (batch: number) => Array.from({ length: 100 }, (_, n) => `${100 * batch + n}`);
   await repeat(cluster, 200, async (batch) => {

@@ -59,8 +59,8 @@ function rejectUnclearDays(cron: string): void {
 }
 
 /**
- * If a day field starts with `*`, cron requires both day fields to match. Most libraries, and stored
- * schedules, require only one of them, unless a field is a plain `*`.
+ * If a day field starts with `*`, cron requires both day fields to match. Most libraries, and
+ * stored schedules, require only one of them, unless a field is a plain `*`.
  */
 function readingsOfDays(cron: string): { both: string; either: string } | undefined {
   const fields = cron.split(" ");

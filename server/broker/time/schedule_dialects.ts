@@ -18,8 +18,8 @@ import { ScheduleError } from "./schedule_times.ts";
 /**
  * Normalizes a schedule's timing.
  *
- * @param stored The timings of the schedules that this one may repeat. A repeated timing is returned
- *   as it is stored, even if a new schedule could not have it.
+ * @param stored The timings of the schedules that this one may repeat. A repeated timing is
+ *   returned as it is stored, even if a new schedule could not have it.
  * @param wasStored Whether another cluster has stored the timing. If it is ambiguous, it is then
  *   rewritten with the due times that it had there.
  * @throws {ScheduleError} If it is invalid, or the dialects disagree on its meaning.

@@ -1,5 +1,6 @@
 /**
- * What programs have declared for a queue or topic, so that an unchanged declaration undoes no edit.
+ * What programs have declared for a queue or topic, so that an unchanged declaration undoes no
+ * edit.
  *
  * The catalog stores a fingerprint of each declared value, as `NAME=HASH`, oldest first. A setting
  * has been edited if its value is not the one that was declared last. It then keeps its value

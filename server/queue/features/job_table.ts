@@ -48,7 +48,9 @@ export const ANY_JOB = -1;
 /** Records expire at multiples of this time, so that expiry needs at most one tick per second. */
 const STEP_MS = 1_000;
 
-/** A record is not evicted this soon, so that a client that waits through a failover can read it. */
+/**
+ * A record is not evicted this soon, so that a client that waits through a failover can read it.
+ */
 const EVICTION_DELAY_MS = 5_000;
 
 /** The approximate memory use of a note without its text, and of the link to a redriven job. */

@@ -106,7 +106,9 @@ async function run(seed: number, hasShortLeases: boolean): Promise<void> {
   for (const { name, leaseMs, isShort } of readers) {
     const settings = { leaseMs, maxDeliveries: isShort ? 3 : 1, backoffFirstMs: 100 };
     await stage.wait(admin.createQueue(name, settings));
-    const messages = Array.from({ length: BACKLOG }, (_, i) => ({ body: `"${name}-${i}"` }));
+    // The seeds of the last test depend on the size of the messages, which a type mark would
+    // change.
+    const messages = Array.from({ length: BACKLOG }, (_, i) => ({ body: `'${name}-${i}'` }));
     await stage.wait(admin.queue(name).publishBatch(messages));
   }
   const { client, block, nowMs } = await connectBlocking(stage);
