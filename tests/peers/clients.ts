@@ -42,7 +42,7 @@ async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
   const { connect } = module === undefined ? flowmq : await importInstalled<typeof flowmq>(module);
   const producer = await connect([...servers]);
   const consumer = await connect([...servers]);
-  await producer.ensureQueue(name, keepsResults ? { resultTtlMs: resultSeconds * 1_000 } : {});
+  await producer.ensureQueue(name, { resultTtlMs: keepsResults ? resultSeconds * 1_000 : 0 });
   const queue = producer.queue(name);
   const stop = new AbortController();
   const working = consumer.queue(name).work((job) => handle(job.json() as Payload), {
@@ -156,7 +156,7 @@ export type ClientName = keyof typeof clients;
 
 /** The settings above, as the results record them. `n` is the number of jobs in flight. */
 export const clientSettings: Readonly<Record<ClientName, string>> = {
-  "flowmq": "concurrency: n",
+  "flowmq": "concurrency: n, resultTtlMs: 0",
   "bullmq": "concurrency: n, removeOnComplete: true",
   "pg-boss": "batchSize: n, notifyWorker() after each send and each full batch",
 };
