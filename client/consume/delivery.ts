@@ -78,9 +78,9 @@ export interface AckOptions {
   /** Messages to publish atomically with the ack: up to 1,024 messages and 8 MiB. */
   readonly publish?: readonly MessageToQueue<MessageBody>[] | undefined;
   /**
-   * The job's result, if the queue has a `resultTtlMs`, and the reply, if the message is a request
-   * from `Queue.request()`; ignored otherwise. Strings and bytes are sent unchanged, `undefined` as
-   * an empty reply, anything else as JSON. If `answer` is omitted, the requester times out.
+   * The job's result, and the reply if the message is a request from `Queue.request()`. It can be
+   * any value that a body can be, or `undefined` for an empty reply. If `answer` is omitted, the
+   * requester times out.
    */
   readonly answer?: unknown;
 }

@@ -68,10 +68,7 @@ export interface LeaseSettle {
    * duration, or the queue's leaseMs for an expired shared lease}
    */
   readonly leaseMs?: number | undefined;
-  /**
-   * For an ack: the job's result, if the queue has a `resultTtlMs`; ignored otherwise. Strings and
-   * bytes are stored unchanged, anything else as JSON.
-   */
+  /** For an ack: the job's result, which can be any value that a body can be. */
   readonly answer?: unknown;
   /**
    * For an ack: messages to publish atomically with it, up to 1,024 messages and 8 MiB. They are

@@ -18,7 +18,7 @@ import type { MessageSchema } from "../typed/message_schema.ts";
  * @param job The message.
  * @param signal Aborted when the lease is lost, the job times out, or the grace period of a
  *   shutdown ends. After that, returning does not ack the message.
- * @returns The reply if the message is a request; ignored otherwise.
+ * @returns The job's result, which is also the reply if the message is a request.
  */
 export type JobHandler<Value = unknown> = (job: Delivery<Value>, signal: AbortSignal) => unknown;
 

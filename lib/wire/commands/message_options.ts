@@ -42,7 +42,7 @@ export interface MessageOptions {
   readonly delayMs?: number;
   /** Delays delivery until this time, in milliseconds since the epoch. */
   readonly atMs?: number;
-  /** The TTL, measured from publishing. */
+  /** The TTL, measured from when the message is first due. */
   readonly ttlMs?: number;
   /** From 0 to 15. Higher priorities are delivered first. */
   readonly priority?: number;
