@@ -340,10 +340,11 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { newestId } = this.shard.machine.outbox;
     const read = () => this.#read(batch, place);
     const { ids, replyQueues, command } = this.#timeShareOf(target)?.measure(read) ?? read();
+    const { length } = command;
+    // Count the transfer before the next wait, or every lane would pass the limit and read its own.
+    if (length >= LARGE_BYTES) this.#sent.set(target, { shard: place.shard, bytes: length });
     const unmatched = await this.#findUnmatched(batch.slice(0, ids.length), command);
     if (unmatched.length > 0) return await this.#divert(target, unmatched);
-    const { length } = command;
-    if (length >= LARGE_BYTES) this.#sent.set(target, { shard: place.shard, bytes: length });
     const { takenId, grownTo, capacity } = await client.transfer(place.shard, command).catch(
       (error) => {
         if (!term.aborted) this.#noteFailure(lane, error);
