@@ -266,7 +266,7 @@ Deno.test("a queue that was about to move is restored completely", () =>
     })
   ));
 
-Deno.test("a closed pipe fails a backup, which is not recorded, and makes export warn", () =>
+Deno.test("a closed pipe fails a backup, which is not recorded, and an export", () =>
   withNode(async (call) => {
     await call("pub jobs one");
     const closed = (): MemoryTerminal => {
@@ -284,6 +284,6 @@ Deno.test("a closed pipe fails a backup, which is not recorded, and makes export
     const record = await call("backup record-success");
     assertEquals([record.code, kinds.includes("recordBackup")], [ExitCode.ok, true]);
     const exported = await call("export jobs", closed());
-    assertEquals(exported.code, ExitCode.ok);
-    assertMatch(exported.stderr.join(), /^warning: the export is incomplete/);
+    assertEquals(exported.code, ExitCode.failed);
+    assertMatch(exported.stderr.join(), /^flowmq: the export is incomplete/);
   }));

@@ -43,7 +43,7 @@ function deduplicated(client: Client, queue: string, count = 50): (i: number) =>
 }
 
 /** Keeps only the deduplication keys. */
-const FORGETFUL = { maxMessages: 1, overflow: "dropOldest" } as const;
+const FORGETFUL = { maxMessages: 1, overflow: "dropOldest", resultTtlMs: 0 } as const;
 
 async function assertUsable(client: Client, length = 300): Promise<void> {
   await client.createQueue("bank.pay");
