@@ -64,6 +64,8 @@ export interface BlockerQuery {
   /** The partitions of the dead-letter queue in that shard. */
   readonly partitionIds: readonly number[];
   readonly tokens: readonly string[];
+  /** Without it, only those partitions are searched, and their state may be stale. */
+  readonly isExact: boolean;
 }
 
 /**

@@ -141,11 +141,13 @@ function responseOf(reply: Reply): CommandResponse {
 /** Reports which of the dead letters that block keys are in a shard that this node leads. */
 export function serveBlockers(link: ClientLink, frame: Frame, shard: Shard): void {
   const query = decodeCborMap(frame.payload) as unknown as BlockerQuery;
-  shard.read((isCurrent) => {
+  const reply = (isCurrent: boolean): void => {
     if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
     const payload = encodeCbor({ tokens: findBlockers(shard.machine, query) });
     link.send(encodeFrame(InternalFrameType.blockersReply, 0, frame.correlationId, payload));
-  });
+  };
+  if (query.isExact) shard.read(reply);
+  else reply(true);
 }
 
 /** Reports when clients last consumed from partitions of a shard that this node leads. */

@@ -20,7 +20,7 @@ import {
   respond,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { isInternal } from "../cluster/internal_client.ts";
+import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";
 import type { OutgoingRelay } from "../connections/outgoing_relay.ts";
 import {
   ConnectionHandler,
@@ -110,7 +110,8 @@ export class NodeRequests {
     if (link.isNode !== true && !isInternal(frame) && this.report.isHalted(shard)) {
       return rejectHalted(link, frame);
     }
-    shard.unquiesce();
+    // This poll repeats while a key is blocked, which can last for days.
+    if (frame.type !== InternalFrameType.findBlockers) shard.unquiesce();
     const { leader } = shard;
     const isRelayed = leader !== 0 && !link.relayed &&
       this.#host.toNodes.forward(link, leader, frame);

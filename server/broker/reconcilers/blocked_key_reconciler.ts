@@ -4,15 +4,20 @@
  * It polls, so it covers every way in which a dead letter can end: an ack, a deletion, a purge, its
  * TTL, a redrive to another queue, or the deletion of its queue.
  *
- * A dead letter moves from an outbox to its dead-letter queue, and with a redrive to that shard's
- * outbox. One search of all shards can miss it while it moves forward, but two in a row cannot. If
- * it has returned in the meantime, its key is free already, and the command has no effect.
+ * The poll searches only where the dead-letter queue last was, and accepts a stale response, which
+ * can only delay a key. It therefore wakes no quiesced shard.
+ *
+ * A token that the poll misses gets an exact search. A dead letter moves from an outbox to its
+ * dead-letter queue, and with a redrive to that shard's outbox. One search of all shards can miss
+ * it while it moves forward, but two in a row cannot. If it has returned in the meantime, its key
+ * is free already, and the command has no effect.
  *
  * @module
  */
 
 import { sleep } from "../../../lib/runtime/waiting.ts";
-import type { ShardMachine } from "../../queue/mod.ts";
+import type { KeyBlocker } from "../../../format/transfer.ts";
+import type { PartitionInfo, ShardMachine } from "../../queue/mod.ts";
 import type { BlockerQuery } from "../cluster/internal_client.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -29,6 +34,8 @@ export class BlockedKeyReconciler extends Reconciler<number> {
   protected override readonly retries = { msMin: POLL_MS, msMax: 2_000, factor: 2 };
   /** A task keeps its slot during a pause, so this also limits the rate of requests. */
   protected override readonly tasksMax = 32;
+  /** The last known partitions of a dead-letter queue, by the oldest blocker in it. */
+  readonly #places = new WeakMap<KeyBlocker, readonly PartitionInfo[]>();
 
   protected override tasks(): Iterable<number> {
     return this.shard.machine.withBlockedKeys;
@@ -49,11 +56,11 @@ export class BlockedKeyReconciler extends Reconciler<number> {
     const queue = partition.identity.queueName;
     const byQueue = Map.groupBy(partition.keyBlockers(), (one) => one.deadLetterQueue);
     for (const [deadLetterQueue, blockers] of byQueue) {
+      const oldest = blockers[0]!;
       for (let at = 0; at < blockers.length; at += TOKENS_MAX) {
         let tokens = blockers.slice(at, at + TOKENS_MAX).map(({ token }) => token);
-        // The first search usually finds all of them, so it spares the other shards.
-        for (const isEverywhere of [false, true, true]) {
-          tokens = await this.#missing({ queue, deadLetterQueue, tokens }, isEverywhere);
+        for (const isExact of [false, true, true]) {
+          tokens = await this.#missing({ queue, deadLetterQueue, tokens, isExact }, oldest);
         }
         if (tokens.length > 0) await this.proposeOwn({ kind: "unblockKeys", partitionId, tokens });
         else if (at + TOKENS_MAX < blockers.length) await sleep(this.host.clock, POLL_MS, term);
@@ -64,13 +71,15 @@ export class BlockedKeyReconciler extends Reconciler<number> {
   /** Searches all shards, or those of the dead-letter queue, and returns the tokens in none. */
   async #missing(
     query: Omit<BlockerQuery, "partitionIds">,
-    isEverywhere: boolean,
+    oldest: KeyBlocker,
   ): Promise<string[]> {
     if (query.tokens.length === 0) return [];
     const { client } = this.host;
-    const { partitions = [] } = await client.findQueue(query.deadLetterQueue) ?? {};
-    const byShard = Map.groupBy(partitions, ({ shard }) => shard);
-    const shards = isEverywhere ? Array(this.host.shardCount()).keys() : byShard.keys();
+    if (query.isExact || !this.#places.has(oldest)) {
+      this.#places.set(oldest, (await client.findQueue(query.deadLetterQueue))?.partitions ?? []);
+    }
+    const byShard = Map.groupBy(this.#places.get(oldest)!, ({ shard }) => shard);
+    const shards = query.isExact ? Array(this.host.shardCount()).keys() : byShard.keys();
     const replies = await Promise.all(shards.map((shard) => {
       const partitionIds = byShard.get(shard)?.map(({ id }) => id) ?? [];
       return client.findBlockers(shard, { ...query, partitionIds });
@@ -83,17 +92,17 @@ export class BlockedKeyReconciler extends Reconciler<number> {
 /** The tokens of a query whose dead letters a shard may have. */
 export function findBlockers(
   machine: Pick<ShardMachine, "outbox" | "partition">,
-  { queue, deadLetterQueue, partitionIds, tokens }: BlockerQuery,
+  { queue, deadLetterQueue, partitionIds, tokens, isExact }: BlockerQuery,
 ): readonly string[] {
   const transfersTo = (target: string) =>
     machine.outbox.lanesTo(target).flatMap(({ transfers }) => transfers.values());
   const partitions = partitionIds.flatMap((id) => machine.partition(id) ?? []);
+  const isStored = (token: string) => partitions.some((one) => one.hasLiveUnique(token));
+  if (!isExact) return tokens.filter(isStored);
   // A missing partition is moving, and the token of a redriven message is only in the log.
   const isUnknown = partitions.length < partitionIds.length ||
     transfersTo(queue).some(({ as }) => as === "redrive");
   if (isUnknown) return tokens;
   const inTransit = new Set(transfersTo(deadLetterQueue).map(({ death }) => death?.blockToken));
-  return tokens.filter((token) =>
-    inTransit.has(token) || partitions.some((partition) => partition.hasLiveUnique(token))
-  );
+  return tokens.filter((token) => inTransit.has(token) || isStored(token));
 }

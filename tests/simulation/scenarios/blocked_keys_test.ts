@@ -1,0 +1,44 @@
+/**
+ * Keys that wait for a dead letter, in virtual time.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import type { CreateQueueOptions } from "../../../mod.ts";
+import { ScenarioHarness } from "./harness.ts";
+
+const KEY = "ada";
+
+/** A queue in which "London" has run out of attempts, and "Paris" waits behind it. */
+async function blockedQueue(settings: CreateQueueOptions = {}) {
+  const stage = new ScenarioHarness(1, { shards: 3 });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
+  await stage.wait(client.createQueue("contacts", { maxDeliveries: 1, ...settings }));
+  const queue = client.queue("contacts");
+  for (const city of ["London", "Paris"]) {
+    await stage.wait(queue.publish(city, { key: KEY, unique: city }));
+  }
+  const fail = () => Promise.reject(new Error("The database is down"));
+  await stage.wait(queue.work(fail, { maxJobs: 1, onFailure: () => {} }));
+  await stage.pass(2_000);
+  const take = async (maxJobs: number): Promise<string[]> => {
+    const bodies: string[] = [];
+    await stage.wait(queue.work((job) => void bodies.push(job.text()), { maxJobs }));
+    return bodies;
+  };
+  return { stage, client, queue, take };
+}
+
+Deno.test("a cluster quiesces while a key is blocked, and still frees the key", async () => {
+  const { stage, queue, take } = await blockedQueue();
+  await stage.pass(30_000);
+  const heartbeats = () => stage.world.counters.get("raft: heartbeat received");
+  const before = heartbeats();
+  await stage.pass(10_000);
+  assertEquals(heartbeats(), before);
+  await stage.wait(queue.purgeDeadLetters());
+  assertEquals(await take(1), ["Paris"]);
+  await stage.end();
+});
