@@ -12,6 +12,7 @@
  * @module
  */
 
+import type { MessageDetails } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import { routeTargetOf } from "../../../format/rules/dead_letter_route.ts";
@@ -49,6 +50,14 @@ export class BlockedKeys {
     this.#messages = messages;
   }
 
+  /**
+   * The blocker whose place a new message takes, if any. A redrive never debounces, and an open
+   * burst must keep its key.
+   */
+  replacedBy({ unique = "", debounceMs }: MessageDetails): KeyBlocker | undefined {
+    return debounceMs === undefined ? this.byToken.get(unique) : undefined;
+  }
+
   add(blocker: KeyBlocker): void {
     this.byToken.set(blocker.token, blocker);
     const others = this.byHash.get(blocker.hash) ?? [];
@@ -83,7 +92,7 @@ export const BLOCKED_KEYS: PartitionFeature<BlockedKeys, PartOf<"blockedKeys">> 
   release: null,
   published(blocked, host, { given: { count, details }, firstOffset }) {
     for (let position = 0; details?.hasOptions && position < count; position++) {
-      const blocker = blocked.byToken.get(details.at(position).unique ?? "");
+      const blocker = blocked.replacedBy(details.at(position));
       if (blocker === undefined || !host.messages.has(firstOffset + position)) continue;
       host.takePlaceOf(blocker, firstOffset + position);
       blocked.delete(blocker.token);

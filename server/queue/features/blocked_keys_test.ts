@@ -81,6 +81,19 @@ Deno.test("a redriven message has all its attempts, and then blocks its key agai
   assertEquals(shard.work(), [1]);
 });
 
+Deno.test("a debounced message with a copied token frees no key", () => {
+  const shard = blockedShard();
+  shard.add({ ...B, unique: shard.tokens[0]!, debounceMs: 10 });
+  assertEquals([shard.work(), shard.tokens.length], [[], 1]);
+});
+
+Deno.test("a full table of blocked keys prevents only the dead letters that would block one", () => {
+  const shard = new OrderedShard({ partitionRows: 4 }).create();
+  for (const message of [A, B, { key: "c" }, {}]) shard.add(message).work(SettleOperation.nack, 1);
+  const { dead, delayed } = shard.machine.partition(1)!.stats();
+  assertEquals([shard.tokens.length, dead, delayed], [2, 3, 1]);
+});
+
 Deno.test("a key is free after a reject, without a dead-letter queue, and in an SQS FIFO queue", () => {
   assertEquals(new OrderedShard().create().add(A, A).work(SettleOperation.reject), [0, 1]);
   for (

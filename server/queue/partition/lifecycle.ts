@@ -678,7 +678,8 @@ export class Lifecycle implements FeatureHost {
       isCauseUnknown && failures >= maxDeliveries - 1 && this.#hasFreeRow(this.poisonCandidates)
     ) this.#markPoisonCandidate(offset);
     // While the table of blocked keys is full, further retries keep the keys in order.
-    const canBlock = this.#hasFreeRow(this.features.get(BLOCKED_KEYS)?.byToken ?? NO_SET);
+    const canBlock = this.#hasFreeRow(this.features.get(BLOCKED_KEYS)?.byToken ?? NO_SET) ||
+      blockTokenOf(this, offset) === undefined;
     if (canDeadLetter && failures >= maxDeliveries && !isSpared && canBlock) {
       if (this.#deadLetter(offset, deliveryCount, "maxDeliveries", nowMs, detail, stack)) return;
       waitMs = FULL_RETRY_MS;
