@@ -155,7 +155,9 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       return step.skip(letter, { cause: "tooLarge", queue, bytes, maxBytes: messageBytesMax });
     }
     if (target.isBlocked) return false;
-    if (target.messages <= 0 || target.bytes <= 0) {
+    // The messages that wait for this one may be what fills the queue.
+    const needsCapacity = home < 0 || target.info.settings.overflow === "dropOldest";
+    if (needsCapacity && (target.messages <= 0 || target.bytes <= 0)) {
       if (!awaited) return false;
       const nowMs = this.host.clock.monotonic();
       const sinceMs = fullSince.get(queue) ?? nowMs;

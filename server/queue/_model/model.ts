@@ -744,7 +744,10 @@ export class Model implements ModelShard {
     if (homes.some((home) => home !== undefined)) {
       return { kind: "transferred", takenId, grownTo: partition.settings.partitions };
     }
-    if (partition.isFull) return refused("queueFull");
+    const onlyUnblocks = homes.every((_, at) =>
+      partition.keys.blockers.some(({ token }) => token === command.details?.at(at).unique)
+    );
+    if (partition.isFull && !onlyUnblocks) return refused("queueFull");
     const isExact = this.level >= 4 && !partition.isTopic &&
       partition.settings.overflow === "reject";
     if (isExact && count > 1 && !partition.fits(count, bytes)) {

@@ -13,6 +13,7 @@ import type { PublishCommand, PublishDetails } from "../../../format/commands.ts
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { MessageKeys } from "../../../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
+import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import { type ScopedDetails, withScopedKeys } from "../messages/member_keys.ts";
 import { topicNameOf } from "../../../format/topic.ts";
 import { isBlockToken } from "../../../format/transfer.ts";
@@ -139,6 +140,22 @@ export function hasMovedKey(
     if (!isBlockToken(details?.at(position).unique)) return true;
   }
   return false;
+}
+
+/**
+ * Whether a transfer has only messages that blocked keys wait for. They need no capacity, because
+ * the messages behind them can fill the partition.
+ */
+export function onlyUnblocks(
+  { features }: Partition,
+  { count, details }: Pick<PendingPublish, "count" | "details">,
+): boolean {
+  const blocked = features.get(BLOCKED_KEYS);
+  if (blocked === undefined || details === undefined) return false;
+  for (let position = 0; position < count; position++) {
+    if (blocked.replacedBy(details.at(position)) === undefined) return false;
+  }
+  return true;
 }
 
 /** The rejection for a full partition. */

@@ -10,6 +10,8 @@ import { ScenarioHarness } from "./harness.ts";
 
 const KEY = "ada";
 
+const fail = () => Promise.reject(new Error("The database is down"));
+
 /** A queue in which "London" has run out of attempts, and "Paris" waits behind it. */
 async function blockedQueue(settings: CreateQueueOptions = {}) {
   const stage = new ScenarioHarness(1, { shards: 3 });
@@ -20,7 +22,6 @@ async function blockedQueue(settings: CreateQueueOptions = {}) {
   for (const city of ["London", "Paris"]) {
     await stage.wait(queue.publish(city, { key: KEY, unique: city }));
   }
-  const fail = () => Promise.reject(new Error("The database is down"));
   await stage.wait(queue.work(fail, { maxJobs: 1, onFailure: () => {} }));
   await stage.pass(2_000);
   const take = async (maxJobs: number): Promise<string[]> => {
@@ -40,5 +41,19 @@ Deno.test("a cluster quiesces while a key is blocked, and still frees the key", 
   assertEquals(heartbeats(), before);
   await stage.wait(queue.purgeDeadLetters());
   assertEquals(await take(1), ["Paris"]);
+  await stage.end();
+});
+
+Deno.test("a queue that its blocked keys have filled accepts their redrive", async () => {
+  const { stage, queue, take } = await blockedQueue({ maxMessages: 4 });
+  for (const city of ["Rome", "Oslo"]) await stage.wait(queue.publish(city, { key: "bob" }));
+  await stage.wait(queue.work(fail, { maxJobs: 1, onFailure: () => {} }));
+  for (const city of ["Bern", "Riga"]) await stage.wait(queue.publish(city, { key: KEY }));
+  await stage.pass(2_000);
+  assertEquals((await stage.wait(queue.redriveDeadLetters())).moved, 2);
+  const cities = await take(6);
+  const ofBob = (city: string) => ["Rome", "Oslo"].includes(city);
+  assertEquals(cities.filter(ofBob), ["Rome", "Oslo"]);
+  assertEquals(cities.filter((city) => !ofBob(city)), ["London", "Paris", "Bern", "Riga"]);
   await stage.end();
 });
