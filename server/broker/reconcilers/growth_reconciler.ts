@@ -22,8 +22,9 @@ import {
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
-import { fnv1a, partitionOfHash, partitionOfKey } from "../../../lib/wire/mod.ts";
+import { decodeMessage, fnv1a, partitionOfHash, partitionOfKey } from "../../../lib/wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
+import { StepReader } from "../common/message_reader.ts";
 import { Slices } from "../common/slices.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";
 
@@ -46,8 +47,8 @@ interface UndrainedKeys {
   readonly keys: readonly string[];
   /** Further such keys, of which only the hashes are known. */
   readonly hashes: readonly number[];
-  /** The only keys that still have a message with `unique` there, if they are known. */
-  readonly uniqueKeys: readonly string[] | undefined;
+  /** One message of each key that still has a message with `unique` there, if they are known. */
+  readonly uniqueOffsets: readonly number[] | undefined;
 }
 
 /** The shortest interval between two polls. */
@@ -156,19 +157,20 @@ export class GrowthReconciler extends Reconciler<Task> {
     // The old partitions have the whole rate limit, so keys in the new ones would exceed it.
     if (identity.settings.ratePerSecond > 0) return [];
     const keys = machine.partition(identity.id)?.undrainedKeys();
-    const uniqueKeys = keys && machine.partition(identity.id)?.uniqueKeys();
+    const uniqueOffsets = keys && machine.partition(identity.id)?.uniqueOffsets();
     const hashes = machine.partition(identity.id)?.stalledHashes ?? [];
     const last = this.#undrained.get(identity.id);
     const isReported = last?.identity.growingFrom === identity.growingFrom &&
       last?.hashes.length === hashes.length &&
-      last?.keys.length === keys?.length && last?.uniqueKeys?.length === uniqueKeys?.length;
+      last?.keys.length === keys?.length && last?.uniqueOffsets?.length === uniqueOffsets?.length;
     return !keys || isReported
       ? []
-      : [{ partitionId: identity.id, undrained: { identity, keys, hashes, uniqueKeys } }];
+      : [{ partitionId: identity.id, undrained: { identity, keys, hashes, uniqueOffsets } }];
   }
 
   async #reportUndrained(undrained: UndrainedKeys): Promise<void> {
-    const { identity, keys, hashes, uniqueKeys } = undrained;
+    const { identity, keys, hashes, uniqueOffsets } = undrained;
+    const uniqueKeys = uniqueOffsets && await this.#readKeys(identity.id, uniqueOffsets);
     const homeOf = (key: string) => partitionOfKey(key, identity.settings.partitions);
     const byPartition = Map.groupBy(keys, homeOf);
     const uniqueByPartition = uniqueKeys && Map.groupBy(uniqueKeys, homeOf);
@@ -195,6 +197,25 @@ export class GrowthReconciler extends Reconciler<Task> {
       await this.host.client.submit(0, { kind: "reportUniqueKeys", ...report });
     }
     this.#undrained.set(identity.id, undrained);
+  }
+
+  /** Reads the partitioning keys of messages with `unique`. Throws if a message has ended. */
+  async #readKeys(partitionId: number, offsets: readonly number[]): Promise<string[]> {
+    const slices = new Slices(this.host.clock);
+    const keys: string[] = [];
+    for (const offset of offsets) {
+      await slices.step();
+      const partition = this.shard.machine.partition(partitionId);
+      if (partition?.offsetsIn("any", offset, offset + 1).next().value !== offset) {
+        throw new Error(`The message at offset ${offset} has ended`);
+      }
+      const place = partition.locate(offset);
+      const reader = new StepReader(this.shard, this.host.clock);
+      const data = reader.read(place.entryIndex, place.position);
+      const { key, options } = decodeMessage(data, reader.bounds.start, reader.bounds.end);
+      keys.push(key ?? options.unique!);
+    }
+    return keys;
   }
 
   /** The partitions that the growth of an old partition adds, without those of a later growth. */

@@ -197,10 +197,10 @@ Deno.test("an old partition lists the keys with unique, also of delayed messages
     publish({ key: "a" }, other);
     grow({ growingFrom: 2 });
     publish({ key: "later", unique: "later" });
-    return shard.machine.partition(1)!.uniqueKeys();
+    return shard.machine.partition(1)!.uniqueOffsets();
   };
   assertEquals(uniqueKeys({ key: "b", delayMs: 500 }), []);
-  assertEquals(uniqueKeys({ key: "a", unique: "u", delayMs: 500 }), ["a"]);
+  assertEquals(uniqueKeys({ key: "a", unique: "u", delayMs: 500 }), [1]);
   assertEquals(uniqueKeys({ key: "b", unique: "u", delayMs: 500 }), undefined);
   assertEquals(uniqueKeys({ unique: "u", delayMs: 500 }), undefined);
 });

@@ -189,18 +189,20 @@ export class PartitionGrowth {
   }
 
   /**
-   * In an old partition for which `undrainedKeys` returns a list: the keys of its earlier messages
-   * with `unique`, if all of them have a cooldown. Unlike that list, this one covers delayed
-   * messages.
+   * In an old partition for which `undrainedKeys` returns a list: for each key of its earlier
+   * messages with `unique`, the offset of one, if all those keys are paused or stalled. Unlike that
+   * list, this one covers delayed messages.
    */
-  uniqueKeys(): string[] | undefined {
-    const { features } = this.#partition;
-    const keys = new LargeSet<string>();
+  uniqueOffsets(): number[] | undefined {
+    const { features, messages } = this.#partition;
+    const byHash = new LargeMap<number, number>();
     const isComplete = features.get(DEDUPLICATION)?.everyOwnerBelow(this.#drainTo!, (offset) => {
-      const key = features.get(COOLDOWNS)?.keyOf(offset);
-      return key !== undefined && keys.add(key).size <= AWAITED_KEYS_MAX;
+      const hash = messages.table.hashOf(offset);
+      const isPaused = features.get(COOLDOWNS)?.keyOf(offset) !== undefined;
+      return (isPaused || this.#stalledHashes.has(hash)) &&
+        byHash.set(hash, offset).size <= AWAITED_KEYS_MAX;
     });
-    return isComplete === false ? undefined : [...keys];
+    return isComplete === false ? undefined : [...byHash.values()];
   }
 
   /**

@@ -134,9 +134,9 @@ export class PartitionView {
     return this.features.get(DEDUPLICATION)?.isLive(text) ?? false;
   }
 
-  /** See `PartitionGrowth.uniqueKeys()`. */
-  uniqueKeys(): string[] | undefined {
-    return this.#partition.growth?.uniqueKeys();
+  /** See `PartitionGrowth.uniqueOffsets()`. */
+  uniqueOffsets(): number[] | undefined {
+    return this.#partition.growth?.uniqueOffsets();
   }
 
   /** Whether a batch can be added without exceeding a size limit. */

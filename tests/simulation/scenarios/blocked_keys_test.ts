@@ -5,10 +5,12 @@
  */
 
 import { assertEquals } from "@std/assert";
-import type { CreateQueueOptions } from "../../../mod.ts";
+import { partitionOfKey } from "../../../lib/wire/mod.ts";
+import { type CreateQueueOptions, ErrorCode } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-const KEY = "ada";
+/** Two keys that move to the second partition. */
+const [KEY, OTHER_KEY] = [..."abcdefgh"].filter((key) => partitionOfKey(key, 2) === 1);
 
 const fail = () => Promise.reject(new Error("The database is down"));
 
@@ -41,6 +43,18 @@ Deno.test("a cluster quiesces while a key is blocked, and still frees the key", 
   assertEquals(heartbeats(), before);
   await stage.wait(queue.purgeDeadLetters());
   assertEquals(await take(1), ["Paris"]);
+  await stage.end();
+});
+
+Deno.test("a blocked key with unique messages lets a growing queue deduplicate other keys", async () => {
+  const { stage, client, queue, take } = await blockedQueue();
+  await stage.wait(client.editQueue("contacts", { partitions: 2 }));
+  await stage.wait(queue.publish("Oslo", { key: OTHER_KEY, unique: "Oslo" }));
+  assertEquals(await take(1), ["Oslo"]);
+  const repeat = queue.publish("Paris again", { key: KEY, unique: "Paris", timeoutMs: 3_000 });
+  assertEquals(await stage.wait(repeat.catch(({ code }) => code)), ErrorCode.queueGrowing);
+  await stage.wait(queue.redriveDeadLetters());
+  assertEquals(await take(2), ["London", "Paris"]);
   await stage.end();
 });
 
