@@ -58,6 +58,26 @@ Deno.test("a blocked key with unique messages lets a growing queue deduplicate o
   await stage.end();
 });
 
+Deno.test("the manual's fencing token grows through repeated redrives, also with a custom id", async () => {
+  const { stage, queue } = await blockedQueue();
+  await stage.wait(queue.publish("Rome", { key: KEY, jobId: "rome" }));
+  await stage.wait(queue.publish("Oslo", { key: KEY }));
+  const fences: string[] = [];
+  const attempts = ["fail", "ack", "ack", "fail", "fail", "ack", "ack"];
+  for (const attempt of attempts) {
+    await stage.wait(queue.redriveDeadLetters());
+    await stage.wait(queue.work(async ({ headers, id, partition, offset, deliveryCount }) => {
+      const firstPlace = (headers["flowmq-job-id"] ?? id).split("/").slice(-2);
+      const parts = [...firstPlace, partition, offset, deliveryCount];
+      fences.push(parts.map((part) => String(part).padStart(16, "0")).join(""));
+      if (attempt === "fail") await fail();
+    }, { maxJobs: 1, onFailure: () => {} }));
+    await stage.pass(1_000);
+  }
+  assertEquals(fences, [...new Set(fences)].sort());
+  await stage.end();
+});
+
 Deno.test("a queue that its blocked keys have filled accepts their redrive", async () => {
   const { stage, queue, take } = await blockedQueue({ maxMessages: 4 });
   for (const city of ["Rome", "Oslo"]) await stage.wait(queue.publish(city, { key: "bob" }));
