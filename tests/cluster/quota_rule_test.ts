@@ -172,7 +172,8 @@ Deno.test("the batches that waiting dead letters keep count toward a maximum of 
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 8 * MIB });
   await client.createQueue("shop.a.dead", { maxMessages: 1 });
-  await client.createQueue("shop.a", { deadLetterExpired: true });
+  // The eviction of job records would add log entries of its own.
+  await client.createQueue("shop.a", { deadLetterExpired: true, resultTtlMs: 0 });
   await cluster.advance(1_000);
   const queue = client.queue("shop.a");
   let batches = 0;

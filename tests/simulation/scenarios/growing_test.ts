@@ -9,8 +9,12 @@ import type { Client, Receipt } from "../../../client/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-/** Publishes for a while, a message of each kind in turn, and reports to the checkers. */
-function publisher(stage: ScenarioHarness, client: Client) {
+/**
+ * Publishes for a while, a message of each kind in turn, and reports to the checkers.
+ *
+ * @param window The deduplication window, which a queue with `feedsOnly` requires.
+ */
+function publisher(stage: ScenarioHarness, client: Client, window: { uniqueForMs?: number } = {}) {
   const { queueChecker } = stage.cluster;
   const counts = { stored: 0, failed: 0 };
   const queue = client.queue("orders");
@@ -19,7 +23,8 @@ function publisher(stage: ScenarioHarness, client: Client) {
     const key = `key-${number % 23}`;
     // Messages with a key get no deduplication key here, because a message that waits behind a
     // deduplicated one may be reordered.
-    const kinds: MessageProperties[] = [{}, { key }, { key }, { unique: `text-${number}` }];
+    const deduplicated = { unique: `text-${number}`, ...window };
+    const kinds: MessageProperties[] = [{}, { key }, { key }, deduplicated];
     const asked = kinds[number % kinds.length]!;
     const id = `message-${number}`;
     const record = queueChecker.publishing("orders", "publisher", number++, id, asked);
@@ -154,7 +159,7 @@ Deno.test("fan-out copies keep key order while their full target grows twice and
   const { client: worker } = await stage.connect(stage.cluster.nodes, { name: "worker" });
   await stage.wait(client.createQueue("ledger", { order: "key", maxMessages: 6 }));
   await stage.wait(client.createQueue("orders", { feeds: [{ queue: "ledger" }], feedsOnly: true }));
-  const { counts, go } = publisher(stage, client);
+  const { counts, go } = publisher(stage, client, { uniqueForMs: 60_000 });
   const seen = new Set<number>();
   const newest = new Map<string, number>();
   const late: number[] = [];
