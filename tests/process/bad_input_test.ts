@@ -117,7 +117,7 @@ processTest(
     // The queue works as before.
     await shell.output("head -c 1000000 /dev/zero | flowmq pub big --whole");
     await assertFails(shell, {
-      line: "{ seq 1 3; head -c 1048577 /dev/zero; } | flowmq pub lines",
+      line: "{ seq 1 3; head -c 1048577 /dev/zero | tr -c x x; } | flowmq pub lines",
       code: ExitCode.refused,
       says: [/3 messages confirmed/, /line 4/],
     });

@@ -120,7 +120,8 @@ class Workers implements AsyncDisposable {
 
 async function createQueues(client: Client): Promise<void> {
   // A killed worker's jobs count a failure, so they need several attempts.
-  const settings = { partitions: SHARDS, resultTtlMs: 3_600_000, backoffMaxMs: 100 };
+  const retries = { maxDeliveries: 10, backoffMaxMs: 100 };
+  const settings = { partitions: SHARDS, resultTtlMs: 3_600_000, ...retries };
   for (const name of [...MEMBER_QUEUES, COMPLETION_QUEUE]) await client.createQueue(name, settings);
   await client.createQueue(LEDGER_QUEUE);
 }

@@ -6,10 +6,13 @@
  */
 
 import { assert, assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
+import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { hashPassword } from "../../lib/wire/format/password_hash.ts";
 import { ErrorCode, RequestType } from "../../lib/wire/mod.ts";
 import type { Client, Consumer, Delivery, Queue } from "../../mod.ts";
 import { outboxDatabase } from "../../testing/_testing.ts";
+import { allocateAddresses } from "../loopback.ts";
+import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
 import { commandLineOf } from "./command_line.ts";
@@ -52,6 +55,7 @@ processTest("a program on the released client works with a current node", {
     ];
     for (const part of parts) await context.step(part.name || "useQueue", () => part(client));
     await context.step("reconnect", () => reconnect(client, tap));
+    await context.step("backUpReleasedNode", () => backUpReleasedNode(directory));
     await context.step("runCommands", () => runCommands(client, server, directory));
     await context.step("manageUsers", () => manageUsers(client, server, directory));
   }
@@ -381,16 +385,36 @@ async function reconnect(client: Client, tap: FrameTap): Promise<void> {
   assertObjectMatch(await queue.info(), { acked: 2, redelivered: 0 });
 }
 
+/** The released command restores only a backup of a cluster at its own feature level. */
+async function backUpReleasedNode(directory: string): Promise<void> {
+  await using cluster = await LocalCluster.start({
+    nodes: 1,
+    ...allocateAddresses(1),
+    program: latestRelease.program,
+  });
+  await using client = await released.connect(cluster.servers);
+  await client.queue("publish").publish("backed up");
+  await runLines(cluster.servers[0]!, [`backup ${directory}/released.backup`]);
+  const { token } = await client.users.add("eve", ["admin"]);
+  await runLines(cluster.servers[0]!, [`backup ${directory}/released-users.backup`], token);
+}
+
 /** Only the command line has the requests of backups, restores and definitions. */
 async function runCommands(client: Client, server: string, directory: string): Promise<void> {
+  const bodies = await bodiesOf(client.queue("publish"));
   await runLines(server, [
     `backup ${directory}/all.backup`,
-    `restore ${directory}/all.backup --queue publish --as copy`,
-    `restore ${directory}/all.backup --queue publish --replace`,
+    `restore ${directory}/released.backup --queue publish --as copy`,
+    `restore ${directory}/released.backup --queue publish --replace`,
     `definitions export ${directory}/all.yaml`,
     `definitions diff ${directory}/all.yaml`,
     "quarantine lift --shard 0",
   ]);
+  assertEquals(await bodiesOf(client.queue("copy")), ["backed up"]);
+  assertEquals(await bodiesOf(client.queue("publish")), ["backed up"]);
+  const restore = `restore ${directory}/all.backup --queue publish --replace`;
+  await runLines(server, [restore], undefined, repositoryRoot);
+  assertEquals(await bodiesOf(client.queue("publish")), bodies);
   // The command sends these only during a restore that is slow, or that fails.
   const { coreOf, Restoration } = await import(`file://${latestRelease.root}client/internal.ts`);
   const restoration = new Restoration(coreOf(client));
@@ -398,8 +422,13 @@ async function runCommands(client: Client, server: string, directory: string): P
   await restoration.abort("unknown");
 }
 
-async function runLines(server: string, lines: readonly string[], token?: string): Promise<void> {
-  const flowmq = await commandLineOf(latestRelease.root, server);
+async function runLines(
+  server: string,
+  lines: readonly string[],
+  token?: string,
+  root: string = latestRelease.root,
+): Promise<void> {
+  const flowmq = await commandLineOf(root, server);
   const variables = token === undefined ? {} : { FLOWMQ_TOKEN: token };
   for (const line of lines) {
     const { code, stderr } = await flowmq(line.split(" "), { variables });
@@ -426,6 +455,8 @@ async function manageUsers(client: Client, server: string, directory: string): P
   await runLines(server, [`backup ${directory}/users.backup`], token);
   await users.remove("bob");
   assertEquals((await users.list()).map(({ name }) => name), ["ann"]);
-  await runLines(server, [`restore ${directory}/users.backup --users-only`], token);
+  await runLines(server, [`restore ${directory}/users.backup --users-only`], token, repositoryRoot);
   assertEquals(await users.list(), before);
+  await runLines(server, [`restore ${directory}/released-users.backup --users-only`], token);
+  assertEquals((await users.list()).map(({ name }) => name), ["ann", "bob", "eve"]);
 }

@@ -32,8 +32,14 @@ export async function commandLineOf(root: string, server: string): Promise<Comma
   };
 }
 
+/** Whether the changelog announces that the JSON output no longer has this field. */
+export function isRemovedField(path: string): boolean {
+  return path.endsWith(".settings.orderedDebounce");
+}
+
 /** The paths in `before` that are missing from `after` or have another type there. */
 export function missingPaths(before: unknown, after: unknown, path = ""): string[] {
+  if (isRemovedField(path)) return [];
   if (before === null || after === null) return after === undefined ? [path] : [];
   if (typeof before !== typeof after) return [path];
   if (typeof before !== "object") return [];

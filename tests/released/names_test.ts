@@ -38,7 +38,9 @@ const promised: ReadonlySet<string> = namesIn(manual).difference(namesIn(changes
 /** Declarations shared by all checks. `R` is the released module, and `T` the current one. */
 const prelude = `
 type Method = (...args: never[]) => unknown;
-type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
+// These methods are marked @ignore, so the manual does not show them.
+type Internal = "allow" | "observe";
+type Arguments<C> = { [K in keyof C as C[K] extends Method ? Exclude<K, Internal> : never]: C[K] extends Method ? Parameters<C[K]> : never };
 // Private fields make each version's messages distinct types. After an upgrade, a program has the
 // new ones.
 type Received = { readValueWith: unknown };
@@ -50,7 +52,7 @@ type Upgraded<V> = V extends Method ? Callback<V> : "onFailure" extends keyof V 
 type EachUpgraded<A> = { [I in keyof A]: Upgraded<A[I]> };
 type UpgradedArguments<C> = { [K in keyof Arguments<C>]: EachUpgraded<Arguments<C>[K]> };
 type Promised = ${[...promised].map((name) => JSON.stringify(name)).join(" | ")};
-type Lost<Old, New> = Extract<Exclude<keyof Old, keyof New>, Promised>;
+type Lost<Old, New> = Extract<Exclude<keyof Old, keyof New | Internal>, Promised>;
 type Kept<Old, New> = Pick<New, keyof Old & keyof New>;
 `;
 

@@ -9,7 +9,12 @@ import { assertEquals } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { type CommandInput, type CommandLine, commandLineOf } from "./command_line.ts";
+import {
+  type CommandInput,
+  type CommandLine,
+  commandLineOf,
+  isRemovedField,
+} from "./command_line.ts";
 import { latestRelease } from "./released_version.ts";
 
 /** A command line and its input. */
@@ -136,6 +141,7 @@ const passing =
 
 /** Lists where a current value lacks or changes part of the released value. */
 function changes(before: unknown, after: unknown, path = ""): string[] {
+  if (isRemovedField(path)) return [];
   if (typeof before !== "object" || before === null) {
     const name = path.split(".").at(-1)!;
     // `published` is a time in a dead letter, and a count elsewhere.
@@ -187,13 +193,16 @@ processTest(`scripts for ${latestRelease.version} get the same results, line by 
   const [server] = cluster.servers as [string];
   const released = await commandLineOf(latestRelease.root, server);
   const today = await commandLineOf(repositoryRoot, server);
+  const differences: string[] = [];
   for (const [subject, lines] of Object.entries(sameResults)) {
     const before = await resultsOf(released, lines);
     const after = await resultsOf(today, lines);
     for (const [i, [typed]] of lines.entries()) {
-      assertEquals(changes(before[i], after[i]), [], `${subject}: flowmq ${typed}`);
+      const line = `${subject}: flowmq ${typed}`;
+      differences.push(...changes(before[i], after[i]).map((change) => `${line}: ${change}`));
     }
   }
+  assertEquals(differences, []);
 });
 
 processTest("a date without a time is local midnight, with a note", { nodes: 1 }, async (test) => {

@@ -119,6 +119,8 @@ function textOf(outcome: unknown): string {
     outcome,
     (name, value) => {
       if (LATER_NAMES.has(name) || name === "message" && typeof value === "string") return;
+      // The current version stores this setting only if it is on.
+      if (name === "orderedDebounce" && value === false) return;
       // An effect can refer to a consumer, which is part of a ring.
       return value?.ringNext === undefined ? value : [value.sessionId, value.consumerId];
     },
