@@ -37,7 +37,10 @@ function dueTimes(timing: ScheduleTiming): number[] {
 
 Deno.test("an exported schedule that is ambiguous has the same due times in an empty cluster", () => {
   const timings = [
-    ...["BST", "EST", "cet"].map((timeZone) => ({ cron: "0 9 * * *", timeZone })),
+    ...["BST", "EST", "cet", "Etc/GMT+5", "etc/gmt-14"].map((timeZone) => ({
+      cron: "0 9 * * *",
+      timeZone,
+    })),
     ...["0 9 */2 * MON", "0 9 5 * */2", "0 0 9 */3 * *,1", "0 0 9 * * 1-2,7 2027-2199"]
       .map((cron) => ({ cron, timeZone: "UTC" })),
   ];

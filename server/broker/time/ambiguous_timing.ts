@@ -27,6 +27,7 @@ export function rejectAmbiguous(
   rejectUnclearWeekday(given.cron);
   rejectUnclearDays(read.cron);
   rejectAbbreviation(read.timeZone);
+  rejectInvertedSign(read.timeZone);
 }
 
 /** Rewrites a stored timing so that it has the same due times, and a new schedule can have it. */
@@ -35,7 +36,7 @@ export function unambiguous(timing: ScheduleTiming): ScheduleTiming {
   const { cron, timeZone } = timing;
   return {
     cron: withWeekdayNames(readingsOfDays(cron)?.either ?? cron),
-    timeZone: isAbbreviation(timeZone) ? placeOf(timeZone) : timeZone,
+    timeZone: isAbbreviation(timeZone) ? placeOf(timeZone) : offsetOf(timeZone) ?? timeZone,
   };
 }
 
@@ -96,5 +97,22 @@ function rejectAbbreviation(timeZone: string): void {
   throw new ScheduleError(
     `Ambiguous time zone ${JSON.stringify(timeZone)}: use the name of a place, such as ` +
       "Europe/London or America/New_York, or an offset, such as +01:00",
+  );
+}
+
+/** The offset of a zone such as `Etc/GMT+5`, whose sign is inverted, as in POSIX. */
+function offsetOf(timeZone: string): string | undefined {
+  const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(timeZone) ?? [];
+  return hours && `${sign === "+" ? "-" : "+"}${hours.padStart(2, "0")}:00`;
+}
+
+function rejectInvertedSign(timeZone: string): void {
+  const offset = offsetOf(timeZone);
+  if (offset === undefined) return;
+  throw new ScheduleError(
+    `Ambiguous time zone ${
+      JSON.stringify(timeZone)
+    }: its sign is inverted, so it means UTC${offset}. ` +
+      `Use an offset, such as ${offset}, or the name of a place`,
   );
 }

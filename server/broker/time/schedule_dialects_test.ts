@@ -303,3 +303,11 @@ Deno.test("Quartz day fields match a day-by-day search", async () => {
     { seed: 1, numRuns: 60 },
   );
 });
+
+Deno.test("a time zone with an inverted sign is rejected with its offset, unless it is stored", () => {
+  assertThrows(() => read("@daily", "Etc/GMT+5"), ScheduleError, "Use an offset, such as -05:00");
+  assertInvalid({ "CRON_TZ=etc/gmt-14 @daily": "Use an offset, such as +14:00" });
+  assertEquals(read("@daily", "Etc/GMT+0"), "@daily in Etc/GMT+0");
+  const stored = { cron: "0 9 * * *", timeZone: "Etc/GMT+5" };
+  assertEquals(readTiming(stored, [stored]), stored);
+});
