@@ -10,6 +10,8 @@
 import { createHash } from "node:crypto";
 import { unescape } from "node:querystring";
 import type { MessageHeaders } from "../../../../../client/mod.ts";
+import { CHECKPOINT_HEADER } from "../../../../../format/job_record.ts";
+import { DeadLetterHeader, TYPE_HEADER } from "../../../../../lib/wire/mod.ts";
 import { badValue } from "../protocol/errors.ts";
 import type { MessageAttribute } from "../protocol/shapes.ts";
 import { isSqsText } from "./sqs_text.ts";
@@ -22,6 +24,9 @@ const TYPES = "aws.attribute-types";
 
 /** The header with the only system attribute that senders can set: the trace of AWS X-Ray. */
 export const TRACE = "aws.trace-header";
+
+/** The headers that a receive never returns. */
+const HIDDEN: readonly string[] = [TYPE_HEADER, CHECKPOINT_HEADER, DeadLetterHeader.checkpoint];
 
 const ATTRIBUTES_MAX = 10;
 
@@ -84,6 +89,9 @@ function checkAttribute(name: string, attribute: MessageAttribute): Value {
       `Message (user) attribute name '${name}' is invalid. It can contain up to 256 letters, ` +
         'digits, "_", "-" and single inner periods, and must not begin with AWS. or Amazon.',
     );
+  }
+  if (HIDDEN.includes(name)) {
+    throw badValue(`Message (user) attribute name '${name}' is reserved. Use another name.`);
   }
   const { DataType: type = "", StringValue: text, BinaryValue: binary } = attribute;
   if (!TYPE.test(type)) {

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { DeadLetterHeader } from "../../../../../lib/wire/mod.ts";
 import { withCpuTime } from "../../../../../tests/cpu_time.ts";
 import { SqsError } from "../protocol/errors.ts";
 import type { MessageAttributes } from "./attributes.ts";
@@ -156,4 +157,10 @@ Deno.test("custom types can have spaces and non-ASCII characters", () => {
     () => true,
   );
   assertEquals(malformed?.MessageAttributes, { a: text("1") });
+});
+
+Deno.test("an attribute that a receive would hide is rejected", () => {
+  for (const name of ["flowmq-type", "flowmq-checkpoint", DeadLetterHeader.checkpoint]) {
+    assertThrows(() => checkAttributes({ [name]: text("x") }), SqsError, `'${name}' is reserved`);
+  }
 });
