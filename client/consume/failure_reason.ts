@@ -9,6 +9,7 @@
 
 import { typeNameOf } from "../../lib/runtime/realms.ts";
 import { reasonBytesMax, utf8Length } from "../../lib/wire/mod.ts";
+import { FlowMQError } from "../common/errors.ts";
 
 /** The maximum depth of nested causes. */
 const depthMax = 5;
@@ -22,11 +23,20 @@ const partsMax = 10;
 export function reasonOf(value: unknown): string | undefined {
   if (value === undefined || value === null) return undefined;
   try {
-    return truncate(textOf(value, 0));
+    return truncate(withCodes(textOf(value, 0), errorsIn(value, 0)));
   } catch {
     // For example, `toString()` threw.
     return "an error that cannot be converted to a string";
   }
+}
+
+/** Appends each `code` that the text lacks, except those that only restate their message. */
+function withCodes(text: string, errors: readonly (Error & { readonly code?: unknown })[]): string {
+  const codes = errors
+    .filter((error) => !(error instanceof FlowMQError) && typeNameOf(error) !== "DOMException")
+    .map(({ code }) => code)
+    .filter((code) => typeof code === "number" || typeof code === "string" && !text.includes(code));
+  return codes.length === 0 ? text : `${text} (code ${[...new Set(codes)].join(", ")})`;
 }
 
 /** The maximum number of errors in a chain of causes whose stacks are stored. */

@@ -6,6 +6,7 @@
 
 import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
+import { showValue } from "../../lib/runtime/realms.ts";
 import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import { isThenable } from "../common/thenable.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -277,7 +278,10 @@ export class Job implements SettleObserver {
       ? new Error(reason.message, { cause: thrown })
       : thrown;
     const nack = async () => {
-      const { failure } = await delivery.nack({ reason: error });
+      // Without a reason, the job would keep the error of an earlier attempt.
+      const { failure } = await delivery.nack({
+        reason: error || `The handler threw ${showValue(error)}`,
+      });
       if (failure !== undefined) throw failure;
     };
     return { ...await this.#try(nack, "nacked"), error };

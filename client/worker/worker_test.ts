@@ -82,7 +82,7 @@ Deno.test("a handler that returns acks, one that throws nacks, and an unrecovera
     [SettleOperation.ack, [0]],
     [SettleOperation.nack, [1], "no such user"],
     [SettleOperation.ack, [3]],
-    [SettleOperation.nack, [4]],
+    [SettleOperation.nack, [4], "The handler threw undefined"],
     [SettleOperation.reject, [2], "this is no address"],
   ]);
   failures.sort(([, a], [, b]) => a - b);
