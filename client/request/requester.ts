@@ -317,8 +317,9 @@ export class Requester implements ClientPart {
       detail = "the queue has feedsOnly, and fan-out copies of a request get no reply. " +
         "Send the request to the target queue";
     } else if (one.state === "published") {
-      detail = "the request was stored, but no worker replied. " +
-        "Check that the queue has consumers and is not paused";
+      detail =
+        "the request was stored, but no worker replied. The handler may be failing or slow, " +
+        `or the queue may be paused or have no workers. Look up job ${formatMessageId(one.place!)}`;
     }
     one.reject(
       new RequestTimeoutError(what, waitedMs, { maybeApplied: mayHaveBeenSent, cause, detail }),

@@ -100,7 +100,8 @@ Deno.test("a request without a reply times out, and a late reply is dropped", as
   assertEquals(
     short.error?.message,
     'Cannot get a reply from queue "jobs" within 1000 ms: the request was stored, ' +
-      "but no worker replied. Check that the queue has consumers and is not paused",
+      "but no worker replied. The handler may be failing or slow, or the queue may be paused or " +
+      "have no workers. Look up job jobs/0/0",
   );
   assertEquals(short.error?.maybeApplied, true);
   await answer(idOf(requests()[0]!), "late");
