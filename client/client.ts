@@ -75,7 +75,10 @@ export interface QueueOptions<Value, Body = Value> {
 export interface JobQueueOptions<Value, Body, Result> {
   /** See {@linkcode QueueOptions.schema}. */
   readonly schema?: StandardSchema<Body, Value>;
-  /** Validates each result before its job is acked, and again in `job()` and `waitForJob()`. */
+  /**
+   * Validates each result before its job is acked, and again in `job()`, `waitForJob()` and
+   * `request()`.
+   */
   readonly resultSchema: StandardSchema<unknown, Result>;
 }
 

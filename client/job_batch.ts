@@ -10,7 +10,7 @@ import { untilAborted } from "../lib/runtime/waiting.ts";
 import { argumentRangeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
-import { checkOptionNames } from "./common/option_names.ts";
+import { checkOptionNames, extraArgumentsError } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import {
   type BatchStatus,
@@ -94,6 +94,7 @@ export class JobBatch {
    * @param options The message properties, timeout and abort signal. `unique` is scoped to the
    *   batch.
    * @returns The receipt of the job.
+   * @throws {TypeError} for a topic or a `feedsOnly` queue, whose copies a batch cannot wait for.
    * @throws {FlowMQError} with code `batchSealed` after `seal()` or for a `duplicate`, and the
    *   errors of `Queue.publish()`.
    */
@@ -102,6 +103,9 @@ export class JobBatch {
     body: NoInfer<Body>,
     options: Omit<PublishMessageOptions, "batchTicket"> = {},
   ): Promise<Receipt> {
+    if (arguments.length > 3) {
+      return Promise.reject(extraArgumentsError("add(queue, body, options)"));
+    }
     if (this.duplicate) return Promise.reject(this.#duplicateError());
     if (this.#isSealing) {
       const message = `Cannot add to batch ${this.id} after seal(). A member can add jobs with ` +

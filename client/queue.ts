@@ -27,7 +27,7 @@ import {
 import type { NamedProducer, ProducerOptions } from "./publish/named_producer.ts";
 import { messageWriter } from "./publish/message_writer.ts";
 import { openProducer } from "./publish/open_producer.ts";
-import { checkOptionNames } from "./common/option_names.ts";
+import { checkOptionNames, extraArgumentsError } from "./common/option_names.ts";
 import type { WaitOptions } from "./common/options.ts";
 import type { ListedJob } from "../format/job_status.ts";
 import { type JobPage, jobPage, listJobs, type ListJobsOptions } from "./jobs/job_list.ts";
@@ -150,6 +150,7 @@ export class Queue<
    * ```
    */
   publish(body: Body, options: PublishMessageOptions = {}): Promise<Receipt> {
+    if (arguments.length > 2) return Promise.reject(extraArgumentsError("publish(body, options)"));
     const schema = this.#schema;
     const { name } = this;
     if (schema === undefined) {
@@ -175,6 +176,9 @@ export class Queue<
     messages: readonly OutgoingMessage<Body>[],
     options: PublishOptions = {},
   ): Promise<Receipt[]> {
+    if (arguments.length > 2) {
+      return Promise.reject(extraArgumentsError("publishBatch(messages, options)"));
+    }
     const schema = this.#schema;
     const send = (messages: readonly OutgoingMessage<MessageBody>[]) =>
       this.#host.publisher(this.name).publishBatch(messages, options);
@@ -205,6 +209,7 @@ export class Queue<
     body: Body,
     properties: Omit<MessageToQueue, "queue" | "body"> = {},
   ): Promise<MessageToQueue> {
+    if (arguments.length > 2) throw extraArgumentsError("prepare(body, properties)");
     const json = this.#schema === undefined ? undefined : await this.#schema.encode(body);
     const data = encodeBody(json ?? body);
     // Parsing copies the value. A string with a schema must stay JSON, as in a publish.
@@ -252,7 +257,9 @@ export class Queue<
    * @param options The reply timeout, and the key, headers and priority of the request. Aborting
    *   `signal` also removes a request that no worker has leased, if the client has the `manage`
    *   permission.
-   * @returns The reply. Its `value` is what the handler returned.
+   * @returns The reply. Its `value` is what the handler returned, or the output of the
+   *   `resultSchema`.
+   * @throws {MessageInvalidError} when the reply does not match the `resultSchema`.
    * @throws {RequestTimeoutError} when no reply arrives in time. `maybeApplied` is true if a worker
    *   may have received the request.
    * @throws {RequestFailedError} when a worker rejects the request, or its retries are exhausted.
@@ -264,16 +271,20 @@ export class Queue<
    * const { value } = await client.queue("prices").request<number>({ table: 7 }, { timeoutMs: 5_000 });
    * ```
    */
-  request<Answer = unknown>(
+  async request<Answer = Result>(
     body: Body,
     options: RequestOptions = {},
   ): Promise<ReceivedMessage<Answer>> {
+    if (arguments.length > 2) throw extraArgumentsError("request(body, options)");
     const schema = this.#schema;
-    const send = (body: MessageBody) =>
-      this.#host.requester().request(this.name, body, options) as Promise<ReceivedMessage<Answer>>;
-    return schema === undefined
-      ? send(body as MessageBody)
-      : schema.send(() => schema.encode(body), send);
+    const send = (body: MessageBody) => this.#host.requester().request(this.name, body, options);
+    const reply =
+      await (schema?.send(() => schema.encode(body), send) ?? send(body as MessageBody));
+    if (this.#resultSchema !== undefined) {
+      const what = `The reply from queue ${JSON.stringify(this.name)} does not match the schema`;
+      reply.setValue(await this.#resultSchema.check(reply.value, what));
+    }
+    return reply as ReceivedMessage<Answer>;
   }
 
   /**

@@ -6,7 +6,7 @@
 
 import { type Subscription, TOPIC_HEADER, type TopicInfo, topicTarget } from "../format/topic.ts";
 import { argumentTypeError } from "../lib/wire/mod.ts";
-import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
+import { checkOptionNames, extraArgumentsError, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import type { Receipt } from "./publish/completions.ts";
 import { type MessageProperties, propertyNames } from "./publish/message_properties.ts";
@@ -87,6 +87,7 @@ export class Topic<Body = MessageBody> {
    * @throws The same errors as `Queue.publish()`.
    */
   async publish(body: Body, options: TopicPublishOptions = {}): Promise<Receipt> {
+    if (arguments.length > 2) throw extraArgumentsError("publish(body, options)");
     checkOptionNames("publish", options, publishNames);
     const properties = { ...this.#withTopicHeader(options), create: false };
     try {
@@ -108,6 +109,7 @@ export class Topic<Body = MessageBody> {
     messages: readonly TopicMessage<Body>[],
     options: WaitOptions = {},
   ): Promise<Receipt[]> {
+    if (arguments.length > 2) throw extraArgumentsError("publishBatch(messages, options)");
     if (!Array.isArray(messages)) {
       throw argumentTypeError("Cannot publish a batch that is not an array");
     }

@@ -81,3 +81,33 @@ for (const onFailure of ["fail", "cancel", "continue"] as const) {
     await expired.assertDeadLettered("has expired");
   });
 }
+
+Deno.test("a topic or a feedsOnly queue accepts no batch member, by any method", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.createQueue("copies");
+  await client.createQueue("hub", { feeds: [{ queue: "copies" }], feedsOnly: true });
+  await client.topics.ensure("events");
+  await client.topic("events").subscribe("copies");
+  const batch = await client.batches.create({ completion: { queue: "albums" } });
+  const batchTicket = batch.ticket;
+  await batch.add("photos", "a");
+  await using consumer = client.queue("photos").consume();
+  const member = (await consumer.next()).value!;
+  const assertRefused = (add: () => Promise<unknown>) =>
+    assertRejects(add, TypeError, "Add a member to each target queue");
+  await assertRefused(() => client.topic("events").publish("a", { batchTicket }));
+  for (const queue of ["topic:events", "hub"]) {
+    await using producer = await client.queue(queue).producer("importer");
+    await assertRefused(() => batch.add(queue, "a"));
+    await assertRefused(() => producer.publish("a", { batchTicket }));
+    await assertRefused(() =>
+      client.queue(queue).publishBatch([{ body: "a" }, { body: "b", batchTicket }])
+    );
+    await assertRefused(() => member.ack({ publish: [{ queue, body: "a", joinBatch: true }] }));
+  }
+  await member.ack();
+  await batch.seal();
+  await client.batches.wait(batch.id);
+  assertEquals(await Array.fromAsync(client.queue("copies").peek()), []);
+});

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { Connection } from "../client/cluster/connection.ts";
 import * as api from "../mod.ts";
 import { startTestBroker } from "./mod.ts";
@@ -182,4 +182,26 @@ Deno.test("every public method rejects an unknown option before it sends anythin
   assertEquals(problems, []);
   const listed = [...Object.keys(ARGUMENTS), ...WITHOUT_OPTIONS];
   assertEquals(listed.filter((name) => !found.has(name)), [], "these methods no longer exist");
+});
+
+Deno.test("a publishing method rejects extra arguments, also as a callback of map()", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.createQueue("jobs");
+  const [queue, topic] = [client.queue("jobs"), client.topic("events")];
+  const batch = await client.batches.create({ completion: { queue: "albums" } });
+  await using producer = await queue.producer("importer");
+  const methods = [
+    ...[queue.publish, queue.publishBatch, queue.prepare, queue.request],
+    ...[topic.publish, topic.publishBatch, producer.publish],
+    ...[queue.schedules.add, queue.schedules.ensure],
+  ] as ((...values: unknown[]) => Promise<unknown>)[];
+  for (const method of methods) {
+    await assertRejects(() => Promise.all(["a"].map(method)), TypeError, "with more arguments");
+  }
+  const add = () => Reflect.apply(batch.add, batch, ["jobs", "welcome", {}, { delayMs: 60_000 }]);
+  await assertRejects(add, TypeError, "Cannot call add(queue, body, options)");
+  const asInBullMq = () => methods[0]!.call(queue, "welcome", {}, { delayMs: 60_000 });
+  await assertRejects(asInBullMq, TypeError, "Cannot call publish(body, options)");
+  assertEquals(await Array.fromAsync(queue.peek()), []);
 });

@@ -85,6 +85,14 @@ export function checkNoOptions(what: string, argument: unknown): void {
   if (argument !== undefined) checkOptionNames(what, argument as object, []);
 }
 
+/** The error for arguments that a method would ignore, as in BullMQ's `add(name, data, options)`. */
+export function extraArgumentsError(signature: string): TypeError {
+  return argumentTypeError(
+    `Cannot call ${signature} with more arguments: a job's name and data both belong in the body. ` +
+      "To use the method in map() or forEach(), wrap it in an arrow function",
+  );
+}
+
 function hintFor(name: string, known: readonly string[]): string {
   if (known.length === 0) return "the method has no options";
   const suggestion = known.find((one) => isSimilar(name, one));

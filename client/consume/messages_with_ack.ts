@@ -20,8 +20,8 @@ import {
   assertNoDedupWindow,
   type CheckedMessage,
   checkMessage,
+  fanOutRefusal,
   fitted,
-  uniqueRefusal,
 } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
@@ -90,7 +90,7 @@ export async function prepareMessages(
       continue;
     }
     const { partitions, settings: { messageBytesMax } } = await findTarget(core, message);
-    const refusal = uniqueRefusal(core, queue, checked[i]!);
+    const refusal = fanOutRefusal(core, queue, checked[i]!);
     if (refusal !== undefined) throw refusal;
     const bytes = messages.contentBytesAt(i);
     if (messageBytesMax > 0 && bytes > messageBytesMax) {

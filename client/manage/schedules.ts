@@ -13,11 +13,11 @@ import {
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
-import { uniqueRefusal } from "../publish/checked_message.ts";
+import { fanOutRefusal } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
-import { checkOptionNames } from "../common/option_names.ts";
+import { checkOptionNames, extraArgumentsError } from "../common/option_names.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
 import { type CheckedSchedule, checkSchedule, type ScheduleOptions } from "./schedule_options.ts";
@@ -80,6 +80,7 @@ export class Schedules<Body = string | Uint8Array> {
    * ```
    */
   async add(options: ScheduleOptions<Body>): Promise<AddedSchedule> {
+    if (arguments.length > 1) throw extraArgumentsError("add(options)");
     const checked = checkSchedule(await this.#encode(options), this.#core);
     return this.#add(options.id ?? undefined, checked, false, options);
   }
@@ -104,6 +105,7 @@ export class Schedules<Body = string | Uint8Array> {
    * ```
    */
   async ensure(id: string, schedule: EnsureScheduleOptions<Body>): Promise<AddedSchedule> {
+    if (arguments.length > 2) throw extraArgumentsError("ensure(id, options)");
     if (typeof id !== "string" || typeof schedule !== "object" || schedule === null) {
       throw argumentTypeError(
         "Cannot create a schedule: pass an id and then the options, " +
@@ -157,7 +159,7 @@ export class Schedules<Body = string | Uint8Array> {
     }
     if (message.unique !== undefined) {
       await this.#core.queues.find(this.#queue, waitOf(options), "publish");
-      const refusal = uniqueRefusal(this.#core, this.#queue, { isUnique: true, time: undefined });
+      const refusal = fanOutRefusal(this.#core, this.#queue, { isUnique: true });
       if (refusal !== undefined) throw refusal;
     }
     // During a rolling upgrade, the leader may ignore `isUnnamed`, and then needs an id.

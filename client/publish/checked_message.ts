@@ -170,25 +170,34 @@ export function keepsNoMessages({ topic, settings }: QueueInfo): boolean {
   return topic !== undefined || settings.feedsOnly && settings.feeds.length > 0;
 }
 
-/** How often a refused `unique` looks up its queue again, whose `feedsOnly` may be turned off. */
+/** How often a refused message looks up its queue again, whose `feedsOnly` may be turned off. */
 const REFUSAL_REFRESH_MS = 1_000;
 
 /**
- * The error for a message whose `unique` would be compared with waiting messages, if the queue has
- * been looked up and keeps none. The cluster itself refuses to debounce there.
+ * The error for a message that needs its queue to keep messages, if the queue has been looked up
+ * and keeps none: a batch waits for its member, and `unique` is compared with waiting messages. The
+ * cluster itself refuses to debounce there.
  */
-export function uniqueRefusal(
+export function fanOutRefusal(
   { queues }: ClientCore,
   queue: string,
-  { isUnique, time }: Pick<CheckedMessage, "isUnique" | "time">,
+  { isUnique, isBatchMember, time }: Partial<CheckedMessage>,
 ): Error | undefined {
-  const info = isUnique && time?.debounceMs === undefined ? queues.cached(queue) : undefined;
+  const mustBeKept = isBatchMember || isUnique && time?.debounceMs === undefined;
+  const info = mustBeKept ? queues.cached(queue) : undefined;
   if (info === undefined || !keepsNoMessages(info)) return undefined;
   queues.refreshIfOlder(queue, REFUSAL_REFRESH_MS);
   const kind = info.topic === undefined ? "a queue with feedsOnly" : "a topic";
   return argumentTypeError(
-    `Cannot publish to ${JSON.stringify(queue)} with unique alone: ${kind} keeps no messages to ` +
-      "compare. Call publish() with unique and uniqueForMs, or remove unique",
+    isBatchMember
+      ? `Cannot add a batch member to ${
+        JSON.stringify(queue)
+      }: ${kind} only fans out, and a batch ` +
+        "cannot wait for the copies. Add a member to each target queue"
+      : `Cannot publish to ${
+        JSON.stringify(queue)
+      } with unique alone: ${kind} keeps no messages to ` +
+        "compare. Call publish() with unique and uniqueForMs, or remove unique",
   );
 }
 

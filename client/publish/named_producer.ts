@@ -16,8 +16,8 @@ import {
   assertNoDedupWindow,
   type CheckedMessage,
   checkMessage,
+  fanOutRefusal,
   fitted,
-  uniqueRefusal,
 } from "./checked_message.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -31,7 +31,7 @@ import {
   withMaybeApplied,
 } from "../common/errors.ts";
 import { type MessageProperties, propertyNames } from "./message_properties.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, extraArgumentsError, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
@@ -183,6 +183,9 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
    *   have been stored.
    */
   publish(body: Body, properties: NumberedProperties = {}): Promise<Receipt | undefined> {
+    if (arguments.length > 2) {
+      return Promise.reject(extraArgumentsError("publish(body, properties)"));
+    }
     const schema = this.#schema;
     if (schema === undefined) return this.#publish(body as MessageBody, properties);
     return schema.send(() => schema.encode(body), (text) => this.#publish(text, properties));
@@ -204,7 +207,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       }
       const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
-      const refusal = uniqueRefusal(this.#core, this.#partition.queue, message);
+      const refusal = fanOutRefusal(this.#core, this.#partition.queue, message);
       if (refusal !== undefined) throw refusal;
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
       this.#core.keepAlive.acquire();

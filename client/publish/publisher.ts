@@ -30,9 +30,9 @@ import { Batch } from "./batch.ts";
 import {
   type CheckedMessage,
   checkMessage,
+  fanOutRefusal,
   fitted,
   keepsNoMessages,
-  uniqueRefusal,
 } from "./checked_message.ts";
 import {
   AbortableCompletion,
@@ -510,9 +510,9 @@ export class Publisher implements ProducerEvents, ClientPart {
     return this.isTopic ? COMMAND_BOUNDS.topicBatchCountMax : COMMAND_BOUNDS.batchCountMax;
   }
 
-  /** Fails the whole call if the queue cannot deduplicate one of its messages. */
-  #refusesUnique(message: CheckedMessage, call: Completion): boolean {
-    const refusal = uniqueRefusal(this.#core, this.#queue, message);
+  /** Fails the whole call if one of its messages needs a queue that keeps messages. */
+  #refuses(message: CheckedMessage, call: Completion): boolean {
+    const refusal = fanOutRefusal(this.#core, this.#queue, message);
     if (refusal !== undefined) call.failed(refusal);
     return refusal !== undefined;
   }
@@ -521,7 +521,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   #put(message: CheckedMessage, call: Completion, leftMs = call.timeoutMs): void {
     message = fitted(message, this.#messageBytesMax);
     const { body, place } = message;
-    if (this.feedsOnly && this.#refusesUnique(message, call)) return;
+    if (this.feedsOnly && this.#refuses(message, call)) return;
     const partition = place === undefined
       ? this.#nextPartition
       : partitionOfKey(place, this.#producers.length);
@@ -539,7 +539,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#core.tracing !== undefined) {
       messages = messages.map((one) => fitted(one, this.#messageBytesMax));
     }
-    if (this.feedsOnly && messages.some((one) => this.#refusesUnique(one, call))) return;
+    if (this.feedsOnly && messages.some((one) => this.#refuses(one, call))) return;
     const buffer = this.#growthBuffer;
     if (buffer !== undefined && messages.some((one) => buffer.concerns(one))) {
       return this.#distributeCall(messages, call, leftMs);

@@ -13,7 +13,7 @@ import {
   FlowMQError,
   type JobBatch,
 } from "../../../client/mod.ts";
-import { drawOptionsWithoutWindow } from "./without_window.ts";
+import { drawOptionsWithoutWindow, isFeedsOnly } from "./without_window.ts";
 import { type Application, trackPublish } from "./workload.ts";
 import { UNCONSUMED_QUEUE } from "./workload_settings.ts";
 
@@ -112,7 +112,7 @@ class Batcher {
       for (let i = random.integer(1, 6); i > 0; i--) {
         const isStuck = isDoomed && random.chance(0.5);
         const target = isStuck ? UNCONSUMED_QUEUE : random.pick(settings.queues).name;
-        this.#add(batch, target);
+        if (!isFeedsOnly(application, target)) this.#add(batch, target);
         if (isAbandoned && random.chance(0.15)) return;
       }
       await application.sleep(random.wait(settings.jobs.pauseMs));

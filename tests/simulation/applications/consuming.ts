@@ -16,7 +16,7 @@ import { deadLetterQueueOf } from "../../../server/queue/mod.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { answerOf, reportStart, runJob } from "./job_handler.ts";
 import { ROUTE_TARGETS } from "./queue_options.ts";
-import { drawOptionsWithoutWindow } from "./without_window.ts";
+import { drawOptionsWithoutWindow, isFeedsOnly } from "./without_window.ts";
 import type { Application } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
 import { nameInBody } from "../model/message_name.ts";
@@ -222,7 +222,8 @@ async function forward(
     const id = queueChecker.newId(
       `${nameInBody(seen.id)}>${i}/${target}/${name}/${seen.deliveryCount}`,
     );
-    const joinBatch = delivery.batchId !== undefined && random.chance(0.8);
+    const joinBatch = delivery.batchId !== undefined && random.chance(0.8) &&
+      !isFeedsOnly(application, target);
     const options = drawOptionsWithoutWindow(application, target);
     return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options };
   });

@@ -15,6 +15,7 @@ import {
 } from "../../../client/mod.ts";
 import { nameInBody, nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
+import { isFeedsOnly } from "./without_window.ts";
 import type { Application } from "./workload.ts";
 
 /** A message that has been received but not settled. */
@@ -101,7 +102,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
       const target = random.pick(settings.queues).name;
       const id = queueChecker.newId(`${nameInBody(lease.seen.id)}>0/${target}/${leaseId}`);
       forwarded.set(settles.length, id);
-      const joinBatch = lease.batchId !== undefined;
+      const joinBatch = lease.batchId !== undefined && !isFeedsOnly(application, target);
       const publish = [{ queue: target, body: `${id} `, create: false, joinBatch }];
       settles.push({ leaseId, operation: "ack", publish });
     } else settles.push({ leaseId, operation: "ack" });

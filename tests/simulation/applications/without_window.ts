@@ -14,6 +14,10 @@ export function drawOptionsWithoutWindow(
 ): MessageProperties {
   const drawn = drawPublishOptions(application);
   const { unique: _, ...others } = drawn;
-  const plan = application.workload.settings.queues.find(({ name }) => name === queue);
-  return plan?.feedsOnly ? others : drawn;
+  return isFeedsOnly(application, queue) ? others : drawn;
+}
+
+/** Whether the queue may keep no messages. It then accepts no batch members either. */
+export function isFeedsOnly({ workload }: Application, queue: string): boolean {
+  return workload.settings.queues.some(({ name, feedsOnly }) => name === queue && feedsOnly);
 }
