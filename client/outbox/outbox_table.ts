@@ -88,8 +88,8 @@ interface Dialect {
   /** NULL, unless a transaction has written on this connection before the statement. */
   readonly openTransaction: string;
   /**
-   * Completes a `DELETE`, which returns `packed` for each deleted row. Inside an open transaction,
-   * it deletes nothing, and returns one row in which `deletionSkipped` is not NULL.
+   * Completes a `DELETE`, which returns `packed` for each deleted row. Inside a transaction that
+   * has written, it deletes nothing, and returns one row in which `deletionSkipped` is not NULL.
    */
   deletion(statement: string, packed: string): string;
   readonly deletionSkipped: string;

@@ -37,7 +37,8 @@ export interface OutboxFailure {
 export interface RelayOptions {
   /**
    * Runs the relay's statements, outside any transaction. A PostgreSQL or synchronous SQLite
-   * connection can be the application's own: the relay waits while a transaction is open on it.
+   * connection can be the application's own: the relay waits while a transaction on it has
+   * uncommitted writes.
    */
   readonly query: OutboxQuery;
   /** The database. */
