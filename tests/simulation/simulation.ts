@@ -16,7 +16,11 @@ import { Random } from "./world/random.ts";
 import { World } from "./world/world.ts";
 import { withQueueOptions } from "./applications/queue_options.ts";
 import { Workload } from "./applications/workload.ts";
-import { drawWorkload, type WorkloadSettings } from "./applications/workload_settings.ts";
+import {
+  drawWorkload,
+  withBlockedKeys,
+  type WorkloadSettings,
+} from "./applications/workload_settings.ts";
 import { muteWarnings } from "../../client/common/warnings.ts";
 
 /** The inputs of a run other than its seed. */
@@ -37,6 +41,8 @@ export interface RunOptions {
   readonly takesBackups?: boolean;
   /** Whether clients are frozen. @default {the seed decides} */
   readonly freezesClients?: boolean;
+  /** Whether many keys are blocked and redriven. @default {the seed decides} */
+  readonly blocksKeys?: boolean;
 }
 
 /** The result of a run. */
@@ -91,6 +97,8 @@ const BACKUPS = 9;
 /** Selects the random number streams for whether a run freezes clients, and for its freezes. */
 const HAS_FREEZES = 10;
 const FREEZES = 11;
+/** Selects the random number stream that decides whether a run blocks many keys. */
+const BLOCKS_KEYS = 21;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -185,8 +193,10 @@ function drawRun(world: World, options: RunOptions): DrawnRun {
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
   const takesBackups = options.takesBackups ?? new Random(world.seed, BACKUPS).chance(0.5);
   const freezesClients = options.freezesClients ?? new Random(world.seed, HAS_FREEZES).chance(0.4);
+  const blocksKeys = options.blocksKeys ?? new Random(world.seed, BLOCKS_KEYS).chance(0.1);
+  const workload = drawWorkload(random.fork(), faultsMs);
   const basics = {
-    ...drawWorkload(random.fork(), faultsMs),
+    ...(blocksKeys ? withBlockedKeys(workload) : workload),
     ...(usesTopics && { usesTopics }),
     ...(takesBackups && { takesBackups }),
     ...(freezesClients && { freezesClients }),

@@ -91,6 +91,16 @@ sampledTest("frozen clients never act on leases that they have lost", async () =
   }
 });
 
+sampledTest("blocked keys keep their order through redrives", async () => {
+  let redriven = 0;
+  for (let seed = 1; seed <= 10 && redriven === 0; seed++) {
+    const { violation, counters } = await runSeed(seed, { faultsMs, blocksKeys: true });
+    assertEquals(violation, undefined);
+    redriven = counters.get("queue: keys freed by a redrive");
+  }
+  assert(redriven > 0, "no blocked key was redriven");
+});
+
 sampledTest("worker threads produce the same runs, in seed order", async () => {
   const seeds = [21, 22, 23];
   const threaded: string[] = [];

@@ -252,6 +252,24 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
   };
 }
 
+/** Makes keyed messages run out of attempts, and leaves their dead letters to a redriver. */
+export function withBlockedKeys(settings: WorkloadSettings): WorkloadSettings {
+  const ordered = {
+    order: "key",
+    keyConcurrency: 0,
+    maxDeliveries: 2,
+    backoffFirstMs: 10,
+  } as const;
+  return {
+    ...settings,
+    queues: settings.queues.map((queue) => ({ ...queue, ...ordered })),
+    asks: { ...settings.asks, key: 1 },
+    nackChance: 0.3,
+    redrivers: 1,
+    deadLettersAreConsumed: false,
+  };
+}
+
 function drawJobFeatures(random: Random, faultsMs: number): JobFeatures {
   const areUsed = random.chance(0.35);
   const count = (...counts: number[]) => areUsed ? random.pick(counts) : 0;
