@@ -8,6 +8,7 @@ import type { GivenSettings } from "../format/settings.ts";
 import { omitUndefined } from "../lib/runtime/omit_undefined.ts";
 import { argumentTypeError, ErrorCode, type QueueInfo } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
+import type { SettingsOptions } from "./cluster/queue_cache.ts";
 import {
   checkDeleteQueueOptions,
   deleteQueue as deleteUnconditionally,
@@ -71,7 +72,7 @@ export async function createQueue(
   core: ClientCore,
   name: string,
   options: CreateQueueOptions,
-  isDeclaration = false,
+  declaration?: Pick<SettingsOptions, "isDeclaration" | "acceptLoss">,
 ): Promise<QueueInfo> {
   const { temporary, acceptExisting = false } = options;
   checkOptionNames<CreateQueueOptions>("create a queue", { temporary }, ["temporary"]);
@@ -79,7 +80,7 @@ export async function createQueue(
     return await createTemporaryQueue(core, name, settingsOf(options), waitOf(options));
   }
   const create = (accepts: boolean) =>
-    core.queues.create(name, settingsOf(options), accepts, { ...waitOf(options), isDeclaration });
+    core.queues.create(name, settingsOf(options), accepts, { ...waitOf(options), ...declaration });
   try {
     return await create(acceptExisting);
   } catch (error) {
@@ -96,7 +97,7 @@ export async function ensureQueue(
 ): Promise<QueueInfo> {
   for (;;) {
     try {
-      return await createQueue(core, name, options, true);
+      return await createQueue(core, name, options, { isDeclaration: true, acceptLoss });
     } catch (error) {
       if (!hasCode(error, ErrorCode.queueExists)) throw error;
     }

@@ -79,6 +79,9 @@ async function send(client: Client, step: Step): Promise<unknown> {
     // The cluster has checked the whole plan. It must not refuse one step of it halfway.
     return await core.shards.request(what, { ...request, isDeclaration: false, acceptLoss: true });
   }
+  if (request.kind === "createQueue") {
+    return await core.shards.request(what, { ...request, acceptLoss: true });
+  }
   if (!("partitionId" in request)) return await core.shards.request(what, request);
   const first = { queue: of!, partition: 0 };
   return await requestPartition(

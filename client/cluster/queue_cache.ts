@@ -13,6 +13,7 @@ import {
   type TypedRequest,
 } from "../../lib/wire/mod.ts";
 import { closestWord } from "../../lib/text/edit_distance.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import type { Clock } from "../../lib/runtime/runtime.ts";
 import {
   ClientClosedError,
@@ -50,6 +51,8 @@ export interface SettingsOptions extends WaitOptions {
   readonly implied?: readonly string[];
   /** Set by `ensureQueue()`: settings that repeat an earlier declaration undo no edit. */
   readonly isDeclaration?: boolean;
+  /** Set by `ensureQueue()`: a creation may delete messages of its dead-letter queue. */
+  readonly acceptLoss?: boolean | undefined;
 }
 
 /** A request about one queue, whose response contains the queue's info. */
@@ -169,8 +172,8 @@ export class QueueCache {
   async request(verb: string, request: QueueRequest, options: SettingsOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
-      const { portTags, implied, ...wait } = options;
-      const sent = { ...request, ...(portTags && { portTags }), ...(implied && { implied }) };
+      const { portTags, implied, acceptLoss, ...wait } = options;
+      const sent = { ...request, ...omitUndefined({ portTags, implied, acceptLoss }) };
       return (await this.#shards.request(what, sent, wait)).queue;
     } catch (error) {
       if (hasCode(error, ErrorCode.settingsInvalid)) {

@@ -63,6 +63,41 @@ Deno.test("a change of settings deletes data only with acceptLoss", async (t) =>
     await client.editQueue("mail.dead", { ttlMs: 86_400_000 });
     await client.editQueue("mail", { maxDeliveries: 2 });
   });
+
+  await t.step("a new queue that turns another into its dead-letter queue", async () => {
+    await client.createQueue("offers", { ttlMs: 3_600_000, deadLetterExpired: true });
+    await fill(client, "offers", 3);
+    const settings = { deadLetterQueue: "offers" };
+    await assertRefused(() => client.createQueue("new", settings), /3 messages of queue "offers"/);
+    assertEquals((await info("offers")).settings.forDeadLetters, false);
+    await client.ensureQueue("new", { ...settings, acceptLoss: true });
+    assertEquals((await info("offers")).settings.forDeadLetters, true);
+  });
+
+  /** Exactly one of two concurrent edits must be refused. */
+  const assertOneRefused = async (...edits: Promise<unknown>[]): Promise<void> => {
+    const errors = (await Promise.allSettled(edits)).filter((one) => one.status === "rejected");
+    assertEquals(errors.map(({ reason }) => reason.code), [ErrorCode.dataLoss]);
+  };
+
+  await t.step("two concurrent edits of a queue that are each harmless", async () => {
+    await fill(client, "raced", 50);
+    await assertOneRefused(
+      client.editQueue("raced", { maxMessages: 10 }),
+      client.editQueue("raced", { overflow: "dropOldest" }),
+    );
+    assertEquals((await info("raced")).ready, 50);
+  });
+
+  await t.step("concurrent edits of a queue and of its dead-letter queue", async () => {
+    await client.createQueue("other", { ttlMs: 3_600_000, deadLetterExpired: true });
+    await client.createQueue("roomy");
+    await fill(client, "other", 50);
+    await assertOneRefused(
+      client.editQueue("roomy", SHORT),
+      client.editQueue("other", { deadLetterQueue: "roomy" }),
+    );
+  });
 });
 
 Deno.test("an unchanged declaration undoes no edit", async (t) => {

@@ -216,6 +216,8 @@ export const queueRequests = {
       ...implied,
       /** With `false`, an existing queue must also match in the settings that were edited. */
       "isDeclaration?": boolean,
+      /** Creates the queue even if that deletes messages of its `deadLetterQueue`. */
+      "acceptLoss?": boolean,
     },
     "queueReply",
   ],

@@ -13,7 +13,6 @@ import {
   queueSettingsProblem,
 } from "../../queue/mod.ts";
 import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
-import { describeLoss } from "../../../format/rules/edit_effects.ts";
 import { VERBS } from "../../../format/rules/permissions.ts";
 import { topicNameOf, topicNotFoundMessage } from "../../../format/topic.ts";
 import type { RequestOf } from "../../../lib/wire/mod.ts";
@@ -22,6 +21,7 @@ import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import { compareQueueDeclaration, withFirstDefaults, withoutEdited } from "./declared_values.ts";
 import { withLosses } from "./edit_losses.ts";
+import { proposeUnlessLoss } from "./loss_guard.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { placementOf, type ShardCall } from "./shard_call.ts";
 import { inCatalog } from "./topic_requests.ts";
@@ -68,7 +68,7 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request)) return;
-  const { implied: _, settings, isDeclaration: _flag, ...command } = request;
+  const { implied: _, settings, isDeclaration: _flag, acceptLoss: _loss, ...command } = request;
   const comparison = compareQueueDeclaration(call, request);
   const chosen = chosenSettings({ ...request, settings: withoutEdited(settings, comparison) });
   proposeCreation(call, { ...command, ...comparison.stored }, request, chosen);
@@ -117,9 +117,19 @@ function proposeCreation(
     if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
   }
   const creation = { ...command, settings, ...(chosen.length > 0 && { chosen }) };
-  call.propose({ ...creation, ...placementOf(call) }, ({ reply }) => {
-    const created = reply.kind === "queue" && reply.created;
-    whenReady(call, name, () => respondWithQueue(call, name, created));
+  const propose = (ended?: () => void): void =>
+    call.propose({ ...creation, ...placementOf(call) }, ({ reply }) => {
+      const created = reply.kind === "queue" && reply.created;
+      whenReady(call, name, () => respondWithQueue(call, name, created));
+    }, ended);
+  // A new queue turns the queue that it names into a dead-letter queue, which drops expired messages.
+  if (!catalog?.find(settings.deadLetterQueue) || catalog.find(name)) return propose();
+  proposeUnlessLoss(call, {
+    changes: catalog.changesOf(name, settings),
+    acceptLoss: request.kind === "createQueue" && request.acceptLoss || request.portTags,
+    remedy: "first set forDeadLetters on the dead-letter queue, with acceptLoss (--accept-loss)",
+    propose,
+    restart: () => proposeCreation(call, command, request, chosen),
   });
 }
 
@@ -141,17 +151,13 @@ function checkEdit(call: ShardCall, request: RequestOf<"editQueue">): void {
   const command = { ...given, settings, ...comparison.stored };
   const queue = catalog?.find(request.name);
   if (queue !== undefined && rejectUnusedMaxResults(call, queue.settings, settings)) return;
-  if (queue === undefined || acceptLoss) return proposeEdit(call, command);
-  withLosses(call, catalog!.changesOf(queue, settings), (losses) => {
-    // Another edit may have been applied during the count.
-    if (catalog!.find(queue.name)?.settings !== queue.settings) return checkEdit(call, request);
-    if (losses.length === 0) return proposeEdit(call, command);
-    const lost = losses.map((one) => `${describeLoss(one)} of queue ${JSON.stringify(one.queue)}`);
-    call.reject(
-      "dataLoss",
-      `The new settings can delete ${lost.join(", ")}. Keep the current settings until that data ` +
-        "is no longer needed, or pass acceptLoss (--accept-loss) to delete it",
-    );
+  if (queue === undefined) return proposeEdit(call, command);
+  proposeUnlessLoss(call, {
+    changes: catalog!.changesOf(queue.name, queue.settings, settings),
+    acceptLoss,
+    remedy: "pass acceptLoss (--accept-loss) to delete it",
+    propose: (ended) => proposeEdit(call, command, ended),
+    restart: () => checkEdit(call, request),
   });
 }
 
@@ -168,12 +174,12 @@ function checkSettings(call: ShardCall, { queues }: RequestOf<"checkSettings">):
 }
 
 /** Responds when all partitions have the new settings. */
-function proposeEdit(call: ShardCall, command: CommandOf<"editQueue">): void {
+function proposeEdit(call: ShardCall, command: CommandOf<"editQueue">, ended?: () => void): void {
   const { name } = command;
   call.propose({ ...command, ...placementOf(call) }, () => {
     const respond = call.ifStillLeading(() => respondWithQueue(call, name, false));
     call.shard.reconcilers.catalog!.whenUpToDate(name, respond);
-  });
+  }, ended);
 }
 
 /**

@@ -320,7 +320,7 @@ export class Catalog {
   }
 
   /** The settings that an edit would give a queue, and the queue that gets its dead letters. */
-  changesOf({ name, settings: before }: QueueInfo, edit: GivenSettings): ChangedSettings {
+  changesOf(name: string, before: QueueSettings, edit: GivenSettings = {}): ChangedSettings {
     const settings = queueSettings(this.#links.edited(name, before, edit));
     const changes = new Map([[name, settings]]);
     const target = this.find(settings.deadLetterQueue);

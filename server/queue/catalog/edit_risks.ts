@@ -57,6 +57,12 @@ export function lossCounters(
   return counters;
 }
 
+/** The queues whose settings decide what the changes can delete. */
+export function relatedQueues(catalog: CatalogView, changes: ChangedSettings): Set<string> {
+  const receivers = changes.keys().flatMap((name) => deadLetterPath(name, catalog, changes));
+  return new Set([...changes.keys(), ...receivers, ...lossCounters(catalog, changes).keys()]);
+}
+
 /** `undefined` if a change keeps every job record. */
 export function tighterRecordLimits(
   before: QueueSettings,
