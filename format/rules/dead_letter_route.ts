@@ -40,6 +40,14 @@ export function routeTargetOf(
   return deadLetterForward === "" ? undefined : deadLetterForward;
 }
 
+/**
+ * Whether the dead letters that cannot take a queue's route go to `NAME.dead`. A queue that an AMQP
+ * client has declared drops them, as in RabbitMQ.
+ */
+export function keepsUnroutable({ amqpDeclaration }: QueueSettings): boolean {
+  return Object.keys(amqpDeclaration).length === 0;
+}
+
 /** The name under which a queue's dead letters enter the outbox. */
 export function deadLetterTargetOf(queue: string, settings: QueueSettings): string {
   return routeTargetOf(settings) ?? deadLetterQueueOf(queue, settings);

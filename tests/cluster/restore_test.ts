@@ -213,7 +213,25 @@ Deno.test("a restore delivers routed dead letters in transit, and renames their 
   const messages = await Array.fromAsync(client.queue("copy").peek());
   assertEquals(messages.length, 1);
   assertMatch(messages[0]!.headers["flowmq-dead-history"]!, /^\[{"queue":"copy",/);
-  assertEquals((await client.queues()).map(({ name }) => name).sort(), ["copy", "jobs"]);
+  const names = (await client.queues()).map(({ name }) => name).sort();
+  assertEquals(names, ["copy", "copy.dead", "jobs", "jobs.dead"]);
+  assertEquals((await client.queue("copy.dead").info()).ready, 1);
+});
+
+Deno.test("a restore keeps a dead letter in transit to a topic without a matching subscription", async () => {
+  const { cluster, inside, whenOutboxGrows } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.topics.create("failed");
+  await client.createQueue("jobs", { deadLetterTopic: "failed" });
+  const jobs = client.queue("jobs");
+  await jobs.publish("lost");
+  const [lease] = await jobs.receive();
+  const captured = whenOutboxGrows(1, () => backupOf(inside));
+  await jobs.settle([{ leaseId: lease!.leaseId, operation: "reject" }]);
+  await restoreInto(client, await captured, { queues: ["jobs"], as: "copy" });
+  const kept = await Array.fromAsync(client.queue("copy.dead").peek(), (one) => one.text());
+  assertEquals(kept, ["lost"]);
 });
 
 Deno.test("dead letters in transit to a topic reach its restored subscriber, behind its pending copies", async () => {

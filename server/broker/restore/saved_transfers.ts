@@ -11,6 +11,8 @@
  */
 
 import { isReplyQueue, type QueueInfo, type Transfer } from "../../queue/mod.ts";
+import { deadLetterQueueOf } from "../../../format/queue_name.ts";
+import { keepsUnroutable } from "../../../format/rules/dead_letter_route.ts";
 import { entriesOf } from "../../../format/transfer.ts";
 import {
   checkpointIn,
@@ -82,9 +84,9 @@ export class SavedTransfers {
     for (const { shard, transfer } of this.#transfers) {
       for (const index of entriesOf(transfer)) entries[shard]!.add(index);
       const { death, target } = transfer;
-      if (death !== undefined && death.route === undefined) {
-        this.#createQueue(target.queue, death.queue);
-      }
+      // The restore is planned before any message is read, so it must allow for a failed route.
+      const needed = death?.route ? this.#fallbackOf(transfer) : death && target.queue;
+      if (needed !== undefined) this.#createQueue(needed, death!.queue);
     }
     this.#entries = entries;
   }
@@ -176,8 +178,11 @@ export class SavedTransfers {
       // The shard keeps the command. Copy it, or its whole arena would stay in memory.
       const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages)
         .slice();
+      const unrouted = (): number => queue.topic ? shard.machine.stats(place.id)!.dropped : 0;
+      const unroutedBefore = unrouted();
       const reply = shard.propose(command);
       if (reply.kind === "refused") throw unrestorableError(reply.message, queue.name);
+      if (unrouted() > unroutedBefore) return this.#keep(scope, sourceShard, transfer);
       if (reply.kind !== "transferred" || reply.grownTo === undefined) return;
       partition = nextPartitionOfKey(readMessageDetails(data, bounds.start).key!, partition);
       from = this.#nextRerouted();
@@ -188,24 +193,36 @@ export class SavedTransfers {
     return { sourceShard: REROUTED, firstId: ++this.#reroutedId, lastId: this.#reroutedId };
   }
 
-  /** Drops a dead letter or delivers it by its routing key. Returns `false` if neither applies. */
+  /** Handles a dead letter that does not go to its current target. Returns whether it did. */
   #divert(scope: RestoreScope, shard: number, transfer: Transfer, hasTarget: boolean): boolean {
     const { data } = this.#shards[shard]!.entry(transfer.entryIndex);
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, transfer.position, bounds);
     const { headers } = decodeMessage(data, bounds.start, bounds.end);
     const diversion = diversionOf(transfer, headers, hasTarget);
-    if (diversion?.queue !== undefined) {
-      const { byKey: _, ...route } = transfer.death!.route!;
-      const target = { queue: diversion.queue, partition: 0 };
-      this.#deliver(
-        scope,
-        shard,
-        { ...transfer, target, death: { ...transfer.death!, route } },
-        true,
-      );
-    }
-    return diversion !== undefined;
+    if (diversion === undefined) return false;
+    // A dead letter stays in `NAME.dead`, even if it has been there before.
+    if (!diversion.queue && transfer.target.queue === this.#fallbackOf(transfer)) return false;
+    if (diversion.queue === undefined) this.#keep(scope, shard, transfer);
+    else this.#redirect(scope, shard, transfer, diversion.queue);
+    return true;
+  }
+
+  /** Delivers a dead letter that cannot take its route to `NAME.dead`, if its queue keeps it. */
+  #keep(scope: RestoreScope, shard: number, transfer: Transfer): void {
+    const fallback = this.#fallbackOf(transfer);
+    if (fallback !== undefined) this.#redirect(scope, shard, transfer, fallback);
+  }
+
+  #fallbackOf({ death }: Transfer): string | undefined {
+    const source = death?.route && this.#find(death.queue);
+    return source && keepsUnroutable(source.settings) ? deadLetterQueueOf(source.name) : undefined;
+  }
+
+  #redirect(scope: RestoreScope, shard: number, transfer: Transfer, queue: string): void {
+    const { byKey: _, ...route } = transfer.death!.route!;
+    const death = { ...transfer.death!, route };
+    this.#deliver(scope, shard, { ...transfer, target: { queue, partition: 0 }, death }, true);
   }
 
   #find(name: string): QueueInfo | undefined {

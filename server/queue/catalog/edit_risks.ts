@@ -9,6 +9,7 @@ import { deadLetterQueueOf, isDeadLetterQueue } from "../../../format/queue_name
 import {
   deadLetterTargetOf,
   forwardPrefixOf,
+  keepsUnroutable,
   routeTargetOf,
 } from "../../../format/rules/dead_letter_route.ts";
 import {
@@ -122,7 +123,7 @@ export function routed(
   if (target === undefined) return own;
   const settingsOf = (queue?: string) => queueIn(catalog, changes, queue);
   // The cluster creates a missing dead-letter queue. Only an AMQP queue with a route has none.
-  const hasOwn = !routeTargetOf(own) || Object.keys(own.amqpDeclaration).length === 0;
+  const hasOwn = !routeTargetOf(own) || keepsUnroutable(own);
   const ownName = deadLetterQueueOf(name, own);
   const ownQueue = hasOwn &&
     (settingsOf(ownName) ?? catalog.policies.completed(ownName, queueSettings()));
