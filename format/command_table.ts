@@ -402,7 +402,12 @@ export const COMMANDS = {
     code: 220,
     from: ["leader"],
     level: FEATURES.evictedRecords,
-    fields: { partitionId: "uint", records: "uint" },
+    fields: {
+      partitionId: "uint",
+      records: "uint",
+      /** The unfinished jobs that lose their last error. Other offsets are ignored. */
+      errorsOf: "uints?",
+    },
   },
 
   // Sessions and their consumers.

@@ -183,7 +183,7 @@ Deno.test("many histories shrink instead of blocking their publishers", async ()
   const failure = { operation: "nack", reason: "x".repeat(900) } as const;
   // The first history is idle and not throttled when the others lower its share.
   for (const queue of queues) {
-    await client.createQueue(queue.name, { historyMs: 3_600_000, resultTtlMs: 0, ...BACKOFF });
+    await client.createQueue(queue.name, { historyMs: 3_600_000, ...BACKOFF });
     await queue.publishBatch(Array(10).fill({ body: "a" }));
     for (let i = 0; i < (queue === queues[0] ? 40 : 10); i++) {
       const received = await queue.receive({ max: 10 });
@@ -197,4 +197,18 @@ Deno.test("many histories shrink instead of blocking their publishers", async ()
   for (const queue of queues) await queue.publish("more");
   const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
   assert(stateBytes! > 0.8 * stateBytesMax!, "Only the excess is evicted");
+});
+
+Deno.test("the errors of retried jobs give way to new work in a default queue", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  const queue = await backlog(client, 1_000, BACKOFF);
+  const failure = { operation: "nack", reason: "x".repeat(900) } as const;
+  const received = await queue.receive({ max: 1_000 });
+  await queue.settle(received.map(({ leaseId }) => ({ leaseId, ...failure })));
+  await cluster.advance(10_000);
+  await assertBelow(client, 0.5);
+  const jobs = await Promise.all(Array.from({ length: 50 }, (_, at) => client.job(`jobs/0/${20 * at}`)));
+  assertEquals([jobs[0]!.state, jobs[0]!.error], ["delayed", undefined]);
+  assert(jobs.some(({ error }) => error === failure.reason), "Newer errors stay");
 });

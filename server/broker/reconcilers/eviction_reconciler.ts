@@ -1,6 +1,7 @@
 /**
- * Drops the oldest finished job batches, and the oldest job records of queues with `maxResults`,
- * before their memory or disk space makes new work wait (`docs/internals/design/jobs.md#eviction`).
+ * Drops the oldest finished job batches, and the oldest job records and errors of queues with
+ * `maxResults`, before their memory or disk space makes new work wait
+ * (`docs/internals/design/jobs.md#eviction`).
  *
  * @module
  */
@@ -64,8 +65,8 @@ export class EvictionReconciler extends Reconciler<Drop> {
     return this.#drops(candidates);
   }
 
-  protected override keyOf({ kind, partitionId }: Drop): string {
-    return `${kind} ${partitionId}`;
+  protected override keyOf(drop: Drop): string {
+    return `${"errorsOf" in drop ? "errors" : drop.kind} ${drop.partitionId}`;
   }
 
   protected override execute(drop: Drop): Promise<void> {
@@ -150,12 +151,15 @@ export class EvictionReconciler extends Reconciler<Drop> {
   }
 
   /** `undefined` if the candidate cannot shrink now. */
-  #dropOf({ kind, identity, records, canDrop }: Candidate, fraction: number): Drop | undefined {
+  #dropOf(candidate: Candidate, fraction: number): Drop | undefined {
+    const { kind, identity: { id: partitionId }, records, canDrop, errorsOf } = candidate;
     // Without a shortage, the node's periodic check suffices, so an idle shard needs no timer.
     this.checkIn(this.#pauseMs);
     // Drop at most half, so that a partition keeps its newest records.
     const count = Math.min(DROPPED_RECORDS_MAX, Math.ceil(Math.min(1 / 2, fraction) * records));
-    const drop = { kind, partitionId: identity.id, records: count };
+    const drop: Drop = errorsOf
+      ? { kind: "dropJobRecords", partitionId, records: 0, errorsOf: [...errorsOf().take(count)] }
+      : { kind, partitionId, records: count };
     return canDrop && this.shard.machine.quarantine.rejection(drop) === undefined
       ? drop
       : undefined;

@@ -129,6 +129,8 @@ export class JobTable implements RecordObserver {
   #budget: JobBudget;
   readonly #bytes = new JobBytes();
   #noteBytes = 0;
+  /** The number and the memory of the notes with the error of a job that will be retried. */
+  readonly retryErrors = { count: 0, bytes: 0 };
   /** See {@linkcode pinnedBytes}. */
   #forwardedBytes = 0;
   #pause: RecordsPause | undefined;
@@ -330,7 +332,22 @@ export class JobTable implements RecordObserver {
     const note = this.#notes.get(offset);
     if (note?.progress === undefined || !hasFeature(this.#shard.level, "reservedSteps")) return;
     if (this.#fits(0, "failures", undefined)) return;
-    const { progress: _, ...rest } = note;
+    this.#dropDetail(offset, note, "progress");
+  }
+
+  /** The jobs of {@linkcode retryErrors}, about oldest first. Replicas differ in the order. */
+  *withRetryErrors(): Generator<number> {
+    for (const [offset, note] of this.#notes) if (hasRetryError(note)) yield offset;
+  }
+
+  /** Drops the last error of a job that will be retried. Its next failure records one again. */
+  evictError(offset: number): void {
+    const note = this.#notes.get(offset);
+    if (note !== undefined && hasRetryError(note)) this.#dropDetail(offset, note, "error");
+  }
+
+  #dropDetail(offset: number, note: JobNote, detail: "error" | "progress"): void {
+    const { [detail]: _, ...rest } = note;
     if (Object.keys(rest).length > 0) this.#setNote(offset, rest);
     else this.#dropNote(offset, note);
   }
@@ -626,6 +643,10 @@ export class JobTable implements RecordObserver {
   #countNote(offset: number, note: JobNote, sign: number): void {
     const bytes = sign * bytesOf(note);
     this.#noteBytes += bytes;
+    if (hasRetryError(note)) {
+      this.retryErrors.count += sign;
+      this.retryErrors.bytes += bytes;
+    }
     this.#charge(false, bytes);
     if (note.origin !== undefined) this.#countLink(offset, note.origin, sign);
   }
@@ -664,6 +685,10 @@ export class JobTable implements RecordObserver {
 }
 
 const NO_NOTE: JobNote = {};
+
+function hasRetryError({ error, ending }: JobNote): boolean {
+  return error !== undefined && ending === undefined;
+}
 
 /** Counts three bytes per character outside ASCII, which covers both the string and its UTF-8. */
 function bytesOf({ error = "", progress = "" }: JobNote): number {

@@ -106,11 +106,14 @@ export function customIdsRejection({ jobs, features, identity }: Partition): Rep
 
 export function dropJobRecords(
   tables: ShardTables,
-  { partitionId, records }: CommandOf<"dropJobRecords">,
+  { partitionId, records, errorsOf = [] }: CommandOf<"dropJobRecords">,
 ): Reply {
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   const { jobs, jobBatches } = partition;
+  if (partition.identity.settings.maxResults > 0) {
+    for (const offset of errorsOf) jobs?.evictError(offset);
+  }
   if (jobs?.canEvict(tables.nowMs)) {
     const recordedFromMs = jobs.evict(records);
     // A list of members is useless without their records.

@@ -35,11 +35,13 @@ export function measureJobMemory(
   };
 }
 
-/** The job records of a partition that may be dropped before they expire. */
+/** The job records of a partition, or the errors of its retried jobs, that may be dropped early. */
 export interface EvictableRecords extends Evictable {
   readonly identity: PartitionIdentity;
   /** The part of the log that their results keep. */
   readonly logBytes: number;
+  /** Set for errors: lists their jobs. */
+  readonly errorsOf?: () => Generator<number>;
 }
 
 export function* evictableRecords(
@@ -49,7 +51,13 @@ export function* evictableRecords(
   if (!hasFeature(level, "evictedRecords")) return;
   for (const partition of partitions.busy) {
     const { identity, jobs } = partition;
-    if (identity.settings.maxResults === 0 || !jobs?.recordCount) continue;
+    if (identity.settings.maxResults === 0 || jobs === undefined) continue;
+    if (jobs.retryErrors.count > 0) {
+      const { count: records, bytes } = jobs.retryErrors;
+      const errorsOf = () => jobs.withRetryErrors();
+      yield { identity, records, bytes, logBytes: 0, canDrop: true, errorsOf };
+    }
+    if (jobs.recordCount === 0) continue;
     // Only its records keep an empty partition out of its idle form.
     const bytes = partition.emptyBytes ||
       jobs.finishedBytes(partition.lifecycle.messages.count) +

@@ -123,6 +123,12 @@ export class JobRecordModel {
     }
   }
 
+  /** Drops the error of a job that will be retried. */
+  evictError(message: ModelMessage): void {
+    const { error: _, ...rest } = this.#details.get(message) ?? {};
+    if (isAlive(message) && rest.reason === undefined) this.#details.set(message, rest);
+  }
+
   /** Shifts all times after a move to another shard. */
   arrive(laterMs: number): void {
     for (const [message, endedMs] of this.#guaranteed) {

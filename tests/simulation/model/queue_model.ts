@@ -558,9 +558,12 @@ export class ShardModel implements PartitionHost, ShardHost {
         this.count("batches: dropped early");
         return this.#cluster.jobBatches.dropFinished(this.partition(entry, command.partitionId));
       case "dropJobRecords": {
-        const { jobs, settings } = this.partition(entry, command.partitionId);
-        this.count("jobs: records dropped early");
-        return settings.maxResults ? jobs.evict(this.nowMs) : undefined;
+        const partition = this.partition(entry, command.partitionId);
+        const { jobs, settings } = partition;
+        this.count(`jobs: ${command.errorsOf ? "errors" : "records"} dropped early`);
+        if (!settings.maxResults) return;
+        for (const offset of command.errorsOf ?? []) jobs.evictError(partition.messageAt(offset)!);
+        return command.records > 0 ? jobs.evict(this.nowMs) : undefined;
       }
       case "fireSchedule":
         this.#schedules.apply(entry, command, reply, this.#calendarMs);

@@ -48,3 +48,26 @@ Deno.test("a flood of keys stays within every node's budget across failovers, an
   await stage.wait(client.close());
   await stage.end();
 });
+
+Deno.test("records and errors give way alike on every replica, across failovers and restarts", async () => {
+  const stage = new ScenarioHarness(1, { shards: 1, memoryLimitBytes: 4 << 20 });
+  await stage.start();
+  const { cluster, world: { counters } } = stage;
+  const { client } = await stage.connect(cluster.nodes, { name: "client" });
+  await stage.wait(client.createQueue("jobs", { backoffFirstMs: 3_600_000 }));
+  const queue = client.queue("jobs");
+  const reason = "x".repeat(900);
+  for (let round = 0; round < 8; round++) {
+    if (round % 3 === 2) cluster.leaders[0]?.kill();
+    for (const node of cluster.nodes) node.start();
+    const batch = Array.from({ length: 100 }, (_, i) => ({ body: `${round}/${i}` }));
+    await stage.wait(queue.publishBatch(batch));
+    const received = await stage.wait(queue.receive({ max: 100, waitMs: 5_000 }));
+    const operation = round % 2 === 0 ? "nack" : "reject";
+    await stage.wait(queue.settle(received.map(({ leaseId }) => ({ leaseId, operation, reason }))));
+    await stage.pass(6_000);
+  }
+  for (const what of ["records", "errors"]) assert(counters.get(`jobs: ${what} dropped early`) > 0);
+  await stage.wait(client.close());
+  await stage.end();
+});
