@@ -208,7 +208,9 @@ Deno.test("the errors of retried jobs give way to new work in a default queue", 
   await queue.settle(received.map(({ leaseId }) => ({ leaseId, ...failure })));
   await cluster.advance(10_000);
   await assertBelow(client, 0.5);
-  const jobs = await Promise.all(Array.from({ length: 50 }, (_, at) => client.job(`jobs/0/${20 * at}`)));
+  const jobs = await Promise.all(
+    Array.from({ length: 50 }, (_, at) => client.job(`jobs/0/${20 * at}`)),
+  );
   assertEquals([jobs[0]!.state, jobs[0]!.error], ["delayed", undefined]);
   assert(jobs.some(({ error }) => error === failure.reason), "Newer errors stay");
 });

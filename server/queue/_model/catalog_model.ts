@@ -24,6 +24,8 @@ interface QueueModel {
   grownAt: number;
   /** The reports of the current growth. */
   reports?: CommandOf<"reportUniqueKeys">[];
+  /** The fingerprints of declared values, oldest first. Runs are too short to reach their limit. */
+  declared?: readonly string[];
 }
 
 interface CatalogShard {
@@ -92,6 +94,16 @@ export class CatalogModel {
     this.#updateFanOutSources(name);
     this.#ensureDeadLetterQueue(settings, shardCount);
     return { kind: "queue", queue: info, created: true };
+  }
+
+  /** Stores the declaration of a command, if this reply reports its success. */
+  declare(reply: ModelReply, { declared = [] }: { declared?: readonly string[] }): ModelReply {
+    const queue = reply.kind === "queue" ? this.#find(reply.queue.name) : undefined;
+    if (queue !== undefined && this.#shard.level >= 7) {
+      const newestFirst = new Set([...queue.declared ?? [], ...declared].reverse());
+      queue.declared = [...newestFirst].reverse();
+    }
+    return reply;
   }
 
   /** Adds the entry of a topic, whose partition is created by the same command. */

@@ -86,7 +86,10 @@ export function jobBatchCommand(
   if (what === "drop") {
     return { kind: "dropFinishedBatches", partitionId, records: count - 1 };
   }
-  if (what === "dropRecords") return { kind: "dropJobRecords", partitionId, records: count };
+  if (what === "dropRecords") {
+    const errorsOf = Array.from({ length: pick }, (_, offset) => offset);
+    return { kind: "dropJobRecords", partitionId, records: count, ...pick > 0 && { errorsOf } };
+  }
   const sources = model.partitions.flatMap((partition) =>
     partition.jobBatches.sources.map((source) => ({ partition, source }))
   );

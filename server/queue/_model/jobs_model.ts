@@ -129,6 +129,13 @@ export class JobsModel {
     return Math.min(endOf(recorded[0]!), limitMs);
   }
 
+  evictErrors(offsets: readonly number[]): void {
+    for (const offset of this.#owner.settings.maxResults === 0 ? [] : offsets) {
+      const { reason, finishedAtMs } = this.#jobs.get(offset)?.status ?? {};
+      if ((reason ?? finishedAtMs) === undefined) this.#dropDetail(offset, "error");
+    }
+  }
+
   applySettings(): void {
     if (this.isEnabled) return;
     this.recordPurged(Infinity);
@@ -185,10 +192,10 @@ export class JobsModel {
     else this.set(offset, change);
   }
 
-  #dropProgress(offset: number): void {
+  #dropDetail(offset: number, detail: "error" | "progress"): void {
     const job = this.#jobs.get(offset);
-    if (job?.status.progress === undefined) return;
-    delete job.status.progress;
+    if (job?.status[detail] === undefined) return;
+    delete job.status[detail];
     if (Object.keys(job.status).length === 0 && job.origin === undefined) this.#jobs.delete(offset);
   }
 
@@ -196,7 +203,9 @@ export class JobsModel {
     const { nacked, rejected, leaseExpired, sessionTimedOut, purged, dead } = HistoryEventKind;
     const endsLease = [nacked, rejected, leaseExpired, sessionTimedOut, HistoryEventKind.returned]
       .some((one) => one === kind);
-    if (endsLease && this.isThrottled && this.#shard.level >= 6) this.#dropProgress(offset);
+    if (endsLease && this.isThrottled && this.#shard.level >= 6) {
+      this.#dropDetail(offset, "progress");
+    }
     if (kind === HistoryEventKind.leased) this.#setFacts(offset, { startedMs: this.#shard.nowMs });
     if (kind === HistoryEventKind.returned) this.dropStart(offset);
     if (kind === leaseExpired) this.annotate(offset, { error: "leaseExpired" });

@@ -297,6 +297,7 @@ export class Model implements ModelShard {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         const { jobs, jobBatches } = partition;
+        jobs.evictErrors(command.errorsOf ?? []);
         const keptFromMs = jobs.evict(command.records) ?? 0;
         jobBatches.finishedLists = jobBatches.finishedLists.filter(({ finishedAtMs }, at) =>
           at >= command.records || finishedAtMs >= keptFromMs
@@ -485,10 +486,11 @@ export class Model implements ModelShard {
         const state = owner === undefined
           ? "attached"
           : this.sessions.find(owner)?.state ?? "ended";
-        return state === "ended" ? refused("sessionNotFound") : this.catalog.create(command);
+        if (state === "ended") return refused("sessionNotFound");
+        return this.catalog.declare(this.catalog.create(command), command);
       }
       case "editQueue":
-        return this.catalog.edit(command);
+        return this.catalog.declare(this.catalog.edit(command), command);
       case "setPolicy":
         return this.level < ("memoryQuotaBytes" in command.policy ? 5 : 4)
           ? refused("overloaded")

@@ -508,6 +508,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
         deadLetterQueue,
         feeds,
         chosen: fc.subarray(["partitions", "leaseMs", "maxMessages"]),
+        declared: fc.subarray(["leaseMs=c", "leaseMs=a"]),
       })
         .map(({ deadLetterQueue, feeds, settings, ...fields }) => ({
           kind: "createQueue",

@@ -203,6 +203,9 @@ class Pair {
     assertSame(machine.access.list(), model.access.users, "users");
     const queues = model.catalog.queues.map(({ info }) => info);
     assertSame(machine.catalog?.list(), queues.sort((a, b) => a.name < b.name ? -1 : 1), "queues");
+    for (const { info: { name }, declared = [] } of model.catalog.queues) {
+      assertSame(machine.catalog?.declaredFor(name), declared, "declarations");
+    }
     const schedules = model.partitions.flatMap(({ id }) => model.schedules.of(id));
     const found = model.partitions.flatMap(({ id }) => machine.schedules.list(id));
     assertSame(found, schedules, "schedules");
