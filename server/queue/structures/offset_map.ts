@@ -32,9 +32,7 @@ export class OffsetMap {
     let page = this.#pageOf(offset);
     const at = page?.get(offset % PAGE_OFFSETS);
     if (at !== undefined) return void (this.#pairs[at + 1] = value);
-    if (page === undefined) {
-      this.#pages.set(Math.floor(offset / PAGE_OFFSETS), page = new LargeMap());
-    }
+    if (page === undefined) this.#pages.set(Math.floor(offset / PAGE_OFFSETS), page = new Map());
     page.set(offset % PAGE_OFFSETS, this.#pairs.push(offset, value) - 2);
     this.size++;
   }
@@ -70,7 +68,8 @@ export class OffsetMap {
   }
 
   #compact(): void {
-    const pairs = this.#pairs = Array.from(this.pairs());
+    // A consumer that keeps up causes this after every few acks, and a typed array is slow to create.
+    const pairs = this.#pairs = this.#pairs.filter((_, at, all) => all[at - at % 2] !== DELETED);
     for (let at = 0; at < pairs.length; at += 2) {
       this.#pageOf(pairs[at]!)!.set(pairs[at]! % PAGE_OFFSETS, at);
     }
