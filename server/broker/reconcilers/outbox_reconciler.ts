@@ -40,6 +40,7 @@ import {
 } from "../../../lib/wire/mod.ts";
 import { ROUTING_KEY_HEADER, topicNameOf } from "../../../format/topic.ts";
 import { cycleQueuesOf } from "../../queue/routing/death_history.ts";
+import { keepsUnroutable } from "../../../format/rules/dead_letter_route.ts";
 import { needsAnyOf } from "../../../format/transfer.ts";
 import { describeCorruptTransit } from "../../../lib/text/corruption_advice.ts";
 import { ackedWhenFull } from "../cluster/internal_client.ts";
@@ -446,18 +447,11 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     });
   }
 
-  /**
-   * The queues of these routed dead letters that keep those without a route. A queue that an AMQP
-   * client has declared drops them, as in RabbitMQ.
-   */
+  /** The queues of these routed dead letters that keep those without a route. */
   async #keepingQueues(transfers: readonly Transfer[]): Promise<ReadonlySet<string>> {
     const names = new Set(transfers.flatMap(({ death }) => death?.route ? death.queue : []));
     const queues = await Promise.all(names.values().map((one) => this.host.client.findQueue(one)));
-    return new Set(
-      queues.flatMap((one) =>
-        one && Object.keys(one.settings.amqpDeclaration).length === 0 ? one.name : []
-      ),
-    );
+    return new Set(queues.flatMap((one) => one && keepsUnroutable(one.settings) ? one.name : []));
   }
 
   async #divert(target: TransferTarget, diverted: readonly Diverted[]): Promise<void> {
