@@ -66,7 +66,7 @@ processTest("examples/web_hooks.ts honors Retry-After through a leader kill", {}
     const url = `http://127.0.0.1:${endpoint.addr.port}/${key}`;
     return {
       key,
-      body: JSON.stringify({ url, event: { id: `paid-${order}`, type: "paid", order } }),
+      body: { url, event: { id: `paid-${order}`, type: "paid", order } },
     };
   });
   await queue.publishBatch(hooks);
