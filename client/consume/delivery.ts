@@ -22,7 +22,7 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
-import { encodeJobValue, encodeResult, encodeResultError } from "../typed/job_result.ts";
+import { encodeJobValue, encodeResult, encodeResultError, NO_VALUE } from "../typed/job_result.ts";
 import { checkPublishOption, resultToStore } from "./ack_content.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -384,6 +384,30 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    */
   complete(value: unknown): Promise<AckResult> {
     return this.#ack({ answer: value }, true);
+  }
+
+  /**
+   * Like `complete(value).then(onAcked, onFailed)`. Most jobs have no result and no reply, and
+   * their ack then costs no promises for the retries that it rarely needs.
+   *
+   * @ignore
+   */
+  completeThen(value: unknown, onAcked: () => void, onFailed: (error: unknown) => void): void {
+    const source = this.#source;
+    if (value !== undefined || source.jobs.resultSchema !== undefined || this.isRequest) {
+      return void this.complete(value).then(onAcked, onFailed);
+    }
+    this.#recordOperation(SettleOperation.ack);
+    const bytesMax = this.resultBytesMax;
+    const stored = resultToStore(this, NO_VALUE, bytesMax);
+    source.settle(SettleOperation.ack, this, this.#incarnation, undefined, stored).then(
+      onAcked,
+      (error) =>
+        this.#shouldAckAgain(error, bytesMax).then(
+          (again) => again ? this.completeThen(value, onAcked, onFailed) : onFailed(error),
+          onFailed,
+        ),
+    );
   }
 
   #ack(options: AckOptions, mustAck = false): Promise<AckResult> {

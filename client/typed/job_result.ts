@@ -19,7 +19,9 @@ import { toJson } from "./json.ts";
 import { encodeBody } from "./message_body.ts";
 import type { MessageSchema } from "./message_schema.ts";
 
-const NO_VALUE = Uint8Array.of(ResultType.none);
+/** The result of a handler that returns nothing. */
+export const NO_VALUE: Uint8Array = Uint8Array.of(ResultType.none);
+
 const NONE_PREFIX = String.fromCharCode(ResultType.none);
 const BYTES_PREFIX = Uint8Array.of(ResultType.bytes);
 const TEXT_PREFIX = String.fromCharCode(ResultType.text);

@@ -198,7 +198,8 @@ export class Job implements SettleObserver {
     // Fast path for nearly all jobs, with as few promises as possible.
     this.#isSettling = true;
     this.#host.handled();
-    this.delivery.complete(value).then(
+    this.delivery.completeThen(
+      value,
       () => this.#host.ended(this, ACKED),
       (error) => void this.#ackFailed(value, error),
     );
