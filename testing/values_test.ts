@@ -6,14 +6,18 @@
 
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import * as fc from "fast-check";
+import * as z from "npm:zod@4";
 import { deepStrictEqual } from "node:assert";
 import {
   type Client,
   ErrorCode,
   FlowMQError,
   type MessageBody,
+  MessageInvalidError,
   MessageTooLargeError,
   type Queue,
+  RequestFailedError,
+  RequestTimeoutError,
   UnrecoverableError,
 } from "../mod.ts";
 import { startTestBroker, type TestBroker } from "./mod.ts";
@@ -227,3 +231,51 @@ for (const [seed, [place, travel]] of Object.entries(trips).entries()) {
     assert(arrived >= RUNS / 3, `Only ${arrived} of ${RUNS} values have arrived`);
   });
 }
+
+Deno.test("with a resultSchema, a reply equals the result", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const resultSchema = z.object({
+    name: z.string().transform((name) => `${name}!`),
+    role: z.string().default("user"),
+    since: z.coerce.date(),
+  });
+  const users = client.queue("users", { resultSchema });
+  const since = new Date(0);
+  const user = { name: "ada", since, passwordHash: "secret" };
+  let id = "";
+  void users.work((job) => {
+    id = job.id;
+    return job.value === "ada" ? user : { ...user, since: new Map() };
+  }, { onFailure() {} });
+  const reply = await users.request("ada");
+  assertEquals(reply.value, { name: "ada!", role: "user", since });
+  assertEquals(reply.value, await users.waitForJob(id));
+  assert(!reply.text().includes("secret"));
+  await assertRejects(() => users.request("bob"), RequestFailedError, "Cannot serialize");
+  const numbers = client.queue("users", { resultSchema: z.number() });
+  await assertRejects(() => numbers.request("ada"), MessageInvalidError, "The reply from queue");
+});
+
+Deno.test("a handler that throws nothing replaces the job's earlier error", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.createQueue("jobs", { maxDeliveries: 2 });
+  const queue = client.queue("jobs");
+  const thrown = [new Error("first"), undefined];
+  void queue.work(() => Promise.reject(thrown.shift()), { onFailure() {} });
+  await queue.publish("a", { jobId: "a" });
+  await broker.advance(60_000);
+  assertEquals((await queue.job("a")).error, "The handler threw undefined");
+});
+
+Deno.test("a request that times out names its job, which has the handler's error", async () => {
+  await using broker = await startTestBroker();
+  const queue = (await broker.connect()).queue("jobs");
+  void queue.work(() => Promise.reject({ code: 42, message: "m" }), { onFailure() {} });
+  const request = () => queue.request("a", { timeoutMs: 5_000 });
+  const timedOut = assertRejects(request, RequestTimeoutError, "Look up job jobs/0/0");
+  await broker.advance(10_000);
+  await timedOut;
+  assertEquals((await queue.job("jobs/0/0")).error, "m (code 42)");
+});

@@ -10,7 +10,7 @@ import { emptyBytes, ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import { FlowMQError, hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
-import { type MessageBody, SerializedBody } from "../typed/message_body.ts";
+import type { MessageBody } from "../typed/message_body.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { buildReply } from "./reply.ts";
 import { ReceivedMessage } from "./received_message.ts";
@@ -22,7 +22,13 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
-import { encodeJobValue, encodeResult, encodeResultError, NO_VALUE } from "../typed/job_result.ts";
+import {
+  decodeResult,
+  encodeJobValue,
+  encodeResult,
+  encodeResultError,
+  NO_VALUE,
+} from "../typed/job_result.ts";
 import { checkPublishOption, resultToStore } from "./ack_content.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -412,19 +418,21 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
 
   #ack(options: AckOptions, mustAck = false): Promise<AckResult> {
     let { publish = [] } = options;
+    const { settings, resultSchema } = this.#source.jobs;
     try {
       checkOptionNames("ack", options, ackOptionNames);
       checkPublishOption(publish);
-      const reply = "answer" in options ? buildReply(this, options.answer) : undefined;
+      // With a schema, the reply is built from the validated result.
+      const isReady = "answer" in options && resultSchema === undefined;
+      const reply = isReady ? buildReply(this, options.answer) : undefined;
       if (reply !== undefined) {
-        publish = [...publish, { ...reply, body: new SerializedBody(reply.body) }];
+        publish = [...publish, reply];
         // The requester gets the whole reply, even if it is too large for the record.
         mustAck = true;
       }
     } catch (error) {
       return Promise.reject(error);
     }
-    const { settings, resultSchema } = this.#source.jobs;
     if (settings.resultBytesMax > 0 || resultSchema !== undefined) {
       return this.#ackWithResult(options, publish, mustAck);
     }
@@ -440,21 +448,24 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   ): Promise<AckResult> {
     const source = this.#source;
     this.#recordOperation(SettleOperation.ack);
+    const { resultSchema } = source.jobs;
+    const owesReply = resultSchema !== undefined && "answer" in options && this.isRequest;
     let result = emptyBytes;
     try {
       if ("answer" in options) {
-        const encoding = encodeResult(this, options.answer, source.jobs.resultSchema);
+        const encoding = encodeResult(this, options.answer, resultSchema);
         result = encoding instanceof Promise ? await encoding : encoding;
       }
+      if (owesReply) publish = [...publish, buildReply(this, decodeResult(result))!];
     } catch (error) {
-      this.#hasFailed = !(mustAck && error instanceof TypeError);
+      this.#hasFailed = owesReply || !(mustAck && error instanceof TypeError);
       if (this.#hasFailed) throw error;
       result = encodeResultError(error as TypeError);
     }
     for (;;) {
       const bytesMax = this.resultBytesMax;
       try {
-        const stored = resultToStore(this, result, bytesMax, mustAck);
+        const stored = resultToStore(this, result, bytesMax, mustAck || owesReply);
         return await (publish.length > 0
           ? source.ackAndPublish(this, this.#incarnation, publish, stored)
           : source.settle(SettleOperation.ack, this, this.#incarnation, undefined, stored));

@@ -10,7 +10,7 @@ import {
   ReplyHeader,
   RequestHeader,
 } from "../../lib/wire/mod.ts";
-import { encodeBody } from "../typed/message_body.ts";
+import { encodeBody, SerializedBody } from "../typed/message_body.ts";
 import { textOrBytesOf, valueOf } from "../typed/type_mark.ts";
 import type { ReceivedMessage } from "./received_message.ts";
 
@@ -20,7 +20,7 @@ export const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
 /** A reply, addressed to a reply queue. */
 export interface OutgoingReply {
   readonly queue: string;
-  readonly body: string | Uint8Array;
+  readonly body: SerializedBody;
   readonly headers: MessageHeaders;
 }
 
@@ -46,7 +46,7 @@ export function buildReply(
   if (result === undefined) headers[ReplyHeader.noValue] = "true";
   else if (body !== result) headers[ReplyHeader.contentType] = "application/json";
   else if (typeof body !== "string") headers[ReplyHeader.contentType] = BYTES_TYPE;
-  return { queue: request.replyTo, body, headers };
+  return { queue: request.replyTo, body: new SerializedBody(body), headers };
 }
 
 /**
