@@ -56,6 +56,16 @@ function plain({ partitions, ...report }: QueueReport): unknown {
   return { ...withoutAge(report), partitions: partitions.map(withoutAge) };
 }
 
+/** A report without the counts of job records, which watchers do not get. */
+function withoutRecords(report: QueueReport): QueueReport {
+  const copy = structuredClone(report);
+  for (const counts of [copy, ...copy.partitions]) {
+    Reflect.deleteProperty(counts, "completedRecords");
+    Reflect.deleteProperty(counts, "canceledRecords");
+  }
+  return copy;
+}
+
 Deno.test("watching queues gives the same result as listing them, under any change", async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { stage, client } = await setUp(seed);
@@ -79,7 +89,11 @@ Deno.test("watching queues gives the same result as listing them, under any chan
         await stage.wait(live.next()),
         await stage.wait(client.queueReports()),
       ];
-      assertEquals(seen.map(plain), asked.map(plain), `seed ${seed}, step ${step}`);
+      assertEquals(
+        seen.map(plain),
+        asked.map(withoutRecords).map(plain),
+        `seed ${seed}, step ${step}`,
+      );
       for (const { name, oldestAtMs, ready, leased, delayed } of seen) {
         assertEquals(oldestAtMs !== undefined, ready + leased + delayed > 0, name);
       }

@@ -58,7 +58,9 @@ Deno.test("an unused queue is deleted eventually and never early, across failove
         if (queue.isGone || catalog.find(queue.name)?.state === "ready") continue;
         queue.isGone = true;
         const { endedMs } = queue.uses.findLast(({ beganMs }) => beganMs <= world.nowMs - LATE_MS)!;
-        const idleMs = world.nowMs - endedMs;
+        // A node measures the idle time on its own clock, which can run fast.
+        const rate = Math.max(...cluster.nodes.map(({ machine }) => machine.rate));
+        const idleMs = (world.nowMs - endedMs) * rate;
         const what = `seed ${seed}: ${queue.name} ended ${idleMs} ms after its last use`;
         assert(idleMs >= queue.removeUnusedMs, what);
       }
