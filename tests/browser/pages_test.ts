@@ -199,7 +199,7 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
     const { settings } = await shop.client.queue("invoices").info();
     assertEquals([settings.leaseMs, settings.ttlMs], [120_000, 30 * 86_400_000]);
     await field("Max messages").fill("2");
-    await field("Overflow").selectOption("dropOldest");
+    await page.getByRole("combobox", { name: "Overflow" }).selectOption("dropOldest");
     await page.getByRole("button", { name: /^Save max messages/ }).click();
     await page.getByText(/can delete \d+ messages of queue "invoices"/).waitFor();
     await page.getByRole("button", { name: "Cancel" }).click();
