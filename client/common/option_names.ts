@@ -85,7 +85,7 @@ export function checkNoOptions(what: string, argument: unknown): void {
   if (argument !== undefined) checkOptionNames(what, argument as object, []);
 }
 
-/** The error for arguments that a method would ignore, as in BullMQ's `add(name, data, options)`. */
+/** The error for extra arguments, as in BullMQ's `add(name, data, options)`. */
 export function extraArgumentsError(signature: string): TypeError {
   return argumentTypeError(
     `Cannot call ${signature} with more arguments: a job's name and data both belong in the body. ` +

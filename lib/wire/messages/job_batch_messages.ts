@@ -23,7 +23,15 @@ import {
 } from "../format/readers.ts";
 import { foundJob } from "./job_messages.ts";
 
-const rules = { onFailure: word("continue", "cancel"), "rule?": word(...BATCH_FAILURE_RULES) };
+type RuleFields = {
+  readonly onFailure: Reader<"continue" | "cancel">;
+  readonly "rule?": Reader<typeof BATCH_FAILURE_RULES[number]>;
+};
+
+const rules: RuleFields = {
+  onFailure: word("continue", "cancel"),
+  "rule?": word(...BATCH_FAILURE_RULES),
+};
 const headers: Reader<Record<string, string>> = mapOf(text);
 
 export const jobBatchInfo: Reader<BatchReport> = record({

@@ -20,8 +20,7 @@ import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts
 import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import { compareQueueDeclaration, withFirstDefaults, withoutEdited } from "./declared_values.ts";
-import { withLosses } from "./edit_losses.ts";
-import { proposeUnlessLoss } from "./loss_guard.ts";
+import { proposeUnlessLoss, withLosses } from "./edit_losses.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { placementOf, type ShardCall } from "./shard_call.ts";
 import { inCatalog } from "./topic_requests.ts";
@@ -122,7 +121,7 @@ function proposeCreation(
       const created = reply.kind === "queue" && reply.created;
       whenReady(call, name, () => respondWithQueue(call, name, created));
     }, ended);
-  // A new queue turns the queue that it names into a dead-letter queue, which drops expired messages.
+  // The queue that a new one names becomes a dead-letter queue, which drops expired messages.
   if (!catalog?.find(settings.deadLetterQueue) || catalog.find(name)) return propose();
   proposeUnlessLoss(call, {
     changes: catalog.changesOf(name, settings),

@@ -68,7 +68,7 @@ export class OffsetMap {
   }
 
   #compact(): void {
-    // A consumer that keeps up causes this after every few acks, and a typed array is slow to create.
+    // A consumer that keeps up causes this every few acks, and a typed array is slow to create.
     const pairs = this.#pairs = this.#pairs.filter((_, at, all) => all[at - at % 2] !== DELETED);
     for (let at = 0; at < pairs.length; at += 2) {
       this.#pageOf(pairs[at]!)!.set(pairs[at]! % PAGE_OFFSETS, at);
