@@ -57,7 +57,9 @@ export class CatalogModel {
       if (acceptExisting) return { kind: "queue", queue: existing, created: false };
       if (existing.owner !== command.owner) return refused("queueLocked");
       const forDeadLetters = settings.forDeadLetters || existing.settings.forDeadLetters;
-      const omitted = Object.entries(existing.settings).filter(([one]) => !chosen.includes(one));
+      // Stored settings have `orderedDebounce` only if it is on.
+      const omitted = Object.entries({ orderedDebounce: undefined, ...existing.settings })
+        .filter(([one]) => !chosen.includes(one));
       const supplied = this.#shard.level >= 7
         ? Object.fromEntries(omitted)
         : this.policies.supplied(existing, chosen);

@@ -46,6 +46,8 @@ Deno.test("the tables of a partition use no Map or Set that has V8's maximum siz
     const url = new URL(`../${folder.name}/`, import.meta.url);
     for (const { name } of Deno.readDirSync(url)) {
       if (/_(test|testing|bench)\.ts$/.test(name)) continue;
+      // Its maps are pages of 4,096 offsets.
+      if (name === "offset_map.ts") continue;
       // A line without indentation declares a constant.
       if (/^ .*new (Map|Set)\b/m.test(Deno.readTextFileSync(new URL(name, url)))) found.push(name);
     }
