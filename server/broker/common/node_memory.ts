@@ -266,7 +266,10 @@ export class NodeMemory {
     const startMs = runtime.clock.monotonic();
     const isUrgent = hasGarbage && residentBytes >= RECOVERY_FRACTION * limitBytes;
     const pauseMs = this.#collectPauseMs * (isUrgent ? URGENT_PAUSE_FRACTION : 1);
-    if (!isDue || startMs < this.#collectedAtMs + pauseMs) return residentBytes;
+    // A slow collection causes a long pause, in which garbage alone would make the memory low.
+    const isOverdue = residentBytes >= LOW_FRACTION * limitBytes &&
+      this.#collectedBytes < COLLECT_FRACTION * limitBytes;
+    if (!isDue || !isOverdue && startMs < this.#collectedAtMs + pauseMs) return residentBytes;
     runtime.collectGarbage?.();
     runtime.giveBackMemory?.();
     const endMs = this.#collectedAtMs = runtime.clock.monotonic();

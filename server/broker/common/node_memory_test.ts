@@ -40,6 +40,9 @@ Deno.test("a node collects sooner before new garbage makes its memory low, and c
   timers.shift()!();
   await collected;
   assertEquals([collections, timers, memory.whenCollected(1 << 20)], [3, [], undefined]);
+
+  // Garbage alone does not make the memory low, even within the pause after a collection.
+  assertEquals([checkAfter(0, 950), memory.isLow], [4, false]);
 });
 
 Deno.test("connections borrow by the current resident size, and by their charge in a burst", () => {
