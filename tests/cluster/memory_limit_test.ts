@@ -127,6 +127,8 @@ Deno.test("the status, the findings and explain name the queue that fills memory
 Deno.test("a consumer gets a lower prefetch if its leases would not fit", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   await using client = await cluster.connect();
+  // With job records, each lease would also reserve memory for its progress.
+  await client.createQueue("jobs", { resultTtlMs: 0 });
   const queue = client.queue("jobs");
   for (let i = 0; i < 20; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
   for await (const _ of queue.consume({ prefetch: 20_000 })) {
@@ -175,6 +177,8 @@ Deno.test("a move waits until there is memory for a copy of the partition", asyn
 Deno.test("a drained queue does not wait for the deduplication keys of its acked messages", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   await using client = await cluster.connect();
+  // Job records would hide whether the keys are freed.
+  await client.createQueue("jobs", { resultTtlMs: 0 });
   const queue = client.queue("jobs");
   // This keeps the queue from becoming empty, which would free all keys.
   await queue.publish("later", { delayMs: 86_400_000 });
@@ -198,7 +202,7 @@ Deno.test("a drained queue does not wait for the keys whose rate limit has refil
   await queue.publish("later", { delayMs: 86_400_000 });
   const { count } = await fill(cluster, keyed(client, "large"));
   await queue.work(() => {}, { maxJobs: 50 * count, concurrency: 100 });
-  // This batch fits only once the keys are freed.
+  // This batch fits only once the keys are freed, and the job records have given way.
   const batch = Array.from({ length: 2_000 }, (_, i) => ({ body: "a", key: `${i}` }));
   await queue.publishBatch(batch, { timeoutMs: 8_000 });
 });

@@ -82,6 +82,8 @@ export class EvictionReconciler extends Reconciler<Drop> {
   }
 
   *#drops(candidates: Candidate[]): Generator<Drop> {
+    if (candidates.length === 0) return;
+    yield* this.#unblock(candidates);
     const { tenants } = this.host.memory;
     for (
       const own of Map.groupBy(candidates, (one) => tenants.of(one.identity.queueName)).values()
@@ -96,6 +98,20 @@ export class EvictionReconciler extends Reconciler<Drop> {
         const drop = excess > 0 && this.#dropOf(one, excess);
         if (drop) yield drop;
       }
+    }
+  }
+
+  /** A large publish can need more memory than the records otherwise leave free. */
+  *#unblock(candidates: readonly Candidate[]): Generator<Drop> {
+    const waiting = new Set(
+      this.shard.admission.blocked()
+        .filter(({ resource, owner }) => resource === "memory" && owner.kind === "queue")
+        .map(({ owner }) => owner.name),
+    );
+    for (const one of candidates) {
+      if (one.kind !== "dropJobRecords" || !waiting.has(one.identity.queueName)) continue;
+      const drop = this.#dropOf(one, 1);
+      if (drop !== undefined) yield drop;
     }
   }
 

@@ -21,7 +21,10 @@ const NO_MEMORY = { resource: "memory", owner: { kind: "queue", name: "q1" } } a
 class Rig {
   isMemoryFull = true;
   diskUsage: Usage | undefined;
-  readonly admission = { preview: () => this.isMemoryFull ? NO_MEMORY : undefined };
+  readonly admission = {
+    preview: () => this.isMemoryFull ? NO_MEMORY : undefined,
+    blocked: () => [],
+  };
   readonly machine = new ShardMachine({ shard: 0 });
   readonly clock = new ManualClock();
   proposals = 0;
