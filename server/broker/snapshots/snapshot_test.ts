@@ -44,6 +44,8 @@ function connectTo(cluster: TestCluster): Promise<Client> {
 
 /** Publishes messages of 500 bytes to a queue, and acks them, twenty at a time. */
 async function churn(client: Client, name: string, count: number): Promise<void> {
+  // Job records would make the snapshots larger than these small logs, and so make them rare.
+  await client.createQueue(name, { resultTtlMs: 0, acceptExisting: true });
   const queue = client.queue(name);
   for (let done = 0; done < count; done += 20) {
     await Promise.all(Array.from({ length: 20 }, () => queue.publish(new Uint8Array(500))));
