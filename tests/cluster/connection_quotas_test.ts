@@ -218,6 +218,8 @@ Deno.test("AMQP consumers that never ack wait at their user's share, until memor
   await using admin = await amqp.cluster.connect();
   const counts = { a: 0, b: 0 };
   const hoard = async (name: "a" | "b", count: number) => {
+    // Like a queue that an AMQP client declares, it keeps no job records.
+    await admin.createQueue(name, { resultTtlMs: 0 });
     await admin.queue(name).publishBatch(Array(count).fill({ body: "x" }));
     const channel = await amqp.channel();
     await channel.consume(name, () => counts[name]++);
