@@ -185,8 +185,12 @@ export interface NodeRuntime extends ClientRuntime {
   readonly memoryBytesMax?: number;
   /** The size of a thread's heap at which the process aborts. @default {no limit} */
   heapBytesMax?(): number;
-  /** Runs a full garbage collection in this thread. */
-  collectGarbage?(): void;
+  /**
+   * Runs a full garbage collection in this thread.
+   *
+   * @param shrinks Also compacts the heap and releases its empty pages, which takes longer.
+   */
+  collectGarbage?(shrinks?: boolean): void;
   /** Returns free memory, which the allocator keeps for reuse, to the operating system. */
   giveBackMemory?(): void;
   /**

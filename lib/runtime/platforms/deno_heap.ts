@@ -9,13 +9,13 @@
 export const HEAP_MIB_MAX = 1_000_000;
 
 const scope = globalThis as unknown as {
-  gc?(): void;
+  gc?(options?: object): void;
   readonly process: {
     getBuiltinModule(name: "v8"): {
       getHeapStatistics(): Record<"heap_size_limit", number>;
       setFlagsFromString(flags: string): void;
     };
-    getBuiltinModule(name: "vm"): { runInNewContext(code: string): () => void };
+    getBuiltinModule(name: "vm"): { runInNewContext(code: string): (options?: object) => void };
   };
 };
 
@@ -27,11 +27,12 @@ export function heapBytesMax(): number {
   return scope.process.getBuiltinModule("v8").getHeapStatistics().heap_size_limit;
 }
 
-export function collectGarbage(): void {
+export function collectGarbage(shrinks = false): void {
   if (collect === undefined) {
     // The flag now applies only to new contexts.
     scope.process.getBuiltinModule("v8").setFlagsFromString("--expose-gc");
     collect = scope.process.getBuiltinModule("vm").runInNewContext("globalThis.gc");
   }
-  collect();
+  if (shrinks) collect({ type: "major", execution: "sync", flavor: "last-resort" });
+  else collect();
 }

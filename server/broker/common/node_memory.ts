@@ -39,6 +39,12 @@ const URGENT_PAUSE_FRACTION = 1 / 5;
  */
 const COLLECT_GROWTH_FRACTION = 0.04;
 
+/**
+ * Below this limit, the empty pages that V8 keeps can make the memory low, and the heap is small
+ * enough to compact in a short pause.
+ */
+const SHRINK_LIMIT_BYTES = 512 << 20;
+
 /** Above the budget, small queues may add this fraction of it. */
 const MARGIN_FRACTION = 1 / 16;
 
@@ -272,6 +278,12 @@ export class NodeMemory {
     if (!isDue || !isOverdue && startMs < this.#collectedAtMs + pauseMs) return residentBytes;
     runtime.collectGarbage?.();
     runtime.giveBackMemory?.();
+    if (
+      limitBytes < SHRINK_LIMIT_BYTES && runtime.memoryBytes() >= RECOVERY_FRACTION * limitBytes
+    ) {
+      runtime.collectGarbage?.(true);
+      runtime.giveBackMemory?.();
+    }
     const endMs = this.#collectedAtMs = runtime.clock.monotonic();
     this.#collectPauseMs = Math.max(COLLECT_PAUSE_MS, COLLECT_PAUSE_FACTOR * (endMs - startMs));
     return this.#collectedBytes = runtime.memoryBytes();

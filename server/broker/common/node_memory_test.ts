@@ -58,3 +58,25 @@ Deno.test("connections borrow by the current resident size, and by their charge 
   assertEquals(hasSpare(), [false, false]);
   assertEquals(memory.hasSpare(380 << 20, false), true, "existing connections keep working");
 });
+
+Deno.test("a small node shrinks its heap before its memory is low", () => {
+  const isLowWith = (limitMiB: number): boolean => {
+    let fraction = 0.95;
+    const memory = new NodeMemory({
+      runtime: {
+        clock: { monotonic: () => 0 },
+        memoryBytes: () => fraction * (limitMiB << 20),
+        collectGarbage: (shrinks?: boolean) => void (fraction = shrinks ? 0.6 : 0.92),
+      },
+      limitBytes: limitMiB << 20,
+      thread: 0,
+      counters: threadCounters(1),
+      stateBytes: () => 0,
+      log: silentLogger,
+      changed() {},
+    } as unknown as NodeMemoryHost);
+    memory.check();
+    return memory.isLow;
+  };
+  assertEquals([isLowWith(256), isLowWith(1_024)], [false, true]);
+});
