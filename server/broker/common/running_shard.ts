@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Verdict } from "../../../format/resources.ts";
 import type { CommandFrom, Reply, ShardMachine } from "../../queue/mod.ts";
 import type {
   ConfigChangeStep,
@@ -107,7 +108,9 @@ export interface RunningShard extends ReplicaName, LogDates {
 
   // Commands.
 
-  readonly admission: Record<"admit" | "preview", (demand: Demand) => Refusal | undefined>;
+  readonly admission: Record<"admit" | "preview", (demand: Demand) => Refusal | undefined> & {
+    blocked(): Verdict[];
+  };
   /**
    * Proposes a command.
    *
