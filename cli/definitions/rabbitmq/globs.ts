@@ -4,10 +4,10 @@
  * @module
  */
 
+import { type AST, RegExpParser } from "npm:@eslint-community/regexpp@4.12.4";
 import { nameProblem } from "../../../format/queue_name.ts";
 import { matches, overlaps } from "../../../format/rules/glob.ts";
-import { bytesOf, type Regex } from "./regex.ts";
-import { type RegexNode, treeOf } from "./regex_tree.ts";
+import { type Regex, translate } from "./regex.ts";
 
 /** Patterns that match only names of some set. */
 export interface Globs {
@@ -26,6 +26,9 @@ const SOME_BYTES = "\u0104";
 /** Text that may be empty. A `*` beside it matches that text too. */
 const OPTIONAL = "\u0105";
 
+const SOURCE_LENGTH_MAX = 4_096;
+/** Bounds the depth of the recursion. */
+const GROUPS_MAX = 256;
 const EXPANSIONS_MAX = 64;
 const EXPANSION_LENGTH_MAX = 512;
 const CLASS_MEMBERS_MAX = 4;
@@ -40,7 +43,7 @@ const ANCHORED_END = new RegExp(`${END}[${STAR}${OPTIONAL}${END}]*$`);
 
 /** The patterns for the names that an expression matches. No name is empty. */
 export function globsOf({ source }: Regex): Globs {
-  const tree = treeOf(bytesOf(source));
+  const tree = treeOf(source);
   if (tree === undefined) return { globs: [], isExact: false };
   let isExact = true;
   const narrowed = <T>(value: T): T => {
@@ -57,30 +60,40 @@ export function globsOf({ source }: Regex): Globs {
   const joined = (parts: string[][]): string[] =>
     parts.reduce((heads, tails) => bounded(heads.flatMap((a) => tails.map((b) => a + b))), [""]);
 
-  const expand = (node: RegexNode): string[] => {
-    switch (node.kind) {
-      case "start":
-        return [START];
-      case "end":
-        return [END];
-      case "lookahead":
-        return narrowed([]);
-      case "sequence":
-        return joined(node.parts.map(expand));
-      case "choice":
-        return bounded(node.parts.flatMap(expand));
-      case "bytes":
-        if (isDot(node)) return [ANY_BYTE];
-        return node.isNegated || node.members.length > CLASS_MEMBERS_MAX
-          ? narrowed([])
-          : [...node.members];
-      case "repeat": {
-        const { body, min, max } = node;
+  const expand = (node: AST.Node): string[] => {
+    switch (node.type) {
+      case "Pattern":
+      case "Group":
+      case "CapturingGroup":
+        // A modifier, as in `(?i:a)`, changes what the group's characters match.
+        if (node.type === "Group" && node.modifiers) return narrowed([]);
+        return bounded(node.alternatives.flatMap(expand));
+      case "Alternative":
+        return joined(node.elements.map(expand));
+      case "Assertion":
+        if (node.kind === "start") return [START];
+        return node.kind === "end" ? [END] : narrowed([]);
+      case "Character":
+        return [String.fromCharCode(node.value)];
+      case "CharacterClassRange": {
+        const { min, max } = node;
+        const length = max.value - min.value + 1;
+        return Array.from({ length }, (_, at) => String.fromCharCode(min.value + at));
+      }
+      case "CharacterClass": {
+        const members = new Set(node.elements.flatMap(expand));
+        const isListable = !node.negate && members.size > 0 && members.size <= CLASS_MEMBERS_MAX;
+        return isListable ? [...members] : narrowed([]);
+      }
+      case "Quantifier": {
+        const { element: body, min, max } = node;
         if (isDot(body) && max === Infinity && min <= 1) return [min === 0 ? STAR : SOME_BYTES];
         if (min === 0) return max === 1 ? bounded(["", ...expand(body)]) : [OPTIONAL];
         if (min > COPIES_MAX) return narrowed([]);
         return joined([...Array<string[]>(min).fill(expand(body)), [max > min ? OPTIONAL : ""]]);
       }
+      default:
+        return isDot(node) ? [ANY_BYTE] : narrowed([]);
     }
   };
 
@@ -102,8 +115,17 @@ export function globsOf({ source }: Regex): Globs {
   return { globs, isExact: isExact || globs.includes("*") };
 }
 
-function isDot(node: RegexNode): boolean {
-  return node.kind === "bytes" && node.isNegated && node.members === "";
+/** The syntax tree; `undefined` if an expression is unsupported or too large, or ignores case. */
+function treeOf(source: string): AST.Pattern | undefined {
+  if (source.length > SOURCE_LENGTH_MAX || source.split("(").length > GROUPS_MAX) return undefined;
+  const native = translate(source);
+  if (native === undefined || native.ignoreCase) return undefined;
+  return new RegExpParser().parseLiteral(String(native)).pattern;
+}
+
+/** No name contains a line break, which a dot does not match. */
+function isDot(node: AST.Node): boolean {
+  return node.type === "CharacterSet" && node.kind === "any";
 }
 
 /** Whether a pattern matches every name that another one matches. */

@@ -42,7 +42,7 @@ const DEPENDS_ON_LOCALE = /\\[swb]|\[:|^\(\?i\)/i;
 let sandbox: { script: Script; context: Record<string, unknown> } | undefined;
 
 /** A string with one character for each byte of a text. */
-export function bytesOf(text: string): string {
+function bytesOf(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
@@ -65,8 +65,9 @@ function translateClass(token: string): string {
   return `${opener}${translated.replace(/(?<=\\[dsw])-/gi, "\\-")}]`;
 }
 
-/** The equivalent `RegExp`; `undefined` if there is none. */
-function translate(pcre: string): RegExp | undefined {
+/** The equivalent `RegExp`, on the `bytesOf()` a name; `undefined` if there is none. */
+export function translate(expression: string): RegExp | undefined {
+  const pcre = bytesOf(expression);
   const ignoresCase = pcre.startsWith("(?i)");
   const source = pcre.slice(ignoresCase ? 4 : 0).replace(TOKEN, (token) => {
     if (token.startsWith("\\Q")) return literal(token.slice(2).replace(/\\E$/, ""));
@@ -105,7 +106,7 @@ export class Regex {
    *   because starting a time limit costs far more than a match.
    */
   constructor(readonly source: string, names: ReadonlySet<string> = new Set()) {
-    this.#native = translate(bytesOf(source));
+    this.#native = translate(source);
     this.#names = names;
   }
 

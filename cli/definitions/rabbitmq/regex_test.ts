@@ -36,6 +36,15 @@ Deno.test("common expressions have exact patterns, and others narrower ones", ()
     ["^(jobs|q\\d+)$", ["jobs"], false],
     ["^(?!amq\\.).*", [], false],
     ["^a\\*$", [], false],
+    ["\\Aa/[b-c]\\z", ["a/b", "a/c"], true],
+    ["^\\Qa.b\\E$", ["a.b"], true],
+    ["^[a\\d]$", ["a"], false],
+    ["^[^a]$", [], false],
+    ["^[]$", [], false],
+    ["(?i)^mail$", [], false],
+    ["^(?i:mail)$", [], false],
+    ["^a++$", [], false],
+    [`${"(".repeat(2_000)}a${")".repeat(2_000)}`, [], false],
   ];
   for (const [source, globs, isExact] of cases) {
     assertEquals(globsOf(new Regex(source)), { globs, isExact }, source);
