@@ -1,32 +1,26 @@
 /**
- * A compact latency histogram.
- *
- * Bucket width grows with the value, which gives a precision of 1/64 from one microsecond up to
- * hours.
+ * A latency histogram, with a precision of three digits and a resolution of one microsecond.
  *
  * @module
  */
 
-const subBuckets = 64;
-/** The number of power-of-two ranges above 64 microseconds, which covers up to 38 hours. */
-const doublings = 31;
-
 export class Histogram {
-  readonly #counts = new Float64Array((doublings + 1) * subBuckets);
+  // The module is loaded on demand, because it slows the start of every command.
+  readonly #microseconds = process.getBuiltinModule("node:perf_hooks").createHistogram();
   count = 0;
   /** The exact maximum, or 0 if the histogram is empty. */
   maxMs = 0;
 
   /** Records a latency. Negative values count as 0, because two clocks may differ slightly. */
   record(ms: number): void {
-    const value = Math.max(0, ms);
-    this.#counts[bucketOf(value)]!++;
+    // The runtime accepts only positive integers.
+    this.#microseconds.record(Math.max(1, Math.ceil(ms * 1_000)));
     this.count++;
-    if (value > this.maxMs) this.maxMs = value;
+    this.maxMs = Math.max(this.maxMs, ms);
   }
 
   /**
-   * Returns the quantile `share` (0 to 1). The result is at most 1/64 too high.
+   * Returns the quantile `share` (0 to 1). The result is at most 0.1% too high.
    *
    * @example
    * ```ts
@@ -38,28 +32,9 @@ export class Histogram {
    * ```
    */
   percentileMs(share: number): number {
-    const wanted = Math.max(1, Math.ceil(share * this.count));
-    let seen = 0;
-    for (const [bucket, count] of this.#counts.entries()) {
-      seen += count;
-      if (seen >= wanted) return Math.min(upperEnd(bucket), this.maxMs);
-    }
-    return 0;
+    if (this.count === 0) return 0;
+    // Aim just below the rank, because a rounding error could otherwise select the next one.
+    const rank = Math.max(1, Math.ceil(share * this.count)) - 0.25;
+    return Math.min(this.#microseconds.percentile(100 * rank / this.count) / 1_000, this.maxMs);
   }
-}
-
-/** Buckets are one microsecond wide up to 64 microseconds. After that there are 64 per doubling. */
-function bucketOf(ms: number): number {
-  const microseconds = Math.ceil(ms * 1_000);
-  if (microseconds < subBuckets) return microseconds;
-  const exponent = Math.min(doublings - 1, 31 - Math.clz32(microseconds / subBuckets));
-  const inDoubling = Math.floor(microseconds / (1 << exponent)) - subBuckets;
-  return (exponent + 1) * subBuckets + Math.min(subBuckets - 1, inDoubling);
-}
-
-/** The largest value, in milliseconds, that falls into a bucket. */
-function upperEnd(bucket: number): number {
-  if (bucket < subBuckets) return bucket / 1_000;
-  const exponent = Math.floor(bucket / subBuckets) - 1;
-  return (((bucket % subBuckets) + subBuckets + 1) * 2 ** exponent - 1) / 1_000;
 }
