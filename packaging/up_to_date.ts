@@ -4,6 +4,7 @@
  * @module
  */
 
+import { globSync } from "node:fs";
 import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 
@@ -25,12 +26,9 @@ function modifiedAt(path: string): number {
   return Deno.statSync(path).mtime?.getTime() ?? 0;
 }
 
-function* sourcesIn(folder: string): Generator<string> {
-  for (const { name, isDirectory } of Deno.readDirSync(folder)) {
-    const path = `${folder}/${name}`;
-    if (isDirectory) yield* sourcesIn(path);
-    else if (/\.(tsx?|js|css|html|svg)$/.test(name) && !/_(test|bench)\.ts$/.test(name)) yield path;
-  }
+function sourcesIn(folder: string): string[] {
+  return globSync(`${folder}/**/*.{ts,tsx,js,css,html,svg}`, { cwd: repositoryRoot })
+    .filter((path) => !/_(test|bench)\.ts$/.test(path));
 }
 
 /**
@@ -41,8 +39,6 @@ function* sourcesIn(folder: string): Generator<string> {
 export function isUpToDate(output: string, ...others: string[]): boolean {
   if (!exists(output)) return false;
   const builtAt = modifiedAt(output);
-  return [
-    ...[...files, ...others].map((file) => repositoryRoot + file),
-    ...folders.flatMap((folder) => [...sourcesIn(repositoryRoot + folder)]),
-  ].every((source) => modifiedAt(source) < builtAt);
+  return [...files, ...others, ...folders.flatMap(sourcesIn)]
+    .every((path) => modifiedAt(repositoryRoot + path) < builtAt);
 }

@@ -14,13 +14,6 @@ import { formatBytes, formatCount, formatMany, formatTable, right } from "../ter
 import type { SegmentContents, ShardContents } from "../node/shard_contents.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
-function sumOf(
-  segments: readonly SegmentContents[],
-  of: (segment: SegmentContents) => number,
-): number {
-  return segments.reduce((sum, segment) => sum + of(segment), 0);
-}
-
 const deadBytesOf = ({ bytes, liveBytes }: SegmentContents): number => bytes - liveBytes;
 
 function jsonLine({ meta, holder }: DataView, contents: ShardContents): string {
@@ -62,8 +55,9 @@ function membersText({ voters, votersOutgoing, learners }: NonNullable<
 
 function summaryLines(contents: ShardContents, paint: Paint): string[] {
   const { shard, hardState, configuration, snapshot, segments, ready, leased } = contents;
-  const bytes = sumOf(segments, ({ bytes }) => bytes);
-  const live = sumOf(segments, ({ liveBytes }) => liveBytes);
+  const bytes = Math.sumPrecise(segments.map(({ bytes }) => bytes));
+  const live = Math.sumPrecise(segments.map(({ liveBytes }) => liveBytes));
+  const records = Math.sumPrecise(segments.map(({ records }) => records));
   const state = hardState === undefined
     ? "no term or vote"
     : `term ${formatCount(hardState.term)}, ` +
@@ -73,7 +67,7 @@ function summaryLines(contents: ShardContents, paint: Paint): string[] {
     `${paint.bold(`shard ${shard}`)}: ${state}` +
     (configuration === undefined ? "" : `; initial configuration: ${membersText(configuration)}`),
     `  log: ${formatMany(segments.length, "segment")}, ` +
-    `${formatMany(sumOf(segments, ({ records }) => records), "record")}, ${formatBytes(bytes)}: ` +
+    `${formatMany(records, "record")}, ${formatBytes(bytes)}: ` +
     `${formatBytes(live)} live, ${formatBytes(bytes - live)} dead`,
     `  messages: ${formatCount(ready)} ready, ${formatCount(leased)} leased`,
     snapshot === undefined

@@ -36,14 +36,10 @@ type Verdict = "same" | "differs" | "disputed" | "unknown";
  * ```
  */
 export function verdictsOf(replicas: readonly ReplicaHash[]): Verdict[] {
-  const counts = new Map<string, number>();
-  for (const replica of replicas) {
-    if (replica.hash === undefined) continue;
-    counts.set(stateOf(replica), (counts.get(stateOf(replica)) ?? 0) + 1);
-  }
+  const byState = Map.groupBy(replicas.filter(({ hash }) => hash !== undefined), stateOf);
   const isMajority = (state: string): boolean =>
-    counts.size === 1 || counts.get(state)! * 2 > replicas.length;
-  const hasMajority = [...counts.keys()].some(isMajority);
+    byState.size === 1 || byState.get(state)!.length * 2 > replicas.length;
+  const hasMajority = byState.keys().some(isMajority);
   return replicas.map((replica) => {
     if (replica.hash === undefined) return "unknown";
     if (!hasMajority) return "disputed";

@@ -110,8 +110,7 @@ export class Migration {
 
   async #noteWait(move: QueueMove, { kind, text }: Obstacle): Promise<void> {
     const { clock, follow, timeoutMs, onWait } = this.#options;
-    const wait = this.#waits.get(move) ?? { sinceMs: clock.monotonic(), isReported: false };
-    this.#waits.set(move, wait);
+    const wait = this.#waits.getOrInsert(move, { sinceMs: clock.monotonic(), isReported: false });
     const waitedMs = clock.monotonic() - wait.sinceMs;
     if (waitedMs >= timeoutMs && !follow && kind !== "expiring") return await move.stop(text);
     if (waitedMs < REPORT_WAIT_MS || wait.isReported) return;

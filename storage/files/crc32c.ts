@@ -32,8 +32,7 @@ interface Crc32cExports {
   readonly crc32cFolded: (crc: number, at: number, length: number) => number;
 }
 
-// The test broker also runs on versions of Node that lack `Uint8Array.fromBase64()`.
-const wasmBytes = Uint8Array.from(atob(crc32cWasm), (char) => char.charCodeAt(0));
+const wasmBytes = Uint8Array.fromBase64(crc32cWasm);
 
 const wasm = new WebAssembly.Instance(new WebAssembly.Module(wasmBytes))
   .exports as unknown as Crc32cExports;

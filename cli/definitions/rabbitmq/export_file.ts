@@ -341,9 +341,7 @@ class ExportReader {
   }
 
   #regex(source: string): Regex {
-    const regex = this.#expressions.get(source) ?? new Regex(source, this.#names);
-    this.#expressions.set(source, regex);
-    return regex;
+    return this.#expressions.getOrInsertComputed(source, () => new Regex(source, this.#names));
   }
 }
 

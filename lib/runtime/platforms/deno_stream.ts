@@ -5,6 +5,7 @@
  */
 
 import type { ByteStream } from "../runtime.ts";
+import { untilAborted } from "../waiting.ts";
 
 /** Wraps a connection in a byte stream, which takes ownership of it. */
 export function denoByteStream(conn: Deno.TcpConn | Deno.TlsConn): ByteStream {
@@ -27,18 +28,8 @@ export function abortableDial<Conn extends Deno.Conn>(
   dial: Promise<Conn>,
   signal: AbortSignal,
 ): Promise<Conn> {
-  return new Promise((resolve, reject) => {
-    const onAbort = () => {
-      reject(signal.reason);
-      dial.then((conn) => conn.close(), () => {});
-    };
-    signal.addEventListener("abort", onAbort, { once: true });
-    dial.then((conn) => {
-      signal.removeEventListener("abort", onAbort);
-      resolve(conn);
-    }, (error) => {
-      signal.removeEventListener("abort", onAbort);
-      reject(error);
-    });
+  return untilAborted(dial, signal).catch((error) => {
+    dial.then((conn) => conn.close(), () => {});
+    throw error;
   });
 }

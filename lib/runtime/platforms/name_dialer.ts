@@ -22,18 +22,11 @@ export function nameDialer<Connection extends { close(): void }>(
   clock: Clock,
 ): Dialer<Connection> {
   const inFlight = new Map<string, Promise<readonly string[]>>();
-  const find = (hostname: string) => {
-    let found = inFlight.get(hostname);
-    if (found === undefined) {
-      found = lookUp(hostname).finally(() => inFlight.delete(hostname));
-      inFlight.set(hostname, found);
-    }
-    return found;
-  };
+  const find = (hostname: string) => lookUp(hostname).finally(() => inFlight.delete(hostname));
   return {
     async connect({ hostname, port }, signal) {
       if (isIpAddress(hostname)) return await dialer.connect({ hostname, port }, signal);
-      const addresses = await untilAborted(find(hostname), signal);
+      const addresses = await untilAborted(inFlight.getOrInsertComputed(hostname, find), signal);
       if (addresses.length === 0) throw new Deno.errors.NotFound("host not found");
       return await dialFirst(
         interleaveFamilies(addresses),

@@ -55,9 +55,8 @@ export class JobWaiters {
     this.#counts.add(partitionId, 1);
     const wake = () => this.#wake(waiter);
     this.#timers.set(waiter, this.#clock.setTimeout(wake, Math.min(waitMs, WAIT_MS_MAX)));
-    const jobs = this.#byJob.get(partitionId) ?? new Map<number, Set<JobWaiter>>();
-    this.#byJob.set(partitionId, jobs.set(offset, (jobs.get(offset) ?? new Set()).add(waiter)));
-    this.#byLink.set(link, (this.#byLink.get(link) ?? new Set()).add(waiter));
+    this.#byJob.getOrInsert(partitionId, new Map()).getOrInsert(offset, new Set()).add(waiter);
+    this.#byLink.getOrInsert(link, new Set()).add(waiter);
   }
 
   /** Wakes the waiters of finished jobs: see `Effects.jobsEnded`. */

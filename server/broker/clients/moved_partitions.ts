@@ -171,13 +171,11 @@ export class MovedPartitions {
   }
 
   #link(client: ClientLink, shard: number): MovedLink {
-    let links = this.#links.get(client);
-    if (links === undefined) this.#links.set(client, links = new Map());
-    let link = links.get(shard);
-    if (link === undefined) {
-      links.set(shard, link = new MovedLink(client, this.#shard, shard, this.#host));
-    }
-    return link;
+    const links = this.#links.getOrInsert(client, new Map());
+    return links.getOrInsertComputed(
+      shard,
+      () => new MovedLink(client, this.#shard, shard, this.#host),
+    );
   }
 }
 

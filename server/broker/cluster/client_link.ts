@@ -115,9 +115,7 @@ export class SessionBindings {
     const previous = this.link(sessionId);
     this.release(sessionId);
     this.#bindings.set(sessionId, { link, attachIndex });
-    let sessions = this.#sessionsOf.get(link);
-    if (sessions === undefined) this.#sessionsOf.set(link, sessions = new Set());
-    sessions.add(sessionId);
+    this.#sessionsOf.getOrInsert(link, new Set()).add(sessionId);
     return previous === link ? undefined : previous;
   }
 

@@ -65,8 +65,7 @@ export class PeerConnectionErrors {
    */
   dialFailed(peer: NodeId, address: Address, error: unknown): string | undefined {
     const nowMs = this.#clock.monotonic();
-    const sinceMs = this.#unreachedSinceMs.get(peer) ?? nowMs;
-    this.#unreachedSinceMs.set(peer, sinceMs);
+    const sinceMs = this.#unreachedSinceMs.getOrInsert(peer, nowMs);
     // Replace "here" with this node's ID, because the peer logs the message too.
     const detail = messageOf(error).replace(/\bhere\b/, `at node ${this.#self}`);
     const reason = `Node ${this.#self} cannot connect to node ${peer} at ${

@@ -125,12 +125,11 @@ export class PeerProofs {
   }
 
   #of(node: NodeId): PeerAuthState {
-    let known = this.#known.get(node);
-    if (known === undefined) {
-      known = { ours: this.#secureRandom(CHALLENGE_BYTES), claimed: [], proved: undefined };
-      this.#known.set(node, known);
-    }
-    return known;
+    return this.#known.getOrInsertComputed(node, () => ({
+      ours: this.#secureRandom(CHALLENGE_BYTES),
+      claimed: [],
+      proved: undefined,
+    }));
   }
 
   /** Includes sender and recipient, so that a response cannot be replayed by another node. */

@@ -359,13 +359,8 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const { outbox } = this.shard.machine;
     const name = isTopic ? topicNameOf(queueName) : undefined;
     const lanes = isTopic ? outbox.lanes : feeds.flatMap(({ queue }) => [...outbox.lanesTo(queue)]);
-    const found: Transfer[] = [];
-    for (const { transfers } of lanes) {
-      for (const one of transfers.values()) {
-        if (one.as === "copy" && one.topic === name) found.push(one);
-      }
-    }
-    return found;
+    const all = Iterator.from(lanes).flatMap(({ transfers }) => transfers.values());
+    return all.filter((one) => one.as === "copy" && one.topic === name).toArray();
   }
 }
 

@@ -600,8 +600,7 @@ async function measureTransit(
       if (seen.has(entryIndex)) continue;
       seen.add(entryIndex);
       const name = death?.queue ?? (topic === undefined ? target : topicTarget(topic));
-      if (!owners.has(name)) owners.set(name, { target, entries: [] });
-      owners.get(name)!.entries.push(entryIndex);
+      owners.getOrInsert(name, { target, entries: [] }).entries.push(entryIndex);
     }
     await slices.step();
   }

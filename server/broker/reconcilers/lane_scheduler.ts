@@ -35,8 +35,7 @@ export class LaneScheduler {
     const key = laneKey(target);
     if (this.#lanes.has(key)) return;
     const id = this.#groupOf(target);
-    let group = this.#groups.get(id);
-    if (group === undefined) this.#groups.set(id, group = { turns: new Turns(), running: 0 });
+    const group = this.#groups.getOrInsertComputed(id, () => ({ turns: new Turns(), running: 0 }));
     group.turns.add(tenant, target.queue, target);
     this.#lanes.set(key, group);
   }

@@ -254,14 +254,10 @@ export abstract class Reconciler<T> {
   #recordFailure(task: T, key: unknown, reason: string): number {
     const { clock, random, log } = this.host;
     const nowMs = clock.monotonic();
-    let taskFailure = this.#failures.get(key);
-    if (taskFailure === undefined) {
+    const taskFailure = this.#failures.getOrInsertComputed(key, () => {
       const backoff = this.retries && new Backoff(this.retries, random);
-      this.#failures.set(
-        key,
-        taskFailure = { backoff, sinceMs: nowMs, warnAtMs: nowMs + WARN_AFTER_MS, reason },
-      );
-    }
+      return { backoff, sinceMs: nowMs, warnAtMs: nowMs + WARN_AFTER_MS, reason };
+    });
     taskFailure.reason = reason;
     const isLong = nowMs >= taskFailure.warnAtMs;
     if (isLong) taskFailure.warnAtMs = Infinity;

@@ -160,8 +160,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     if (needsCapacity && (target.messages <= 0 || target.bytes <= 0)) {
       if (!awaited) return false;
       const nowMs = this.host.clock.monotonic();
-      const sinceMs = fullSince.get(queue) ?? nowMs;
-      fullSince.set(queue, sinceMs);
+      const sinceMs = fullSince.getOrInsert(queue, nowMs);
       if (nowMs - sinceMs < FULL_WAIT_MS) return false;
       // The redrive does not wait for this queue again.
       fullSince.set(queue, -Infinity);
@@ -180,9 +179,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
   #fullSinceOf(redrive: Redrive): Map<string, number> {
     const running = new Set(Array.from(this.shard.machine.redrives.running, this.keyOf));
     for (const key of this.#fullSince.keys()) if (!running.has(key)) this.#fullSince.delete(key);
-    const since = this.#fullSince.get(this.keyOf(redrive)) ?? new Map<string, number>();
-    this.#fullSince.set(this.keyOf(redrive), since);
-    return since;
+    return this.#fullSince.getOrInsert(this.keyOf(redrive), new Map<string, number>());
   }
 
   /**
@@ -358,8 +355,7 @@ class Step {
     if (capacity <= 0 || this.isFull) return false;
     this.#allowed--;
     this.#capacities.set(lane, capacity - 1);
-    let letters = this.#moved.get(queue);
-    if (letters === undefined) this.#moved.set(queue, letters = { offsets: [], partitions: [] });
+    const letters = this.#moved.getOrInsert(queue, { offsets: [], partitions: [] });
     letters.offsets.push(letter.offset);
     letters.partitions.push(partition);
     return this.#found(letter);
@@ -367,8 +363,7 @@ class Step {
 
   skip(letter: SelectedDeadLetter, cause: SkipCause): true {
     const key = JSON.stringify(cause);
-    let letters = this.#skipped.get(key);
-    if (letters === undefined) this.#skipped.set(key, letters = { ...cause, offsets: [] });
+    const letters = this.#skipped.getOrInsert(key, { ...cause, offsets: [] });
     letters.offsets.push(letter.offset);
     this.left++;
     return this.#found(letter);

@@ -86,8 +86,7 @@ export function routeMessages(
     let canPublish = true;
     for (const queue of matched) {
       if (listed.length === LISTED_MAX) break;
-      if (!known.has(queue)) known.set(queue, describe(queue));
-      const found = known.get(queue);
+      const found = known.getOrInsertComputed(queue, describe);
       if (found === undefined) continue;
       listed.push(found.index);
       canPublish &&= found.canPublish;

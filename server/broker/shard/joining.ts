@@ -61,9 +61,7 @@ export class Joining {
 
   /** Records a join request from another node. */
   recordJoinRequest(shard: number, from: NodeId): void {
-    let requests = this.#joinRequests.get(shard);
-    if (requests === undefined) this.#joinRequests.set(shard, requests = new Map());
-    requests.set(from, this.#host.clock.monotonic());
+    this.#joinRequests.getOrInsert(shard, new Map()).set(from, this.#host.clock.monotonic());
   }
 
   /** Sends join requests. Called every {@linkcode JOIN_MS}. */
@@ -98,8 +96,7 @@ export class Joining {
       if (nowMs - requestedMs <= REQUEST_AGE_MS_MAX) lost++;
     }
     if (lost < members.others.length) return void this.#allLostSince.delete(shard);
-    const since = this.#allLostSince.get(shard) ?? nowMs;
-    this.#allLostSince.set(shard, since);
+    const since = this.#allLostSince.getOrInsert(shard, nowMs);
     if (nowMs - since < ALL_LOST_MS_MAX) return;
     this.#host.fail(new AllReplicasLostError(shard.id), shard);
   }

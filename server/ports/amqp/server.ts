@@ -124,8 +124,8 @@ class Server implements AmqpServer, ConnectionHost {
   }
 
   uniqueName(prefix: string): string {
-    const base64 = btoa(String.fromCharCode(...this.runtime.secureRandom(16)));
-    return prefix + base64.slice(0, 22).replaceAll("+", "-").replaceAll("/", "_");
+    const bytes = this.runtime.secureRandom(16);
+    return prefix + bytes.toBase64({ alphabet: "base64url", omitPadding: true });
   }
 
   measure(): AmqpMeasures {

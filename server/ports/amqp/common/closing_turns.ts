@@ -19,8 +19,7 @@ export class ClosingTurns {
 
   /** Calls `close` when these consumers fit: synchronously, unless others are closing. */
   async run(user: string, consumers: number, close: () => Promise<void>): Promise<void> {
-    const line: Line = this.#byUser.get(user) ?? { closing: 0, waiting: new Set() };
-    this.#byUser.set(user, line);
+    const line = this.#byUser.getOrInsertComputed(user, () => ({ closing: 0, waiting: new Set() }));
     const tryStart = (): boolean => {
       if (line.closing > 0 && line.closing + consumers > CLOSING_MAX) return false;
       line.closing += consumers;

@@ -136,8 +136,7 @@ export class Routing {
 
   async #lookUpEach<T>(all: readonly T[], lookUp: (one: T) => Promise<void>): Promise<void> {
     const { port, user } = this.#channel.connection;
-    const lookups = lookupsByPort.get(port) ?? new Map<string, number>();
-    lookupsByPort.set(port, lookups);
+    const lookups = lookupsByPort.getOrInsert(port, new Map<string, number>());
     const running = lookups.get(user) ?? 0;
     const count = Math.min(all.length, Math.max(1, (LOOKUPS_PER_USER_MAX - running) >> 1));
     lookups.set(user, running + count);

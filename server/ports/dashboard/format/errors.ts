@@ -84,16 +84,10 @@ export interface ErrorGroup<T> {
 
 /** Groups dead letters by reason and error, the largest group first. */
 export function groupByError<T extends Failure>(letters: readonly T[]): ErrorGroup<T>[] {
-  const groups = new Map<string, Omit<ErrorGroup<T>, "title"> & { title: string; letters: T[] }>();
-  for (const letter of letters) {
-    const { reason } = letter;
-    const { title, pattern, key } = signatureOf(letter);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, { key, title, reason, letters: [letter] });
-    else {
-      group.letters.push(letter);
-      if (group.title !== title) group.title = pattern;
-    }
-  }
-  return [...groups.values()].sort((a, b) => b.letters.length - a.letters.length);
+  const byKey = Map.groupBy(letters, (letter) => signatureOf(letter).key);
+  return Array.from(byKey, ([key, letters]) => {
+    const { title, pattern } = signatureOf(letters[0]!);
+    const varies = letters.some((letter) => signatureOf(letter).title !== title);
+    return { key, title: varies ? pattern : title, reason: letters[0]!.reason, letters };
+  }).sort((a, b) => b.letters.length - a.letters.length);
 }

@@ -263,9 +263,7 @@ function decoded(part: string): string {
 const validators = new WeakMap<Shape, Validator<JsonSchema>>();
 
 function validatorOf(shape: Shape): Validator<JsonSchema> {
-  let validator = validators.get(shape);
-  if (validator === undefined) validators.set(shape, validator = Compile(jsonSchemaOf(shape)));
-  return validator;
+  return validators.getOrInsertComputed(shape, () => Compile(jsonSchemaOf(shape)));
 }
 
 /** An unexpected body above this size is not read. */

@@ -33,11 +33,8 @@ const eventCache = new WeakMap<Overview, WeakMap<object, Uint8Array>>();
 const NO_PREDECESSOR = {};
 
 function eventOf(before: Overview | undefined, now: Overview): Uint8Array {
-  let events = eventCache.get(now);
-  if (events === undefined) eventCache.set(now, events = new WeakMap());
-  let event = events.get(before ?? NO_PREDECESSOR);
-  if (event === undefined) events.set(before ?? NO_PREDECESSOR, event = writeEvent(before, now));
-  return event;
+  const events = eventCache.getOrInsert(now, new WeakMap());
+  return events.getOrInsertComputed(before ?? NO_PREDECESSOR, () => writeEvent(before, now));
 }
 
 function writeEvent(before: Overview | undefined, now: Overview): Uint8Array {

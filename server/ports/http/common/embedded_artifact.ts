@@ -49,7 +49,7 @@ export class EmbeddedArtifact<T> {
       return JSON.parse(await buildFromSource(this.#script));
     }
     const { brotliDecompressSync } = await import("node:zlib");
-    const bytes = Uint8Array.from(atob(this.#packed), (letter) => letter.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(this.#packed);
     return JSON.parse(new TextDecoder().decode(brotliDecompressSync(bytes)));
   }
 }

@@ -90,7 +90,7 @@ async function authenticate(host: HttpHost, request: HttpRequest): Promise<Clien
 /** Returns an empty string for invalid Base64. */
 function decodeBase64(encoded: string): string {
   try {
-    return new TextDecoder().decode(Uint8Array.from(atob(encoded), (one) => one.charCodeAt(0)));
+    return new TextDecoder().decode(Uint8Array.fromBase64(encoded));
   } catch {
     return "";
   }

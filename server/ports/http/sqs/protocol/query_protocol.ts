@@ -36,9 +36,7 @@ export function readForm(query: string, body: Uint8Array): Form {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(body);
     const form = new Map<string, string>();
     for (const part of [text, query]) {
-      for (const [name, value] of new URLSearchParams(part)) {
-        if (!form.has(name)) form.set(name, value);
-      }
+      for (const [name, value] of new URLSearchParams(part)) form.getOrInsert(name, value);
     }
     // `URLSearchParams` silently decodes invalid UTF-8 escapes to U+FFFD. `decodeURIComponent()`
     // throws on them instead.
