@@ -210,7 +210,7 @@ Deno.test({
   },
 });
 
-Deno.test("flowmq sub exits quietly when its output pipe closes, and requeues the rest", async () => {
+Deno.test("flowmq sub exits with 1 when its output pipe closes, and requeues the rest", async () => {
   await using cluster = await LocalCluster.start({ nodes: 1 });
   await using client = await connect(cluster.servers);
   const queue = client.queue("pipe");
@@ -224,7 +224,13 @@ Deno.test("flowmq sub exits quietly when its output pipe closes, and requeues th
     code: (await child.status).code,
     stderr: await new Response(child.stderr).bytes(),
   }));
-  assertEquals([code, new TextDecoder().decode(stderr)], [ExitCode.ok, ""]);
+  assertEquals(
+    [code, new TextDecoder().decode(stderr)],
+    [
+      ExitCode.failed,
+      "flowmq: the reader closed the pipe: the unwritten messages stay in the queue\n",
+    ],
+  );
   const { ready, acked } = await queue.info();
   assertEquals([ready, acked], [1, 1]);
 });

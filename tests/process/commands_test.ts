@@ -72,17 +72,19 @@ processTest(
   { nodes: 1 },
   async ({ shell }) => {
     await shell.output("seq 1 100 | flowmq pub numbers");
-    assertEquals(await shell.output("flowmq sub numbers --count 3"), "1\n2\n3\n");
-    assertEquals(
-      await shell.output("flowmq sub numbers 2> /dev/null | head -n 1; echo ${PIPESTATUS[0]}"),
-      "2\n",
-    );
-    // The reader closes the pipe before the rest is written, which is not an error.
+    assertEquals(await shell.output("flowmq sub numbers --count 3 --ack"), "1\n2\n3\n");
     assertEquals(
       await shell.output(
-        "flowmq sub numbers --ack --prefetch 1 | head -n 1; echo ${PIPESTATUS[0]}",
+        "flowmq sub numbers --count 50 2> /dev/null | head -n 1; echo ${PIPESTATUS[0]}",
       ),
-      "4\n0\n",
+      "2\n",
+    );
+    // The reader closes the pipe before the rest is written.
+    assertEquals(
+      await shell.output(
+        "flowmq sub numbers --ack --prefetch 1 2> /dev/null | head -n 1; echo ${PIPESTATUS[0]}",
+      ),
+      "4\n1\n",
     );
     const rest = (await shell.output("flowmq sub numbers --ack --no-wait")).trim().split("\n");
     // Messages that head read but did not print are consumed too, but the rest remain, without

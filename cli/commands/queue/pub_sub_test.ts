@@ -123,14 +123,16 @@ Deno.test("flowmq pub --unique rejects several lines before it stores any", () =
     assertEquals((await call("sub q --no-wait")).stdout, "3\n");
   }));
 
-Deno.test("flowmq sub acks into a pipe only with --count or --ack", () =>
+Deno.test("flowmq sub acks into a pipe only with --count 1 or --ack", () =>
   withNode(async (call) => {
     const piped = (line: string) =>
       call(line, Object.assign(new MemoryTerminal(), { stdoutIsPipe: true }));
     await call("pub jobs", "1\n2\n3\n");
-    const { code, stdout, stderr } = await piped("sub jobs --no-wait");
-    assertEquals([code, stdout], [ExitCode.usage, ""]);
-    assertMatch(stderr.join(), /stdout is a pipe.*--exec.*queue peek/);
+    for (const flags of ["--no-wait", "--count 2"]) {
+      const { code, stdout, stderr } = await piped(`sub jobs ${flags}`);
+      assertEquals([code, stdout], [ExitCode.usage, ""]);
+      assertMatch(stderr.join(), /stdout is a pipe.*--exec.*queue peek/);
+    }
     assertEquals((await piped("sub jobs --no-wait --no-ack")).stdout, "1\n2\n3\n");
     assertEquals((await piped("sub jobs --count 1 --exec cat")).stdout, "1");
     assertEquals((await piped("sub jobs --count 1")).stdout, "2\n");
@@ -286,12 +288,14 @@ Deno.test("flowmq sub explains why a non-empty queue delivers nothing", async ()
   });
 });
 
-Deno.test("flowmq sub does not ack messages that a closed pipe rejected", async () => {
+Deno.test("flowmq sub exits with 1 on a closed pipe, and does not ack the unwritten messages", async () => {
   await withNode(async (call) => {
     await call("pub jobs", "1\n2\n3\n");
     const terminal = new MemoryTerminal();
     terminal.stdout.isClosed = true;
-    assertEquals((await call("sub jobs", terminal)).code, ExitCode.ok);
+    const { code, stderr } = await call("sub jobs", terminal);
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stderr.join(), /the reader closed the pipe/);
     const { acked, ready } = JSON.parse((await call("queue info jobs --json")).stdout);
     assertEquals({ acked, ready }, { acked: 0, ready: 3 });
     assertEquals((await call("sub jobs --no-wait")).stdout, "1\n2\n3\n");

@@ -164,10 +164,12 @@ function settlerOf(
         formatCount(reasonBytesMax),
     );
   }
-  if (given === undefined && count === undefined && terminal.stdoutIsPipe) {
+  // A pipe does not report how much its reader has used. With one message, as in `$(…)`, there is
+  // no rest that the reader could leave unread.
+  if (given === undefined && count !== 1 && terminal.stdoutIsPipe) {
     throw new UsageError(
       "stdout is a pipe, so messages would be deleted before its reader has them: process them " +
-        "with --exec, view them with flowmq queue peek, take some with --count, or add --ack",
+        "with --exec, view them with flowmq queue peek, take one with --count 1, or add --ack",
     );
   }
   if (noAck) return undefined;
@@ -292,6 +294,12 @@ interface Unsettled {
   failure?: unknown;
 }
 
+/** Other commands exit with 0 on a closed pipe, but `sub` may have acked unread messages. */
+function failOnBrokenPipe(error: unknown): never {
+  if (!(error instanceof Deno.errors.BrokenPipe)) throw error;
+  throw new CommandError("the reader closed the pipe: the unwritten messages stay in the queue");
+}
+
 /** Creates a printer that writes messages to stdout in the selected format and settles them. */
 function deliveryPrinter(
   { json, raw }: Values,
@@ -304,7 +312,7 @@ function deliveryPrinter(
       if (json) return [jsonLine(deliveryJson(delivery))];
       return raw ? [delivery.body] : [delivery.body, newline];
     },
-    write: (bytes) => stdout.write(bytes),
+    write: (bytes) => stdout.write(bytes).catch(failOnBrokenPipe),
     settle,
     onSettleFailed(error) {
       // A canceled message is not redelivered, so there is nothing to report.
@@ -434,7 +442,8 @@ export const sub = clusterCommand({
   description: [
     "Prints each body and a newline until Ctrl-C, and acks each message when it is written. " +
     "Several subs on one queue share its messages round-robin. To process messages at least " +
-    "once, use --exec. If stdout is a pipe, sub needs --count, --ack or --no-ack.",
+    "once, use --exec. If stdout is a pipe, sub needs --count 1, --ack or --no-ack. " +
+    "It exits with 1 if the reader closes the pipe before a message is written.",
     "If messages are waiting but none is delivered, the command explains why on stderr, for " +
     "example because the queue is paused or other consumers have leased them all. If no node " +
     "responds or the cluster has no leader, it reports the outage and resumes afterward. " +
