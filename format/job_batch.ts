@@ -19,7 +19,7 @@ export const JobBatchHeader = {
 export const BATCH_FAILURE_RULES = ["fail", "cancel", "continue"] as const;
 
 /**
- * What a member that does not succeed does to its batch:
+ * The failure policy of a batch, which applies to each member that does not succeed:
  *
  * - `fail`: the other members continue, and the batch fails when they have finished.
  * - `cancel`: the same, but a failed member fails the batch at once, and cancels the others.
@@ -85,7 +85,7 @@ export interface JobBatchInfo {
    * - `replaced`: it was still open when another batch was created with its `unique` key.
    */
   readonly state: JobBatchState;
-  /** What a member that does not succeed does to the batch. */
+  /** The failure policy for members that do not succeed. */
   readonly onFailure: BatchFailureRule;
   /** The members known so far, including those that members have added. */
   readonly total: number;

@@ -24,7 +24,7 @@ export interface Plan {
   readonly unmapped: readonly Unmapped[];
   /** By name, the final settings of the queues that the plan creates or changes. */
   readonly changedQueues: ReadonlyMap<string, QueueSettings>;
-  /** What the plan can delete, once `withLosses()` has asked the cluster. */
+  /** The data that the plan can delete. `withLosses()` fetches it from the cluster. */
   readonly losses?: readonly Loss[];
 }
 

@@ -12,7 +12,7 @@ import type { PartitionStats } from "../views/partition_stats.ts";
 import { type LimitName, magnitude, READY_LIMITS } from "./policy_rules.ts";
 import { changesDestination } from "./dead_letter_route.ts";
 
-/** What a queue holds, and the number of messages in transit to it. */
+/** A queue's stored data, and the number of messages in transit to it. */
 export interface QueueContents {
   readonly partitions: readonly PartitionStats[];
   readonly growingFrom?: number | undefined;
@@ -22,7 +22,7 @@ export interface QueueContents {
 /** An upper bound of the messages that an edit deletes. */
 export type LossCounter = (contents: QueueContents) => number;
 
-/** What a change of settings can delete from one queue. */
+/** The data that a change of settings can delete from one queue. */
 export interface Loss {
   readonly queue: string;
   readonly messages: number;

@@ -172,7 +172,7 @@ Deno.test("the batches that waiting dead letters keep count toward a maximum of 
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 8 * MIB });
   await client.createQueue("shop.a.dead", { maxMessages: 1 });
-  // The eviction of job records would add log entries of its own.
+  // The eviction of job records would add further log entries.
   await client.createQueue("shop.a", { deadLetterExpired: true, resultTtlMs: 0 });
   await cluster.advance(1_000);
   const queue = client.queue("shop.a");

@@ -301,7 +301,7 @@ export class JobTable implements RecordObserver {
     this.#chargeCustomIds((this.#customIds ??= new CustomIds()).add(offset, customId));
   }
 
-  /** Takes over the ids of the live jobs, unless it has ids of its own. Returns whether it did. */
+  /** Adopts the custom ids of the live jobs. Returns `false` if the table already has ids. */
   adoptIds(ids: CustomIds): boolean {
     if (this.#customIds !== undefined) return false;
     this.#customIds = ids;
@@ -489,7 +489,7 @@ export class JobTable implements RecordObserver {
 
   /**
    * Drops up to `countMax` of the oldest records before they expire. Returns the time before which
-   * no finished job has a record any more.
+   * the table has no records of finished jobs.
    */
   evict(countMax: number): number {
     const { nowMs } = this.#shard;
@@ -526,7 +526,7 @@ export class JobTable implements RecordObserver {
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
 
-  /** Takes over the records that a move has copied in advance. It must have none of its own. */
+  /** Adopts the records that a move has copied in advance. The table must be empty. */
   adopt({ records, bytes, origins }: CopiedRecords, shiftMs: number): void {
     invariant(this.#records.isEmpty, "A job table adopts all of its records");
     records.handOver(this, shiftMs);
