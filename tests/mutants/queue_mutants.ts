@@ -430,8 +430,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a snapshot contains the delayed messages",
     edits: [{
       file: "server/queue/partition/partition_capture.ts",
-      find: "groups(delayed.drain())",
-      replace: "groups([])",
+      find: "groupsOf(delayed.drain(), PART_LEASES_MAX)",
+      replace: "groupsOf([], PART_LEASES_MAX)",
     }],
     foundBy: "cluster",
     needs: ["shortLog", "delays"],

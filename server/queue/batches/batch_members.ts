@@ -21,6 +21,7 @@ import { invariant } from "../structures/invariant.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
 import { type ListsOwner, MemberLists } from "./member_lists.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /**
  * How long the source of a canceled batch stays, to cancel late members before they are delivered.
@@ -253,14 +254,12 @@ export class BatchMembers {
       const canceled = canceledAtMs === undefined ? {} : { canceledAtMs };
       return { ticket, source, counts: counts.encode(), ...canceled };
     });
-    for (let at = 0; at < sources.length; at += PART_COUNTS_MAX) {
-      parts.push({ kind: "batchSources", sources: sources.slice(at, at + PART_COUNTS_MAX) });
+    for (const some of groupsOf(sources, PART_COUNTS_MAX)) {
+      parts.push({ kind: "batchSources", sources: some });
     }
     const used = this.#ranges.filter(({ live }) => live > 0);
-    const rangesMax = PART_LEASES_MAX / 8;
-    for (let first = 0; first < used.length; first += rangesMax) {
+    for (const some of groupsOf(used, PART_LEASES_MAX / 8)) {
       const tickets = new LargeMap<string, number>();
-      const some = used.slice(first, first + rangesMax);
       const ranges = new Float64Array(RANGE_FIELDS * some.length);
       for (const [at, { start, end, live, generation, source: { ticket } }] of some.entries()) {
         if (!tickets.has(ticket)) tickets.set(ticket, tickets.size);

@@ -24,6 +24,7 @@ import { JobBatch } from "./job_batch.ts";
 import { MemberCounts, type MemberOutcome } from "./member_counts.ts";
 import { MemberPlaces } from "./member_places.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
@@ -239,17 +240,16 @@ export class JobBatches {
   capture(): JobBatchPart[] {
     const parts: JobBatchPart[] = [];
     const all = [...this.#batches.values()];
-    for (let at = 0; at < all.length; at += PART_COUNTS_MAX) {
-      const batches = all.slice(at, at + PART_COUNTS_MAX).map((batch) => batch.capture());
-      parts.push({ kind: "jobBatches", batches });
+    for (const some of groupsOf(all, PART_COUNTS_MAX)) {
+      parts.push({ kind: "jobBatches", batches: some.map((batch) => batch.capture()) });
     }
     const reports = all.flatMap(({ offset, sources }) =>
       Array.from(sources, ([source, { queue, partition, counts }]) => {
         return { offset, source, queue, partition, counts: counts.encode() };
       })
     );
-    for (let at = 0; at < reports.length; at += PART_COUNTS_MAX) {
-      parts.push({ kind: "batchReports", reports: reports.slice(at, at + PART_COUNTS_MAX) });
+    for (const some of groupsOf(reports, PART_COUNTS_MAX)) {
+      parts.push({ kind: "batchReports", reports: some });
     }
     return [
       ...parts,

@@ -6,16 +6,20 @@
 
 import { JobBatches } from "../batches/job_batches.ts";
 import { type JobBatchPart, type MemberPlace, renameTicket } from "../../../format/job_batch.ts";
-import type { Move, PartitionFeature, PartRules, Restore } from "./feature.ts";
+import {
+  FEATURE_DEFAULTS,
+  type Move,
+  type PartitionFeature,
+  type PartRules,
+  type Restore,
+} from "./feature.ts";
 
 const BATCH_PARTS = { feature: "jobBatches", subject: "Job batches" } as const;
 const LIST_PARTS = { feature: "memberLists", subject: "These job batches" } as const;
 
 export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new JobBatches(host, host.messages, host.shard),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   // `job_batch_index.ts` discards it, when it updates the shard's totals.
   isUnused: null,
   isIdle: () => false,
@@ -25,21 +29,13 @@ export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
   published(batches, _, { given: { members }, firstOffset, repeats, nowMs }) {
     if (members !== undefined) batches.members.join(firstOffset, members, repeats, nowMs);
   },
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
   due: (batches, _, offset) => batches.due(offset),
   ending: (batches, _, offset, { member }) => batches.ending(offset, member),
   purging: (batches, _, { member }) => batches.purging(member),
-  drained: null,
-  renewed: null,
-  arrived: null,
   deadlines: {
     firstMs: (batches) => batches.firstDeadlineMs,
     advance: (batches, _, nowMs, countMax) => batches.advanceTime(nowMs, countMax),
   },
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: (batches) => batches.checkInvariants(),
@@ -52,7 +48,6 @@ export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
     memberPlaces: rules(LIST_PARTS),
     memberLists: rules(LIST_PARTS),
   },
-  header: null,
 };
 
 /** The translations keep a part's kind. */

@@ -20,7 +20,8 @@ import { BLOCK_TOKEN_PREFIX, type KeyBlocker } from "../../../format/transfer.ts
 import type { Messages } from "../messages/messages.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import { LargeMap } from "../structures/large_collections.ts";
-import type { FeatureHost, PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type FeatureHost, type PartitionFeature } from "./feature.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** The memory of a blocker, with its token and its entries in both maps. */
 const BLOCKER_BYTES = 400;
@@ -78,9 +79,8 @@ export class BlockedKeys {
 }
 
 export const BLOCKED_KEYS: PartitionFeature<BlockedKeys, PartOf<"blockedKeys">> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new BlockedKeys(host.messages),
-  isEnabled: null,
-  needsSetting: false,
   applySettings(blocked, { identity }) {
     if (identity.settings.order === "key") return;
     for (const token of [...blocked.byToken.keys()]) blocked.delete(token);
@@ -98,22 +98,16 @@ export const BLOCKED_KEYS: PartitionFeature<BlockedKeys, PartOf<"blockedKeys">> 
       blocked.delete(blocker.token);
     }
   },
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: null,
   purging: null,
-  drained: null,
-  renewed: null,
-  arrived: null,
-  deadlines: null,
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: null,
-  capture: (blocked) => partsOf([...blocked.byToken.values()]),
+  capture: (blocked) =>
+    groupsOf([...blocked.byToken.values()], PART_ITEMS_MAX).map((blockers) => ({
+      kind: "blockedKeys",
+      blockers,
+    })),
   parts: {
     blockedKeys: {
       restore: (blocked, part) => part.blockers.forEach((one) => blocked.add(one)),
@@ -129,11 +123,4 @@ export const BLOCKED_KEYS: PartitionFeature<BlockedKeys, PartOf<"blockedKeys">> 
       needs: { feature: "blockedKeys", subject: "Keys that wait for a dead letter" },
     },
   },
-  header: null,
 };
-
-function* partsOf(all: readonly KeyBlocker[]): Generator<PartOf<"blockedKeys">> {
-  for (let at = 0; at < all.length; at += PART_ITEMS_MAX) {
-    yield { kind: "blockedKeys", blockers: all.slice(at, at + PART_ITEMS_MAX) };
-  }
-}

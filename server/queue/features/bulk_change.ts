@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { FeatureHost, PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type FeatureHost, type PartitionFeature } from "./feature.ts";
 
 export class BulkChange {
   /** Whether it drops the ready messages above `maxReady` or `maxReadyBytes`. */
@@ -35,31 +35,20 @@ export class BulkChange {
 }
 
 export const BULK_CHANGE: PartitionFeature<BulkChange> = {
+  ...FEATURE_DEFAULTS,
   create: () => new BulkChange(),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   isUnused: (bulk) => bulk.isFinished,
   isIdle: () => false,
   memoryBytes: () => 0,
   retainedBytes: null,
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: null,
   purging: null,
-  drained: null,
-  renewed: null,
-  arrived: null,
   deadlines: {
     firstMs: (_, { shard }) => shard.nowMs,
     advance: (bulk, host, _nowMs, countMax) => bulk.end(host, countMax),
   },
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: null,

@@ -11,7 +11,7 @@
  */
 
 import { CANCELLATION_BOUNDS } from "../../../format/cancellation.ts";
-import type { FeatureHost, PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type FeatureHost, type PartitionFeature } from "./feature.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** How far a message had come when it was canceled. Stored in snapshots. */
@@ -151,26 +151,17 @@ export class Cancellations {
 }
 
 export const CANCELLATIONS: PartitionFeature<Cancellations> = {
+  ...FEATURE_DEFAULTS,
   create: () => new Cancellations(),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   isUnused: (records) => records.firstDeadlineMs === Infinity,
   isIdle: () => false,
   memoryBytes: (records) => records.memoryBytes,
   retainedBytes: (records) => ({ otherBytes: records.memoryBytes }),
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: null,
   purging: null,
-  drained: null,
   renewed: (records, { shard }) => records.renew(shard.nowMs),
-  arrived: null,
   deadlines: {
     firstMs: (records) => records.firstDeadlineMs,
     advance(records, _, nowMs) {
@@ -178,7 +169,6 @@ export const CANCELLATIONS: PartitionFeature<Cancellations> = {
       return 0;
     },
   },
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: null,

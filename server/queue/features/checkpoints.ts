@@ -9,7 +9,8 @@
 import { PART_LEASES_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { LargeMap } from "../structures/large_collections.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** The memory of a checkpoint. */
 export const CHECKPOINT_BYTES = 120;
@@ -70,29 +71,18 @@ export class Checkpoints {
 }
 
 export const CHECKPOINTS: PartitionFeature<Checkpoints, CheckpointsPart> = {
+  ...FEATURE_DEFAULTS,
   create: () => new Checkpoints(),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   isUnused: (checkpoints) => checkpoints.size === 0,
   isIdle: (checkpoints) => checkpoints.size === 0,
   memoryBytes: (checkpoints) => checkpoints.size * CHECKPOINT_BYTES,
   retainedBytes: null,
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: (checkpoints, _, offset) => checkpoints.delete(offset),
   purging: (checkpoints, { messages }) => checkpoints.keepOnly(messages.leases.offsets()),
-  drained: null,
-  renewed: null,
   // A move may have copied them in another order.
   arrived: (checkpoints) => checkpoints.keepOnly(checkpoints.values().map(({ offset }) => offset)),
-  deadlines: null,
-  outbox: null,
   logEntries: {
     data: "checkpoints",
     firstIndex: (checkpoints) => checkpoints.firstEntryIndex,
@@ -127,12 +117,10 @@ export const CHECKPOINTS: PartitionFeature<Checkpoints, CheckpointsPart> = {
       needs: { feature: "checkpoints", subject: "Checkpoints" },
     },
   },
-  header: null,
 };
 
 function* partsOfCheckpoints(all: readonly Checkpoint[]): Generator<CheckpointsPart> {
-  for (let at = 0; at < all.length; at += PART_LEASES_MAX) {
-    const some = all.slice(at, at + PART_LEASES_MAX);
+  for (const some of groupsOf(all, PART_LEASES_MAX)) {
     const column = (name: keyof Checkpoint) => Float64Array.from(some, (one) => one[name]);
     yield {
       kind: "checkpoints",

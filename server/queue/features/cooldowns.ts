@@ -14,7 +14,8 @@ import { invariant } from "../structures/invariant.ts";
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 import { countStep } from "../structures/work.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** The memory of a cooldown. */
 export function cooldownBytes(key = ""): number {
@@ -112,9 +113,8 @@ export class Cooldowns {
 }
 
 export const COOLDOWNS: PartitionFeature<Cooldowns, PartOf<"cooldowns">> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new Cooldowns(host.messages),
-  isEnabled: null,
-  needsSetting: false,
   applySettings: (cooldowns) => cooldowns.applySettings(),
   isUnused: (cooldowns) => cooldowns.size === 0,
   isIdle: () => false,
@@ -122,25 +122,20 @@ export const COOLDOWNS: PartitionFeature<Cooldowns, PartOf<"cooldowns">> = {
   retainedBytes: (cooldowns) => ({ otherBytes: cooldowns.memoryBytes }),
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: null,
   purging: null,
-  drained: null,
-  renewed: null,
-  arrived: null,
   deadlines: {
     firstMs: (cooldowns) => cooldowns.firstDeadlineMs,
     advance: (cooldowns, _, nowMs, countMax) => cooldowns.endDue(nowMs, countMax),
   },
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: (cooldowns) => cooldowns.checkInvariants(),
-  capture: (cooldowns) => partsOfCooldowns(cooldowns.list()),
+  capture: (cooldowns) =>
+    groupsOf(cooldowns.list(), PART_ITEMS_MAX).map((some) => ({
+      kind: "cooldowns",
+      cooldowns: some,
+    })),
   parts: {
     cooldowns: {
       restore: (cooldowns, part) => part.cooldowns.forEach((one) => cooldowns.add(one)),
@@ -153,15 +148,8 @@ export const COOLDOWNS: PartitionFeature<Cooldowns, PartOf<"cooldowns">> = {
       needs: { feature: "cooldowns", subject: "Cooldowns" },
     },
   },
-  header: null,
 };
 
 function hashOf(key: string | undefined): number {
   return key === undefined ? NO_KEY : hashKey(key);
-}
-
-function* partsOfCooldowns(all: readonly Cooldown[]): Generator<PartOf<"cooldowns">> {
-  for (let at = 0; at < all.length; at += PART_ITEMS_MAX) {
-    yield { kind: "cooldowns", cooldowns: all.slice(at, at + PART_ITEMS_MAX) };
-  }
 }

@@ -16,7 +16,8 @@ import { invariant } from "../structures/invariant.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import type { FeatureHost, PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type FeatureHost, type PartitionFeature } from "./feature.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** The memory of an entry in the map. */
 const ENTRY_BYTES = 80;
@@ -70,9 +71,8 @@ export class OpenBursts {
 }
 
 export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new OpenBursts(host.messages),
-  isEnabled: null,
-  needsSetting: false,
   applySettings(bursts, host) {
     if (!ordersBursts(host)) bursts.clear();
   },
@@ -82,20 +82,10 @@ export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> 
   retainedBytes: null,
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending(bursts, _, offset) {
     if (bursts.offsets.has(offset)) bursts.endForKeyOf(offset);
   },
   purging: (bursts) => bursts.clear(),
-  drained: null,
-  renewed: null,
-  arrived: null,
-  deadlines: null,
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: (bursts) => bursts.checkInvariants(),
@@ -109,13 +99,10 @@ export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> 
       needs: { feature: "orderedDebounce", subject: "Ordered debounces" },
     },
   },
-  header: null,
 };
 
 function* partsOf(offsets: OffsetSet): Generator<PartOf<"openBursts">> {
-  const all = offsets[Symbol.iterator]();
-  for (let left = offsets.size; left > 0; left -= PART_ITEMS_MAX) {
-    const length = Math.min(left, PART_ITEMS_MAX);
-    yield { kind: "openBursts", offset: Float64Array.from({ length }, () => all.next().value) };
+  for (const some of groupsOf(offsets, PART_ITEMS_MAX)) {
+    yield { kind: "openBursts", offset: Float64Array.from(some) };
   }
 }

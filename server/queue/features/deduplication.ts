@@ -7,15 +7,13 @@
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { PartOf } from "../../../format/machine_snapshot.ts";
 import { Deduplicator, type DedupState } from "../messages/deduplicator.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 
 type Part = PartOf<"uniques" | "remembered" | "fingerprints">;
 
 export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
+  ...FEATURE_DEFAULTS,
   create: ({ ranges, messages, shard }) => new Deduplicator(ranges, messages, shard),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   isUnused: (dedup) => dedup.isEmpty,
   isIdle: (dedup) => dedup.isEmpty,
   memoryBytes: (dedup) => dedup.memoryBytes,
@@ -26,11 +24,6 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
     if (replacements === undefined) return;
     for (const [offset, byOffset] of replacements) host.replace(offset, byOffset);
   },
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending(dedup, { identity, shard }, offset, { counter }) {
     dedup.shrinkLiveKeys();
     if (counter !== "acked" || !dedup.hasWindows || !hasFeature(shard.level, "memberKeys")) return;
@@ -42,13 +35,10 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
   },
   // The keys without a window are all stale, and would otherwise stay until new ones are added.
   drained: (dedup) => dedup.clearLiveKeys(),
-  renewed: null,
-  arrived: null,
   deadlines: {
     firstMs: (dedup) => dedup.firstDeadlineMs,
     advance: (dedup, _, nowMs, countMax) => dedup.dropExpired(nowMs, countMax),
   },
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants: (dedup) => dedup.checkInvariants(),
@@ -86,7 +76,6 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
       needs: { feature: "windowFingerprints", subject: "compact deduplication windows" },
     },
   },
-  header: null,
 };
 
 function* partsOfKeys({ alive, remembered, hashed }: DedupState): Generator<Part> {

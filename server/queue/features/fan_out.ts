@@ -8,13 +8,13 @@ import type { Copies, WaitingCopies } from "../fanout/copies.ts";
 import { FeedCopies } from "../fanout/feed_copies.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
 import { PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 
 export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
+  ...FEATURE_DEFAULTS,
   create: ({ identity: { isTopic, queueName }, shard }) =>
     isTopic ? new TopicCopies(shard, queueName) : new FeedCopies(shard.outbox),
   isEnabled: ({ isTopic = false, settings }) => isTopic || settings.feeds.length > 0,
-  needsSetting: false,
   applySettings: (copies, { identity, messages, shard }) =>
     copies.applySettings(identity, messages.nextOffset, shard.level),
   isUnused: (copies) => copies.isUnused,
@@ -38,17 +38,8 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
     });
     host.freeEnded();
   },
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: null,
   purging: null,
-  drained: null,
-  renewed: null,
-  arrived: null,
-  deadlines: null,
   outbox: {
     isWaiting: (copies) => copies.hasPending,
     send: (copies, { ranges }, freed) => copies.flush((offset) => ranges.locate(offset), freed),
@@ -76,7 +67,6 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
       needs: null,
     },
   },
-  header: null,
 };
 
 function* partsOfCopies(lanes: readonly WaitingCopies[]): Generator<PartOf<"copies">> {

@@ -1,9 +1,8 @@
 /**
  * The interface of a partition's optional state, such as its history or its job records.
  *
- * Every member is required, and `null` means "nothing to do", so that no hook is forgotten. Hooks
- * run on every replica: they must be deterministic, and a change of their effect needs a feature
- * level (`feature_level.ts`).
+ * `null` means "nothing to do". Hooks run on every replica: they must be deterministic, and a change
+ * of their effect needs a feature level (`feature_level.ts`).
  *
  * @module
  */
@@ -103,6 +102,28 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   /** For state in the partition's snapshot header. New features use parts. */
   readonly header: HeaderRules<State> | null;
 }
+
+/**
+ * The members that most features do not use. Every feature spreads them first, so that all features
+ * have one hidden class. A member whose omission could lose data or leak memory unnoticed has no
+ * default: the compiler makes each feature decide.
+ */
+export const FEATURE_DEFAULTS = {
+  isEnabled: null,
+  needsSetting: false,
+  applySettings: null,
+  delivered: null,
+  released: null,
+  failed: null,
+  parked: null,
+  due: null,
+  drained: null,
+  renewed: null,
+  arrived: null,
+  deadlines: null,
+  outbox: null,
+  header: null,
+} as const;
 
 /** Work that is due at a log time. */
 export interface DeadlineRules<State> {

@@ -5,16 +5,16 @@
  */
 
 import { PART_LEASES_MAX, PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 import { History, type HistoryState } from "./history.ts";
 import { HistoryEventKind } from "./history_events.ts";
 
 type Part = PartOf<"history" | "happenings" | "replayable" | "replaying">;
 
 export const HISTORY: PartitionFeature<History, Part> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new History(host.shard, host.identity.id, () => host.dropUnneeded()),
   isEnabled: ({ settings }) => settings.historyMs > 0,
-  needsSetting: false,
   applySettings: (history, { identity }) => history.setWindow(identity.settings.historyMs),
   isUnused: (history) => history.isUnused,
   isIdle: () => false,
@@ -29,8 +29,6 @@ export const HISTORY: PartitionFeature<History, Part> = {
     history.record(HistoryEventKind.returned, offset, by, messages.deliveryCountOf(offset), reason),
   failed: (history, { messages }, offset, { event, by, reason }) =>
     history.record(HistoryEventKind[event], offset, by, messages.deliveryCountOf(offset), reason),
-  parked: null,
-  due: null,
   ending(history, _, offset, { event, isReplayable }, { by, deliveryCount, detail }) {
     if (isReplayable) history.keep(offset);
     history.record(HistoryEventKind[event], offset, by, deliveryCount, detail);
@@ -39,8 +37,6 @@ export const HISTORY: PartitionFeature<History, Part> = {
     if (ready + delayed === 0) return;
     history.recordRange(HistoryEventKind[event], lowOffset, nextOffset - lowOffset);
   },
-  drained: null,
-  renewed: null,
   arrived: (history) => history.trim(),
   deadlines: {
     firstMs: (history) => history.firstDeadlineMs ?? Infinity,
@@ -63,7 +59,6 @@ export const HISTORY: PartitionFeature<History, Part> = {
       });
     },
   },
-  outbox: null,
   logEntries: null,
   retention: {
     count: (history) => history.kept,
@@ -123,7 +118,6 @@ export const HISTORY: PartitionFeature<History, Part> = {
       needs: null,
     },
   },
-  header: null,
 };
 
 function* partsOfHistory(state: HistoryState): Generator<Part> {

@@ -8,7 +8,7 @@ import { renameBatchId } from "../../../format/job_batch.ts";
 import { moveRecords, resultLocator, storedResultsIn } from "../../../format/job_record.ts";
 import type { DeathReason } from "../../../format/transfer.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 import type { FactsPart } from "./job_facts.ts";
 import { renameBatches } from "./job_records.ts";
 import { type JobPart, JobTable, partsOfJobs } from "./job_table.ts";
@@ -22,10 +22,10 @@ const FACT_RULES = {
 };
 
 export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
+  ...FEATURE_DEFAULTS,
   create: (host) => new JobTable(host, host.shard),
   isEnabled: ({ settings }) => settings.resultTtlMs > 0,
   needsSetting: true,
-  applySettings: null,
   isUnused: (_, { identity }) => identity.settings.resultTtlMs === 0,
   isIdle: (jobs) => jobs.isEmpty,
   memoryBytes: (jobs, { messages }) => jobs.memoryBytes(messages.count),
@@ -43,7 +43,6 @@ export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
     jobs.failed(offset, event === "nacked" || event === "rejected" ? reason : event);
   },
   parked: (jobs, _, offset, reason) => jobs.parked(offset, reason),
-  due: null,
   ending(jobs, { messages }, offset, { job }, { attempts, detail, result }) {
     const isCounted = attempts !== undefined && messages.leaseOf(offset) !== NO_SLOT;
     jobs.end(
@@ -54,9 +53,6 @@ export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
     );
   },
   purging: (jobs, { messages }) => jobs.purge(messages),
-  drained: null,
-  renewed: null,
-  arrived: null,
   deadlines: {
     firstMs: (jobs, { shard }) => jobs.isPurging ? shard.nowMs : jobs.firstDeadlineMs,
     advance: (jobs, host, _nowMs, countMax) => {
@@ -66,7 +62,6 @@ export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
       return count + jobs.dropExpired(countMax - count);
     },
   },
-  outbox: null,
   logEntries: {
     data: "results",
     firstIndex: (jobs) => jobs.firstEntryIndex,
@@ -155,5 +150,4 @@ export const JOBS: PartitionFeature<JobTable, JobPart | FactsPart> = {
           : { ...part, value: part.value.map((id) => renameBatchId(id, nameOf)) },
     },
   },
-  header: null,
 };

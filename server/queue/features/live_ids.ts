@@ -9,13 +9,12 @@ import type { PartOf } from "../../../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
 import { sortedNumbers } from "../structures/large_collections.ts";
 import { CustomIds, partsOfCustomIds } from "./custom_ids.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 import { JOBS } from "./jobs.ts";
 
 export const LIVE_IDS: PartitionFeature<{ ids: CustomIds }, PartOf<"liveIds">> = {
+  ...FEATURE_DEFAULTS,
   create: () => ({ ids: new CustomIds() }),
-  isEnabled: null,
-  needsSetting: false,
   applySettings(live, { features }) {
     if (features.get(JOBS)?.adoptIds(live.ids)) live.ids = new CustomIds();
   },
@@ -25,11 +24,6 @@ export const LIVE_IDS: PartitionFeature<{ ids: CustomIds }, PartOf<"liveIds">> =
   retainedBytes: null,
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending: ({ ids }, _, offset) => void ids.delete(offset),
   purging(live, { messages }) {
     const leased = new CustomIds();
@@ -39,11 +33,6 @@ export const LIVE_IDS: PartitionFeature<{ ids: CustomIds }, PartOf<"liveIds">> =
     }
     live.ids = leased;
   },
-  drained: null,
-  renewed: null,
-  arrived: null,
-  deadlines: null,
-  outbox: null,
   logEntries: null,
   retention: null,
   checkInvariants({ ids }, { messages }) {
@@ -60,5 +49,4 @@ export const LIVE_IDS: PartitionFeature<{ ids: CustomIds }, PartOf<"liveIds">> =
       needs: { feature: "liveJobIds", subject: "These custom job ids" },
     },
   },
-  header: null,
 };

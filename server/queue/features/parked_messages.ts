@@ -11,7 +11,7 @@ import { PART_RUNS_MAX, type PartOf } from "../../../format/machine_snapshot.ts"
 import type { DeathCause } from "../../../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import type { PartitionFeature } from "./feature.ts";
+import { FEATURE_DEFAULTS, type PartitionFeature } from "./feature.ts";
 import { LargeMap } from "../structures/large_collections.ts";
 
 /** The due time of a parked message. */
@@ -103,29 +103,18 @@ export class ParkedMessages {
 }
 
 export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
+  ...FEATURE_DEFAULTS,
   create: () => new ParkedMessages(),
-  isEnabled: null,
-  needsSetting: false,
-  applySettings: null,
   isUnused: (parked) => parked.isEmpty,
   isIdle: (parked) => parked.isEmpty,
   memoryBytes: (parked) => parked.memoryBytes,
   retainedBytes: null,
   release: null,
   published: null,
-  delivered: null,
-  released: null,
-  failed: null,
-  parked: null,
-  due: null,
   ending(parked, host, offset) {
     if (host.isParked(offset)) parked.delete(offset);
   },
   purging: (parked) => parked.clear(),
-  drained: null,
-  renewed: null,
-  arrived: null,
-  deadlines: null,
   outbox: {
     isWaiting: (parked) => !parked.isEmpty,
     send: (_, host) => void host.sendParked(host.shard.nowMs),
@@ -143,7 +132,6 @@ export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
       needs: { feature: "parkedDeadLetters", subject: "Pending dead letters" },
     },
   },
-  header: null,
 };
 
 /** Generates the snapshot parts for captured groups. */

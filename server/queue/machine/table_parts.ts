@@ -21,22 +21,11 @@ import type { Policy, QueueInfo } from "../../../format/queue_info.ts";
 import type { Redrive } from "../../../format/redrive.ts";
 import type { Schedule, ScheduledMessage } from "../../../format/schedule.ts";
 import type { Transfer } from "../../../format/transfer.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** Groups items by weight, to limit the size of each part. */
-function* groups<T>(
-  items: readonly T[],
-  weightOf: (item: T) => number = () => 1,
-): Generator<readonly T[]> {
-  let start = 0;
-  let weight = 0;
-  for (let end = 0; end < items.length; end++) {
-    weight += weightOf(items[end]!);
-    if (weight < PART_ITEMS_MAX) continue;
-    yield items.slice(start, end + 1);
-    start = end + 1;
-    weight = 0;
-  }
-  if (start < items.length) yield items.slice(start);
+function groups<T>(items: readonly T[], weightOf?: (item: T) => number): Generator<T[]> {
+  return groupsOf(items, PART_ITEMS_MAX, weightOf);
 }
 
 export function* partsOfUsers(all: readonly UserSnapshot[]): Generator<SnapshotPart> {

@@ -16,6 +16,7 @@ import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../../../format/machin
 import { jobOrigin } from "../../../format/job_record.ts";
 import { unscopedKey } from "./member_keys.ts";
 import { LargeMap, LargeSet } from "../structures/large_collections.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 /** The approximate memory use of an entry, excluding the characters of its key and digest. */
 const ENTRY_BYTES = 180;
@@ -144,7 +145,7 @@ export class DedupWindows {
         for (let at = start; at < end; at++) yield entries[at]!;
       }
     };
-    return { entries, parts: () => partsOf(entries()) };
+    return { entries, parts: () => groupsOf(entries(), PART_ITEMS_MAX).map(columnsOf) };
   }
 
   /** Appends the entries of a snapshot part. */
@@ -188,16 +189,6 @@ function originOf({ partition, offset }: DedupWindow): number {
 
 function bytesOf({ text, digest }: Pick<DedupWindow, "text" | "digest">): number {
   return ENTRY_BYTES + text.length + digest.length;
-}
-
-function* partsOf(entries: Iterable<DedupWindow>): Generator<DedupWindowSnapshot> {
-  let group: DedupWindow[] = [];
-  for (const one of entries) {
-    if (group.push(one) < PART_ITEMS_MAX) continue;
-    yield columnsOf(group);
-    group = [];
-  }
-  if (group.length > 0) yield columnsOf(group);
 }
 
 /** Converts entries to columns, for a snapshot or another partition. */

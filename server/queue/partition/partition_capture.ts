@@ -31,6 +31,7 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
 import type { PartitionIdentity } from "../../../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
+import { groupsOf } from "../structures/groups.ts";
 
 export interface PartitionTables {
   readonly identity: PartitionIdentity;
@@ -145,10 +146,10 @@ function* partsOfMessages(messages: MessagesState): Generator<SnapshotPart> {
       };
     }
   }
-  for (const offsets of groups(lines.values().flatMap((line) => line))) {
+  for (const offsets of groupsOf(lines.values().flatMap((line) => line), PART_LEASES_MAX)) {
     yield { kind: "returned", ...waitingIn(rowsOf(table, offsets)) };
   }
-  for (const offsets of groups(delayed.drain())) {
+  for (const offsets of groupsOf(delayed.drain(), PART_LEASES_MAX)) {
     const rows = rowsOf(table, offsets);
     yield { kind: "delayed", dueMs: rows.dueMs, ...waitingIn(rows) };
   }
@@ -231,15 +232,4 @@ function rowsOf(table: MessageTable, offsets: ArrayLike<number>) {
 function waitingIn({ offset, deliveryCount, priority }: WaitingSnapshot): WaitingSnapshot {
   const waiting = { offset, deliveryCount };
   return priority?.some((one) => one > 0) ? { ...waiting, priority } : waiting;
-}
-
-/** Splits offsets into groups that fit in a part. */
-function* groups(offsets: Iterable<number>): Generator<number[]> {
-  let group: number[] = [];
-  for (const offset of offsets) {
-    if (group.push(offset) < PART_LEASES_MAX) continue;
-    yield group;
-    group = [];
-  }
-  if (group.length > 0) yield group;
 }
