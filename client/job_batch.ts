@@ -28,7 +28,7 @@ import type { MessageBody } from "./typed/message_body.ts";
 export interface SealOptions extends WaitOptions {
   /**
    * The number of members that all processes have published, without those added by acks. Required
-   * for a handle from `client.batches.open()`.
+   * for a handle from `client.batches.open()`, and after a failed `add()`.
    * @default {the number of successful calls of add()}
    */
   readonly count?: number | undefined;
@@ -51,10 +51,11 @@ export class JobBatch {
   #pending = 0;
   #isSealing = false;
   #whenIdle: (() => void)[] = [];
-  /** The first error of an `add()` that may have stored its job. */
-  #doubt: { readonly error: unknown } | undefined;
-  /** The first error of an `add()` while `seal()` waited for it. */
-  #lateFailure: { readonly error: unknown } | undefined;
+  #failed = 0;
+  /** The first error of an `add()`. */
+  #firstError: unknown;
+  /** Whether a failed `add()` may have stored its job. */
+  #isInDoubt = false;
 
   /**
    * Use `client.batches.create()` or `client.batches.open()`.
@@ -98,32 +99,36 @@ export class JobBatch {
    * @throws {FlowMQError} with code `batchSealed` after `seal()` or for a `duplicate`, and the
    *   errors of `Queue.publish()`.
    */
-  add<Body = MessageBody>(
+  async add<Body = MessageBody>(
     queue: string | Pick<Queue<unknown, Body>, "publish">,
     body: NoInfer<Body>,
     options: Omit<PublishMessageOptions, "batchTicket"> = {},
   ): Promise<Receipt> {
-    if (arguments.length > 3) {
-      return Promise.reject(extraArgumentsError("add(queue, body, options)"));
-    }
-    if (this.duplicate) return Promise.reject(this.#duplicateError());
+    if (this.duplicate) throw this.#duplicateError();
     if (this.#isSealing) {
       const message = `Cannot add to batch ${this.id} after seal(). A member can add jobs with ` +
         "ack({ publish: [{ queue, body, joinBatch: true }] })";
-      return Promise.reject(new FlowMQError(message, { code: ErrorCode.batchSealed }));
+      throw new FlowMQError(message, { code: ErrorCode.batchSealed });
     }
-    const properties = { ...options, batchTicket: this.#ticket };
-    const published = typeof queue === "string"
-      ? this.#queueOf(queue).publish(body as MessageBody, properties)
-      : queue.publish(body, properties);
     this.#pending++;
-    return published.then(this.#stored, (error) => {
-      const isInDoubt = error instanceof FlowMQError ? error.maybeApplied : options.signal?.aborted;
-      if (isInDoubt) this.#doubt ??= { error };
-      if (this.#isSealing) this.#lateFailure ??= { error };
-      this.#settled();
+    try {
+      if (arguments.length > 3) throw extraArgumentsError("add(queue, body, options)");
+      const properties = { ...options, batchTicket: this.#ticket };
+      const receipt = typeof queue === "string"
+        ? await this.#queueOf(queue).publish(body as MessageBody, properties)
+        : await queue.publish(body, properties);
+      this.#added++;
+      return receipt;
+    } catch (error) {
+      if (this.#failed++ === 0) this.#firstError = error;
+      const isInDoubt = error instanceof FlowMQError
+        ? error.maybeApplied
+        : options?.signal?.aborted;
+      if (isInDoubt) this.#isInDoubt = true;
       throw error;
-    });
+    } finally {
+      if (--this.#pending === 0) { for (const resolve of this.#whenIdle.splice(0)) resolve(); }
+    }
   }
 
   /**
@@ -132,9 +137,9 @@ export class JobBatch {
    *
    * @param options The number of members, timeout and abort signal.
    * @returns The status. The batch may have finished already.
-   * @throws {FlowMQError} with code `batchInDoubt` when an `add()` may or may not have stored its
-   *   job: cancel the batch, or let it expire. If a pending `add()` fails otherwise, its error is
-   *   thrown and the batch stays open. With code `batchSealed` when a newer batch has replaced it.
+   * @throws {FlowMQError} with code `batchInDoubt` when an `add()` has failed, unless it failed
+   *   before this call and `count` is given. The batch then stays open. With code `batchSealed`
+   *   when a newer batch has replaced it.
    */
   async seal(options: SealOptions = {}): Promise<BatchStatus> {
     checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames]);
@@ -146,32 +151,28 @@ export class JobBatch {
       );
     }
     if (this.duplicate) return await findBatch(this.#core, this.id, waitOf(options));
+    // A count accounts only for the failures that its caller has seen.
+    const acceptedFailures = count === undefined ? 0 : this.#failed;
+    const wasSealing = this.#isSealing;
     this.#isSealing = true;
     if (this.#pending > 0) {
-      this.#lateFailure = undefined;
       const idle = new Promise<void>((resolve) => this.#whenIdle.push(resolve));
       await (signal === undefined ? idle : untilAborted(idle, signal));
-      const failure = this.#lateFailure as { readonly error: unknown } | undefined;
-      if (failure !== undefined && this.#doubt === undefined) {
-        this.#isSealing = false;
-        throw failure.error;
-      }
     }
-    if (count === undefined && this.#doubt !== undefined) {
-      throw new FlowMQError(
-        `Cannot seal batch ${this.id}: an add() failed and may have stored its job, so the number ` +
-          "of members is unknown. Cancel the batch, or let it expire",
-        { code: ErrorCode.batchInDoubt, cause: this.#doubt.error },
-      );
+    if (this.#failed > acceptedFailures) {
+      this.#isSealing = wasSealing;
+      const problem = this.#isInDoubt
+        ? "an add() failed and may have stored its job, so the number of members is unknown. " +
+          "Cancel the batch, or let it expire"
+        : "an add() failed, so a member may be missing. Cancel the batch, or seal it with the " +
+          `number of members as count. This process has added ${this.#added}`;
+      throw new FlowMQError(`Cannot seal batch ${this.id}: ${problem}`, {
+        code: ErrorCode.batchInDoubt,
+        cause: this.#firstError,
+      });
     }
     return await sealBatch(this.#core, this.#ticket, count ?? this.#added, waitOf(options));
   }
-
-  readonly #stored = (receipt: Receipt): Receipt => {
-    this.#added++;
-    this.#settled();
-    return receipt;
-  };
 
   #duplicateError(): FlowMQError {
     return new FlowMQError(
@@ -179,9 +180,5 @@ export class JobBatch {
         "finished. Check batch.duplicate after client.batches.create()",
       { code: ErrorCode.batchSealed },
     );
-  }
-
-  #settled(): void {
-    if (--this.#pending === 0) { for (const resolve of this.#whenIdle.splice(0)) resolve(); }
   }
 }

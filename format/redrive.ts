@@ -51,8 +51,16 @@ export interface Redrive extends RedriveInfo {
 
 /** Why a dead letter stays in the dead-letter queue. */
 export interface SkipCause {
-  readonly cause: "noOrigin" | "leased" | "denied" | "queueNotFound" | "queueFull" | "tooLarge";
-  /** The target queue; absent for `noOrigin` and `leased`. */
+  /** `batch` is the completion job of an unsuccessful batch (feature `successfulBatches`). */
+  readonly cause:
+    | "noOrigin"
+    | "leased"
+    | "denied"
+    | "queueNotFound"
+    | "queueFull"
+    | "tooLarge"
+    | "batch";
+  /** The target queue; absent for `noOrigin`, `leased` and `batch`. */
   readonly queue?: string;
   /** For `tooLarge`: the size of the message. */
   readonly bytes?: number;
@@ -77,6 +85,8 @@ export interface RedriveDetails {
   readonly missingIds: readonly string[];
   /** Empty while the redrive is running. */
   readonly skipped: readonly SkippedDeadLetters[];
+  /** The entry with the cause `batch`, which released clients cannot decode in `skipped`. */
+  readonly completionJobs?: SkippedDeadLetters;
 }
 
 /** Dead letters that go to one queue. */

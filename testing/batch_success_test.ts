@@ -1,7 +1,13 @@
 /** A completion job runs only after success, unless the batch tolerates failed members. */
 
-import { assertEquals, assertRejects } from "@std/assert";
-import { BatchFailedError, type CreateBatchOptions, UnrecoverableError } from "../mod.ts";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  BatchFailedError,
+  type CreateBatchOptions,
+  ErrorCode,
+  FlowMQError,
+  UnrecoverableError,
+} from "../mod.ts";
 import { startTestBroker } from "./mod.ts";
 
 const HOUR_MS = 3_600_000;
@@ -49,11 +55,69 @@ Deno.test("a failed member fails its batch, and two redrives finish the work", a
 
   await client.queue("photos").redriveDeadLetters();
   await album.workOnPhotos(1);
-  await client.queue("albums").redriveDeadLetters();
+  await client.queue("albums").redriveDeadLetters({ ids: [batch.id] });
   await broker.idle();
   assertEquals(album.runs, [["a", "b"]]);
   const { id, onFailure } = await client.batches.status("albums/jobs/trip");
   assertEquals([id, onFailure], [batch.id, "fail"]);
+});
+
+Deno.test("only a redrive that names it runs the completion job of an unsuccessful batch", async () => {
+  await using album = await start();
+  const { broker, client, batch } = album;
+  const albums = client.queue("albums");
+  await client.batches.cancel(batch.id);
+  await album.assertDeadLettered("was canceled");
+
+  for (const options of [{}, { limit: 1 }, { reason: "rejected" }, { to: "photos" }] as const) {
+    const { moved, left, unlisted } = await albums.redriveDeadLetters(options);
+    assertEquals([moved, left.map(({ id }) => id), unlisted], [0, ["albums.dead/0/0"], undefined]);
+    assertStringIncludes(left[0]!.error.message, "To run it anyway, pass its id");
+  }
+  await albums.startRedrive();
+  await broker.idle();
+  const [background] = await albums.redrives();
+  assertEquals([background!.state, background!.moved, background!.left], ["done", 0, 1]);
+  assertEquals(album.runs, []);
+
+  await albums.redriveDeadLetters({ ids: ["albums/jobs/trip"] });
+  await broker.idle();
+  assertEquals(album.runs.length, 1);
+});
+
+Deno.test("a bulk redrive moves a completion job that has run and failed", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const albums = client.queue("albums");
+  await (await client.batches.create({ completion: { queue: "albums" } })).seal();
+  await albums.work((job) => job.reject("Down"), { maxJobs: 1, onFailure() {} });
+  await client.batches.cancel(
+    (await client.batches.create({ completion: { queue: "albums" } })).id,
+  );
+  await broker.idle();
+  const { moved, left } = await albums.redriveDeadLetters();
+  assertEquals([moved, left.map(({ id }) => id)], [1, ["albums.dead/0/1"]]);
+});
+
+Deno.test("seal() throws after a failed add(), until the caller states the count", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const batch = await client.batches.create({ completion: { queue: "albums" } });
+  const addInvalid = () => assertRejects(() => batch.add("photos", "b", { priority: -1 }));
+  await batch.add("photos", "a");
+  const cause = await addInvalid();
+  for (let attempt = 0; attempt < 2; attempt++) {
+    const error = await assertRejects(() => batch.seal(), FlowMQError, "This process has added 1");
+    assertEquals([error.code, error.cause], [ErrorCode.batchInDoubt, cause]);
+  }
+  // This count includes a member that is still pending, and then fails.
+  const adding = addInvalid();
+  await assertRejects(() => batch.seal({ count: 2 }), FlowMQError, "an add() failed");
+  await adding;
+  assertEquals((await client.batches.status(batch.id)).state, "open");
+
+  await batch.add("photos", "b");
+  assertEquals((await batch.seal({ count: 2 })).total, 2);
 });
 
 Deno.test("a canceled member fails its batch", async () => {
@@ -107,7 +171,7 @@ Deno.test("a topic or a feedsOnly queue accepts no batch member, by any method",
     await assertRefused(() => member.ack({ publish: [{ queue, body: "a", joinBatch: true }] }));
   }
   await member.ack();
-  await batch.seal();
+  await batch.seal({ count: 1 });
   await client.batches.wait(batch.id);
   assertEquals(await Array.fromAsync(client.queue("copies").peek()), []);
 });

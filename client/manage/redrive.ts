@@ -60,7 +60,8 @@ export interface RedriveOptions extends WaitOptions {
   readonly to?: string | undefined;
   /**
    * Only these dead letters, by their ids in the original queue or in the dead-letter
-   * queue. A custom id selects the job that `Client.job()` reports. @default {all}
+   * queue. A custom id selects the job that `Client.job()` reports.
+   * @default {all but the completion jobs of unsuccessful batches}
    */
   readonly ids?: readonly string[] | undefined;
   /** Only messages that were dead-lettered for this reason. @default {all} */
@@ -304,7 +305,7 @@ async function redrivePartition(
   }
   tally.moved += info.moved;
   tally.unlisted += info.left - details.missingIds.length;
-  for (const { offsets, ...cause } of details.skipped) {
+  for (const { offsets, ...cause } of details.skipped.concat(details.completionJobs ?? [])) {
     tally.unlisted -= offsets.length;
     for (const offset of offsets) {
       tally.skip(formatMessageId({ queue: location.queue, partition, offset }), cause);

@@ -158,6 +158,12 @@ function errorOf(id: string, skip: SkipCause): Error {
         `the permission publish=${queue} is required`,
         ErrorCode.permissionDenied,
       );
+    case "batch":
+      return new FlowMQError(
+        `${id} was not redriven, because it is the completion job of a batch that did not ` +
+          "complete. To run it anyway, pass its id",
+        { code: ErrorCode.batchFailed },
+      );
     case "queueNotFound":
       return new QueueNotFoundError(queue);
     case "tooLarge":

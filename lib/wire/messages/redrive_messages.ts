@@ -19,7 +19,7 @@ export const DEATH_REASONS: readonly DeathReason[] = [
 export const deathReason: Reader<DeathReason> = word(...DEATH_REASONS);
 
 export const skippedDeadLetters: Reader<SkippedDeadLetters> = record({
-  cause: word("noOrigin", "leased", "denied", "queueNotFound", "queueFull", "tooLarge"),
+  cause: word("noOrigin", "leased", "denied", "queueNotFound", "queueFull", "tooLarge", "batch"),
   "queue?": text,
   "bytes?": uint,
   "maxMessages?": uint,
@@ -31,6 +31,7 @@ const redriveDetails: Reader<RedriveDetails> = record({
   scanned: uint,
   missingIds: [text],
   skipped: [skippedDeadLetters],
+  "completionJobs?": skippedDeadLetters,
 });
 
 export const redriveInfo: Reader<RedriveInfo> = record({

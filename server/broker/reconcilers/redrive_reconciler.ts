@@ -11,6 +11,8 @@
  * @module
  */
 
+import { hasFeature } from "../../../format/feature_level.ts";
+import { JobBatchHeader } from "../../../format/job_batch.ts";
 import { hasByteLimit, hasSizeLimit } from "../../../format/settings.ts";
 import type {
   CommandOf,
@@ -222,7 +224,16 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       }
       const bytes = messageContentBytes(data, bounds.start, bounds.end) -
         headerBytes(headers) + headerBytes(withoutDeadLetterHeaders(headers));
-      const target = state === "leased" ? LEASED : this.#targetOf(redrive, death?.queue);
+      // Only its batch rejects a completion job that was never delivered. The job would report a
+      // success that did not happen, so it runs only on a request that names it.
+      const isHeld = wanted === undefined && JobBatchHeader.completion in headers &&
+        death?.reason === "rejected" && death.deliveryCount === 0 &&
+        hasFeature(this.shard.machine.level, "successfulBatches");
+      const target = isHeld
+        ? HELD
+        : state === "leased"
+        ? LEASED
+        : this.#targetOf(redrive, death?.queue);
       const isAwaited = isBlockToken(options.unique) && target === death?.queue;
       const home = isAwaited ? death.partition : undefined;
       letters.push({ offset, key, home, bytes, target, ids });
@@ -296,6 +307,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
 
 const UNLIMITED = { messages: Infinity, bytes: Infinity } as const;
 const LEASED: SkipCause = { cause: "leased" };
+const HELD: SkipCause = { cause: "batch" };
 
 /**
  * The next offset that a redrive may select. An ID in the dead-letter queue contains its offset, so

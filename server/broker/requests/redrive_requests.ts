@@ -78,12 +78,15 @@ function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRed
 }
 
 function detailsOf(redrive: Redrive): RedriveDetails {
-  const { state, priority, nextOffset, endOffset, skipped = [] } = redrive;
+  const { state, priority, nextOffset, endOffset } = redrive;
+  const skipped = state === "running" ? [] : redrive.skipped ?? [];
+  const completionJobs = skipped.find(({ cause }) => cause === "batch");
   const passes = priority === undefined ? 0 : COMMAND_BOUNDS.priorityMax - priority;
   return {
     scanned: passes * endOffset + nextOffset,
     missingIds: missingIdsOf(redrive),
-    skipped: state === "running" ? [] : skipped,
+    skipped: skipped.filter((some) => some !== completionJobs),
+    ...completionJobs && { completionJobs },
   };
 }
 

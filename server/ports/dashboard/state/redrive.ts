@@ -102,6 +102,7 @@ export async function retryAll(queue: string, total: number): Promise<void> {
   if (state !== "done") {
     return notify(`Redrive ${state} after ${pluralize(moved, "dead letter")}`, true);
   }
-  const causes = "The others are leased, or their queue is unknown, deleted or not permitted";
+  const causes = "The others are leased, or their queue is unknown, deleted or not permitted. " +
+    "The completion job of an unsuccessful batch is retried only if you select it";
   report(verb, moved, moved + left, NOUN, causes);
 }

@@ -85,6 +85,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   batchRunning: 409,
   exclusiveConsumer: 409,
   batchInDoubt: 409,
+  batchFailed: 409,
   debounceUnsupported: 409,
   userExists: 409,
   uniqueConflict: 422,
