@@ -13,11 +13,6 @@ export class TermRuns {
   readonly #firstIndexes: number[] = [];
   readonly #terms: number[] = [];
 
-  /** The term of the last entry, or 0 if there is none. */
-  get lastTerm(): number {
-    return this.#terms.at(-1) ?? 0;
-  }
-
   /** Records the term of an appended entry. */
   append(index: number, term: number): void {
     const last = this.#terms.length - 1;

@@ -20,7 +20,7 @@ Deno.test("TermRuns agrees with a plain list of terms", async () => {
           runs.append(terms.length, term);
         }
       }
-      assertEquals(runs.lastTerm, terms.at(-1) ?? 0);
+      assertEquals(runs.termAt(Infinity), terms.at(-1) ?? 0);
       for (let index = 0; index <= terms.length; index++) {
         assertEquals(runs.termAt(index), terms[index - 1] ?? 0);
       }

@@ -33,6 +33,7 @@ import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { Slices } from "../common/slices.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 
 /**
  * The scan limits of one step. Skipping a message that is deleted or in another state is much
@@ -285,9 +286,7 @@ class EntryReader {
       index: entryIndex,
       publishedAtMs,
       ...(lease === undefined ? {} : { lease: this.#reportOf(lease, partitionId) }),
-      ...(startedAtMs === undefined ? {} : { startedAtMs }),
-      ...(progress === undefined ? {} : { progress }),
-      ...(dueAtMs === undefined ? {} : { dueAtMs }),
+      ...omitUndefined({ startedAtMs, progress, dueAtMs }),
       ...(block === undefined ? {} : {
         block: block.by === "leased"
           ? { ...block, lease: this.#reportOf(block.lease, partitionId) }

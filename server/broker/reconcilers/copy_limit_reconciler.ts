@@ -85,7 +85,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
   /** At this many measurements, those of deleted partitions are dropped. */
   #pruneAt = 0;
   /** By partition: the bytes of the proposals that are not applied yet. */
-  readonly #proposed = new Map<number, number>();
+  readonly #proposed = new Counts<number>();
   readonly #due = new Set<number>();
   /** By partition with `feeds`: the policy that caps its copies, and when to fetch it again. */
   readonly #policies = new Map<number, { policy: Policy | undefined; nextAtMs: number }>();
@@ -108,9 +108,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
 
   /** Counts the bytes of a proposal until it is applied. A negative number ends that. */
   reserve(partitionId: number, bytes: number): void {
-    const sum = (this.#proposed.get(partitionId) ?? 0) + bytes;
-    if (sum === 0) this.#proposed.delete(partitionId);
-    else this.#proposed.set(partitionId, sum);
+    this.#proposed.add(partitionId, bytes);
   }
 
   /** Why a partition must reject messages; `undefined` if it is within its limit. */
@@ -121,7 +119,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const identity = this.shard.machine.identity(partitionId)!;
     const { bytesMax, policy } = this.#limitOf(identity);
     const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
-      (this.#proposed.get(partitionId) ?? 0);
+      this.#proposed.of(partitionId);
     if (bytes < bytesMax) return undefined;
     const { queueName, isTopic } = identity;
     const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;

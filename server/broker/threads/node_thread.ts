@@ -173,15 +173,13 @@ export class NodeThread {
       unwrittenBytes: () =>
         sumOverThreads(host.logCounters, thread, this.runner.unwrittenBytes, SLOTS.unwrittenBytes),
       logBytes: () => {
-        let bytes = 0;
-        for (const { store } of this.runner.list()) bytes += store.logBytes;
+        const bytes = this.#sumOverShards(({ store }) => store.logBytes);
         return sumOverThreads(host.logCounters, thread, bytes);
       },
       tenantBytes: (tenant) => {
-        let bytes = 0;
-        for (const { reconcilers } of this.runner.list()) {
-          bytes += reconcilers.diskShares.bytesOfTenant(tenant);
-        }
+        const bytes = this.#sumOverShards(({ reconcilers }) =>
+          reconcilers.diskShares.bytesOfTenant(tenant)
+        );
         return sumOverThreads(host.logCounters, thread, bytes, tenant);
       },
       snapshots: () => this.#snapshotNeeds(),
@@ -200,18 +198,9 @@ export class NodeThread {
       limitBytes: memoryLimitOf(config, runtime),
       thread,
       counters: host.stateCounters,
-      stateBytes: () => {
-        let bytes = 0;
-        for (const { machine } of this.runner.list()) bytes += machine.memory.bytes;
-        return bytes;
-      },
-      tenantBytes: (tenants, tenant) => {
-        let bytes = 0;
-        for (const { machine } of this.runner.list()) {
-          bytes += machine.memory.byTenant(tenants)!.useOf(tenant).bytes;
-        }
-        return bytes;
-      },
+      stateBytes: () => this.#sumOverShards(({ machine }) => machine.memory.bytes),
+      tenantBytes: (tenants, tenant) =>
+        this.#sumOverShards(({ machine }) => machine.memory.byTenant(tenants)!.useOf(tenant).bytes),
       log: eventLog,
       changed: () => {
         capacity.recordMemory(nodeId, memory.isLow, memory.budgets.stateBytes);
@@ -278,8 +267,7 @@ export class NodeThread {
       autoCreate,
       admitConsumer: (user) =>
         this.connections.admit(() => {
-          let count = 0;
-          for (const { machine } of this.runner.list()) count += machine.consumersOf(user);
+          const count = this.#sumOverShards(({ machine }) => machine.consumersOf(user));
           return this.connections.checkCount(user, "consumers", 1, count);
         }),
       shards: this.runner,
@@ -458,6 +446,12 @@ export class NodeThread {
     this.internal.close();
     this.#audit.close();
     await Promise.all(closed);
+  }
+
+  #sumOverShards(amountOf: (shard: Shard) => number): number {
+    let sum = 0;
+    for (const shard of this.runner.list()) sum += amountOf(shard);
+    return sum;
   }
 
   #snapshotNeeds(): SnapshotNeeds {

@@ -78,7 +78,6 @@ class Server implements AmqpServer, ConnectionHost {
   readonly address: Address;
   readonly plaintextAddress: Address | undefined;
   readonly node: RunningNode;
-  readonly nodeId: number;
   readonly runtime: AmqpRuntime;
   readonly clock: Clock;
   readonly log: Logger;
@@ -102,7 +101,6 @@ class Server implements AmqpServer, ConnectionHost {
     const { bufferBytes = Math.min(amqpLimits.bufferBytesDefault, node.buffers.bytesMax) } =
       options;
     this.node = node;
-    this.nodeId = node.nodeId;
     this.runtime = runtime;
     this.clock = runtime.clock;
     this.log = options.log;
@@ -137,7 +135,10 @@ class Server implements AmqpServer, ConnectionHost {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.unavailable = new AmqpError("CONNECTION_FORCED", `node ${this.nodeId} is shutting down`);
+    this.unavailable = new AmqpError(
+      "CONNECTION_FORCED",
+      `node ${this.node.nodeId} is shutting down`,
+    );
     const closed = this.#listeners.map((listener) => listener.close());
     for (const connection of this.#connections.keys()) connection.fail(this.unavailable);
     await Promise.all([...closed, ...this.#connections.values()]);
@@ -183,7 +184,7 @@ class Server implements AmqpServer, ConnectionHost {
     this.#isolatedMs = reachesAnyLeader(this.node.status()) ? 0 : this.#isolatedMs + checkMs;
     if (this.#isolatedMs <= isolatedMs) this.unavailable = undefined;
     else if (this.unavailable === undefined) {
-      const reason = `node ${this.nodeId} has reached no leader for ${isolatedMs} ms`;
+      const reason = `node ${this.node.nodeId} has reached no leader for ${isolatedMs} ms`;
       this.log.warn("Closing AMQP connections, so that clients fail over", { reason });
       this.unavailable = new AmqpError("CONNECTION_FORCED", `${reason}: connect to another node`);
     }

@@ -18,6 +18,7 @@
  */
 
 import type { CatalogQueue } from "./catalog_queue.ts";
+import { Counts } from "../structures/counts.ts";
 
 /** A restore that is neither committed nor aborted. */
 export interface OpenRestore {
@@ -41,7 +42,7 @@ export class RestoreIndex {
   readonly shadows = new Map<string, CatalogQueue>();
   readonly #open = new Map<string, { queues: Set<CatalogQueue>; isLeased: boolean }>();
   /** By restore id: the number of replaced queues that still have partitions. */
-  readonly #replaced = new Map<string, number>();
+  readonly #replaced = new Counts<string>();
 
   /** The restores that are neither committed nor aborted, by id. */
   get open(): ReadonlyMap<string, OpenRestore> {
@@ -54,7 +55,7 @@ export class RestoreIndex {
 
   /** Whether queues that a committed restore replaces are still being deleted. */
   isReplacing(restoration: string | undefined): boolean {
-    return restoration !== undefined && this.#replaced.has(restoration);
+    return restoration !== undefined && this.#replaced.of(restoration) !== 0;
   }
 
   addStaged(queue: CatalogQueue, isLeased: boolean): void {
@@ -83,9 +84,6 @@ export class RestoreIndex {
   }
 
   #countReplaced({ info: { state, restoration } }: CatalogQueue, change: number): void {
-    if (state !== "deleting" || restoration === undefined) return;
-    const count = (this.#replaced.get(restoration) ?? 0) + change;
-    if (count === 0) this.#replaced.delete(restoration);
-    else this.#replaced.set(restoration, count);
+    if (state === "deleting" && restoration !== undefined) this.#replaced.add(restoration, change);
   }
 }

@@ -22,7 +22,6 @@ import type { VirtualHost } from "./virtual_host.ts";
 /** The AMQP port of a node. */
 export interface PortContext {
   readonly closingTurns: ClosingTurns;
-  readonly nodeId: number;
   readonly clock: Clock;
   readonly log: Logger;
   readonly counters: AmqpCounters;
@@ -107,11 +106,6 @@ export interface ConnectionContext {
    * after the channels have closed and before `connection.close-ok`, also if the socket breaks.
    */
   part<T extends object>(type: PartClass<ConnectionContext, T>): T;
-  /**
-   * Sets or clears one source's reason for blocking publishers. The client gets
-   * `connection.blocked` for the first source, and `connection.unblocked` after the last.
-   */
-  setBlocked(source: object, reason: string | undefined): void;
 }
 
 /** An open channel. */

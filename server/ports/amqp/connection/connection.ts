@@ -101,7 +101,6 @@ export class Connection implements ChannelOwner {
   readonly #acceptedAtMs: number;
   readonly #channels = new Map<number, Channel>();
   readonly #parts = new Parts<ConnectionContext>(this);
-  readonly #blockers = new Set<object>();
   #state: State = "protocol header";
   /** Private, because only the capabilities may affect behavior, and never the client's name. */
   #clientProperties: FieldTable = EMPTY_TABLE;
@@ -187,18 +186,6 @@ export class Connection implements ChannelOwner {
 
   part<T extends object>(type: PartClass<ConnectionContext, T>): T {
     return this.#parts.get(type);
-  }
-
-  setBlocked(source: object, reason: string | undefined): void {
-    const wasBlocked = this.#blockers.size > 0;
-    if (reason === undefined) this.#blockers.delete(source);
-    else this.#blockers.add(source);
-    if (wasBlocked === this.#blockers.size > 0 || !this.hasCapability("connection.blocked")) return;
-    this.#send(
-      reason === undefined
-        ? { kind: "connection.unblocked" }
-        : { kind: "connection.blocked", reason },
-    );
   }
 
   remove({ number, isReopened, partCount }: Channel): void {
@@ -376,7 +363,7 @@ export class Connection implements ChannelOwner {
     const label = labelOf(this.#clientProperties);
     const client = await this.#login.connect(label, {
       // A reason ends after 255 bytes, which would cut off the advice.
-      onBlocked: (reason) => this.setBlocked(this, reason && withoutSizes(reason.message)),
+      onBlocked: (reason) => this.#reportBlocked(reason),
     });
     if (this.#releasePromise !== undefined) return await client.close();
     this.#client = client;
@@ -391,6 +378,13 @@ export class Connection implements ChannelOwner {
       vhost: this.virtualHost.name,
       name: label,
     });
+  }
+
+  /** The client reports only the changes between blocked and unblocked. */
+  #reportBlocked(reason: Error | undefined): void {
+    if (!this.hasCapability("connection.blocked")) return;
+    if (reason === undefined) this.#send({ kind: "connection.unblocked" });
+    else this.#send({ kind: "connection.blocked", reason: withoutSizes(reason.message) });
   }
 
   /** From now on, waits for the cluster no longer than `drainMs`. */

@@ -30,7 +30,6 @@ export interface EncodedMessage {
   /** Whether `x-delay` is a string that is no integer, which a delayed exchange rejects. */
   readonly hasInvalidDelay: boolean;
   readonly priority: number | undefined;
-  readonly replyTo: string | undefined;
   readonly userId: string | undefined;
   /** From the headers `CC` and `BCC`. */
   readonly extraRoutingKeys: readonly string[];
@@ -115,7 +114,6 @@ function encode(
     hasInvalidDelay: Number.isNaN(delayMs),
     ttlMs: ttlOf(propertyOf(properties, "expiration")),
     priority: propertyOf(properties, "priority"),
-    replyTo: propertyOf(properties, "replyTo"),
     userId: propertyOf(properties, "userId"),
     extraRoutingKeys,
   };

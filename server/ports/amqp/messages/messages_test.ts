@@ -87,7 +87,7 @@ Deno.test("the caches return the same object only for equal messages", () => {
   assertStrictEquals(encoder.encode("t", "k", properties.slice()), first);
   assertEquals(encoder.encode("t", "other", properties).headers["flowmq-routing-key"], "other");
   assertEquals(encoder.encode(undefined, "other", properties).headers["flowmq-topic"], undefined);
-  assertEquals(encoder.encode(undefined, "other", properties, "b").replyTo, "b");
+  assertEquals(encoder.encode(undefined, "other", properties, "b").headers["amqp.reply-to"], "b");
   const one = renderer();
   const show = (headers: MessageHeaders, count?: number) =>
     one.render({ queue: "q", headers, options: {} }, count);

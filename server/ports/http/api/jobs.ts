@@ -194,12 +194,10 @@ export const jobOperations = [
     tag,
     summary: "Store the progress of a leased job",
     description: "Each request is a replicated write, so send at most a few per second and job.",
-    json: jsonBody(
-      annotate(
-        { leaseId: text, progress: annotate(anyJson, "Any JSON value of up to 1,024 bytes.") },
-        { additionalProperties: false },
-      ),
-    ),
+    json: jsonBody({
+      leaseId: text,
+      progress: annotate(anyJson, "Any JSON value of up to 1,024 bytes."),
+    }),
     answers: {
       204: { description: "The progress is stored" },
       409: problemResponseSpec("The lease was lost, or the queue keeps no job records"),
@@ -216,12 +214,10 @@ export const jobOperations = [
     path: "/v1/queues/{queue}/messages:checkpoint",
     tag,
     summary: "Save the checkpoint of a leased job, which its next deliveries receive",
-    json: jsonBody(
-      annotate(
-        { leaseId: text, checkpoint: annotate(anyJson, "Any JSON value of up to 64 KiB.") },
-        { additionalProperties: false },
-      ),
-    ),
+    json: jsonBody({
+      leaseId: text,
+      checkpoint: annotate(anyJson, "Any JSON value of up to 64 KiB."),
+    }),
     answers: {
       204: { description: "The checkpoint is on disk on a majority of the nodes" },
       409: problemResponseSpec("The lease was lost"),

@@ -208,20 +208,14 @@ export const receivingOperations = [
             "remove it, or set it in the JSON body",
         );
       }
-      const settles: LeaseSettle[] = [
-        ...(query.ack ?? []).map((leaseId) => ({ leaseId, operation: "ack" as const })),
-        ...(query.nack ?? []).map((leaseId) => {
-          return { leaseId, operation: "nack" as const, delayMs, reason };
-        }),
-        ...(query.reject ?? []).map((leaseId) => {
-          return { leaseId, operation: "reject" as const, reason };
-        }),
-        ...(query.extend ?? []).map((leaseId) => {
-          return { leaseId, operation: "extend" as const, leaseMs };
-        }),
-        ...(query.release ?? []).map((leaseId) => {
-          return { leaseId, operation: "release" as const, delayMs, reason };
-        }),
+      const each = (settle: Omit<LeaseSettle, "leaseId">): LeaseSettle[] =>
+        query[settle.operation]?.map((leaseId) => ({ leaseId, ...settle })) ?? [];
+      const settles = [
+        ...each({ operation: "ack" }),
+        ...each({ operation: "nack", delayMs, reason }),
+        ...each({ operation: "reject", reason }),
+        ...each({ operation: "extend", leaseMs }),
+        ...each({ operation: "release", delayMs, reason }),
         ...readSettles(body, bodyText),
       ];
       if (settles.length === 0) {

@@ -9,7 +9,7 @@ import type { ShardMeasures } from "../../../broker/mod.ts";
 import { localFaultTolerance } from "../../../../lib/health/quorum.ts";
 import type { ListedNode } from "../../../../format/member_list.ts";
 import type { NodeStatus } from "../../../../lib/wire/mod.ts";
-import { gauge, labeled, type Metric } from "./exposition.ts";
+import { gauge, type Metric } from "./exposition.ts";
 
 const MEMBER_STATES = ["active", "joining", "leaving", "drained"] as const;
 
@@ -39,9 +39,8 @@ export function clusterMetrics(
       localFaultTolerance(status),
     ),
     gauge("voters", "Nodes that vote in shard 0", status.shards[0]?.voterSets?.[0]?.length),
-    labeled(
+    gauge(
       "members",
-      "gauge",
       "Nodes of the cluster, by state",
       MEMBER_STATES.map((state) => ({
         value: states.filter((one) => one === state).length,
@@ -60,9 +59,8 @@ export function clusterMetrics(
     ),
     gauge("upgrade_held", "Whether --hold-upgrade defers an upgrade", status.holdsUpgrade === true),
     gauge("cluster_split", "Whether a recovery has left two clusters", status.split !== undefined),
-    labeled(
+    gauge(
       "replica_incidents",
-      "gauge",
       "Unresolved signs of lost data or diverged replicas that this node has recorded, by kind",
       ["lostEntries", "stateDiffers", "clientClaim"].map((kind) => ({
         value: status.shards.flatMap(({ incidents = [] }) => incidents)
@@ -75,27 +73,15 @@ export function clusterMetrics(
       "Restores from a backup that have not finished",
       cluster?.restores,
     ),
-    labeled(
-      "policy_queues",
-      "gauge",
-      "Queues and topics that a policy covers",
-      perPolicy("queues"),
-    ),
-    labeled(
-      "policy_queues_max",
-      "gauge",
-      "A policy's maxQueues; 0 for no limit",
-      perPolicy("maxQueues"),
-    ),
-    labeled(
+    gauge("policy_queues", "Queues and topics that a policy covers", perPolicy("queues")),
+    gauge("policy_queues_max", "A policy's maxQueues; 0 for no limit", perPolicy("maxQueues")),
+    gauge(
       "policy_queues_exceeding",
-      "gauge",
       "Queues with a setting above a policy's limit",
       perPolicy("exceeding"),
     ),
-    labeled(
+    gauge(
       "last_backup_timestamp_seconds",
-      "gauge",
       "Unix time at which the last backup was completed",
       Object.entries({ full: fullAtMs, partial: partialAtMs }).flatMap(([scope, atMs]) =>
         atMs === undefined ? [] : [{ value: atMs / 1_000, labels: { scope } }]

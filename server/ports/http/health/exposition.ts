@@ -26,24 +26,21 @@ export interface Metric {
   readonly samples: readonly Sample[];
 }
 
-/** Builds a metric with any number of samples. The name gets the prefix `flowmq_`. */
-export function labeled(
-  name: string,
-  type: MetricType,
-  help: string,
-  samples: readonly Sample[],
-): Metric {
+/** Labeled samples, the value of a single sample, or `undefined` if the value is unknown. */
+type Values = readonly Sample[] | number | boolean | undefined;
+
+/** Builds a metric. The name gets the prefix `flowmq_`. */
+export function metric(type: MetricType, name: string, help: string, values: Values = []): Metric {
+  const samples = typeof values === "object" ? values : [{ value: Number(values) }];
   return { name: `flowmq_${name}`, type, help, samples };
 }
 
-/** Builds a gauge with one sample, or with none if the value is unknown. */
-export function gauge(name: string, help: string, value: number | boolean | undefined): Metric {
-  return labeled(name, "gauge", help, value === undefined ? [] : [{ value: Number(value) }]);
+export function gauge(name: string, help: string, values: Values): Metric {
+  return metric("gauge", name, help, values);
 }
 
-/** Builds a counter with one sample. */
-export function counter(name: string, help: string, value: number): Metric {
-  return labeled(name, "counter", help, [{ value }]);
+export function counter(name: string, help: string, values: Values): Metric {
+  return metric("counter", name, help, values);
 }
 
 /** The formats, by their media types. */
@@ -53,7 +50,7 @@ const OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8
 /** Responds with metrics in the format that the request prefers. */
 export function metricsResponse({ headers }: HttpRequest, metrics: readonly Metric[]): Response {
   const isOpen = headers.get("accept")?.includes("application/openmetrics-text") === true;
-  const text = metrics.map((metric) => textOf(metric, isOpen)).join("") + (isOpen ? "# EOF\n" : "");
+  const text = metrics.map((one) => textOf(one, isOpen)).join("") + (isOpen ? "# EOF\n" : "");
   return new Response(text, { headers: { "content-type": isOpen ? OPEN_METRICS : PROMETHEUS } });
 }
 

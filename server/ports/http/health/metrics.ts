@@ -17,7 +17,7 @@ import type {
 } from "../../../broker/mod.ts";
 import type { NodeStatus } from "../../../../lib/wire/mod.ts";
 import { clusterMetrics } from "./cluster_metrics.ts";
-import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
+import { counter, gauge, type Metric, metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
 import type { JobMemoryPool } from "../../../../format/resources.ts";
 
@@ -77,19 +77,13 @@ function transitMetrics({ shards }: NodeStatus, isRestricted: boolean): Metric[]
   );
   return [
     ...GAUGES.map(([name, help, field]) =>
-      labeled(
+      gauge(
         name,
-        "gauge",
         help,
         shards.map(({ id, transit }) => ({ value: transit?.[field] ?? 0, labels: { shard: id } })),
       )
     ),
-    labeled(
-      "outbox_blocked_messages",
-      "gauge",
-      "Messages in transit that a queue rejects",
-      blocked,
-    ),
+    gauge("outbox_blocked_messages", "Messages in transit that a queue rejects", blocked),
   ];
 }
 
@@ -107,14 +101,14 @@ export function nodeMetrics(
   );
   const shards = threads.flatMap(({ shards }) => shards);
   return [
-    labeled("build_info", "gauge", "Version, node ID and cluster ID", [
+    gauge("build_info", "Version, node ID and cluster ID", [
       { value: 1, labels: { version, node: nodeId, cluster: clusterId } },
     ]),
     gauge("ready", "Whether /readyz reports the node as ready", allChecksPass(readiness(status))),
     gauge("uptime_seconds", "Time since the node started", status.uptimeMs / 1_000),
-    labeled(
-      "event_loop_delay_seconds",
+    metric(
       "histogram",
+      "event_loop_delay_seconds",
       "How late the periodic timer of a thread ran",
       threads.flatMap(({ thread, eventLoopDelay }) =>
         histogramSamples([eventLoopDelay], { thread })
@@ -158,9 +152,8 @@ export function nodeMetrics(
       "Password logins rejected by the rate limit",
       status.limitedLogins,
     ),
-    labeled(
+    gauge(
       "peer_connected",
-      "gauge",
       "Whether this node is connected to another node",
       peers.map(({ nodeId, isConnected }) => ({
         value: Number(isConnected && !silent.has(nodeId)),
@@ -207,39 +200,33 @@ function shardMetrics(
   const ofEach = (value: (shard: NodeStatus["shards"][number]) => boolean): Sample[] =>
     shards.map((shard) => ({ value: Number(value(shard)), labels: { shard: shard.id } }));
   return [
-    labeled(
+    gauge(
       "shard_has_leader",
-      "gauge",
       "Whether the shard has a leader, as seen by this node",
       ofEach(({ leader }) => leader !== 0),
     ),
-    labeled(
+    gauge(
       "shard_halted",
-      "gauge",
       "Whether a bug has halted this node's replica of the shard",
       ofEach(({ failedEntry }) => failedEntry !== undefined),
     ),
-    labeled(
+    gauge(
       "shard_quarantine",
-      "gauge",
       "Whether the shard has a quarantined partition or a paused command",
       ofEach(({ quarantined, pausedCommands }) => (quarantined ?? pausedCommands) !== undefined),
     ),
-    labeled(
+    gauge(
       "shard_is_leader",
-      "gauge",
       "Whether this node leads the shard",
       ofEach(({ leader }) => leader === nodeId),
     ),
-    labeled(
+    counter(
       "leader_changes_total",
-      "counter",
       "Leader changes of the shard that this node has seen",
       measures.map(({ id, leaderChanges }) => ({ value: leaderChanges, labels: { shard: id } })),
     ),
-    labeled(
+    gauge(
       "follower_lag_entries",
-      "gauge",
       "Committed entries that are not on a follower's disk yet, reported by the leader",
       shards.flatMap(({ id, followers = [], commitIndex }) =>
         followers.filter((follower) => follower.nodeId !== nodeId).map((follower) => ({
@@ -275,15 +262,13 @@ function capacityMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
     ),
     gauge("state_bytes", "Estimated memory of all queues", status.stateBytes),
     gauge("state_bytes_limit", "Memory that all queues may use", status.stateBytesMax),
-    labeled(
+    gauge(
       "largest_queue_state_bytes",
-      "gauge",
       "Estimated memory of the largest queues and tenants of each shard",
       largest(({ largestQueues }) => largestQueues),
     ),
-    labeled(
+    gauge(
       "largest_queue_disk_bytes",
-      "gauge",
       "Estimated disk space of the largest queues and tenants of each shard, on its leader, while space is short",
       largest(({ diskUse }) => diskUse?.largestQueues),
     ),
@@ -302,10 +287,10 @@ function quotaMetrics(status: NodeStatus): Metric[] {
       labels: { kind, owner: name, resource },
     }));
   return [
-    labeled("tenant_used_bytes", "gauge", "Memory or disk space of a tenant", samples("used")),
-    labeled("tenant_quota_bytes", "gauge", "The amount reserved for a tenant", samples("quota")),
-    labeled("tenant_limit_bytes", "gauge", "A quota plus what can be borrowed", samples("limit")),
-    labeled("blocked", "gauge", "Owners whose requests this node refuses at a limit", blocked),
+    gauge("tenant_used_bytes", "Memory or disk space of a tenant", samples("used")),
+    gauge("tenant_quota_bytes", "The amount reserved for a tenant", samples("quota")),
+    gauge("tenant_limit_bytes", "A quota plus what can be borrowed", samples("limit")),
+    gauge("blocked", "Owners whose requests this node refuses at a limit", blocked),
   ];
 }
 
@@ -315,25 +300,24 @@ function tableMetrics(shards: readonly ShardMeasures[]): Metric[] {
       Object.entries(tables).map(([table, use]) => ({ value: use[at], labels: { shard, table } }))
     );
   return [
-    labeled("table_rows", "gauge", "Rows in a table of fixed size", samples(0)),
-    labeled("table_rows_limit", "gauge", "Capacity of a table of fixed size", samples(1)),
+    gauge("table_rows", "Rows in a table of fixed size", samples(0)),
+    gauge("table_rows_limit", "Capacity of a table of fixed size", samples(1)),
   ];
 }
 
 function scrubMetrics(shards: readonly ShardMeasures[]): Metric[] {
-  const total = (field: "bytes" | "damaged" | "repaired"): Sample[] => [
-    { value: sum(shards, ({ scrub }) => scrub[field]), labels: {} },
-  ];
+  const total = (field: "bytes" | "damaged" | "repaired"): number =>
+    sum(shards, ({ scrub }) => scrub[field]);
   const endedAtMs = Math.min(...shards.map(({ scrub }) => scrub.endedAtMs ?? 0));
   return [
-    labeled("log_scrubbed_bytes_total", "counter", "Log bytes verified", total("bytes")),
+    counter("log_scrubbed_bytes_total", "Log bytes verified", total("bytes")),
     gauge(
       "log_last_scrub_timestamp_seconds",
       "When the logs of all shards were last verified completely; 0 before the first pass",
       Number.isFinite(endedAtMs) ? endedAtMs / 1_000 : undefined,
     ),
-    labeled("log_corrupt_segments", "gauge", "Segments that await repair", total("damaged")),
-    labeled("log_repaired_segments_total", "counter", "Segments repaired", total("repaired")),
+    gauge("log_corrupt_segments", "Segments that await repair", total("damaged")),
+    counter("log_repaired_segments_total", "Segments repaired", total("repaired")),
   ];
 }
 
@@ -346,16 +330,15 @@ function jobMemoryMetrics({ shards }: NodeStatus): Metric[] {
       }))
     );
   return [
-    labeled("job_record_bytes", "gauge", "Memory used by job records", samples("bytes")),
-    labeled("job_record_bytes_limit", "gauge", "Memory limit of job records", samples("bytesMax")),
+    gauge("job_record_bytes", "Memory used by job records", samples("bytes")),
+    gauge("job_record_bytes_limit", "Memory limit of job records", samples("bytesMax")),
   ];
 }
 
 function rejectionMetric(shards: readonly ShardMeasures[]): Metric {
   const reasons: RejectionReason[] = [...shards[0]?.rejections.keys() ?? []];
-  return labeled(
+  return counter(
     "publishes_rejected_total",
-    "counter",
     "Publish requests that the leader rejected, by error code",
     reasons.map((reason) => ({
       value: sum(shards, ({ rejections }) => rejections.get(reason)),
@@ -365,7 +348,7 @@ function rejectionMetric(shards: readonly ShardMeasures[]): Metric {
 }
 
 function histogram(name: string, help: string, parts: readonly LatencyCounts[]): Metric {
-  return labeled(name, "histogram", help, histogramSamples(parts, {}));
+  return metric("histogram", name, help, histogramSamples(parts, {}));
 }
 
 /** Merges histograms into one series. */
@@ -405,20 +388,18 @@ export function partitionMetrics(threads: readonly ThreadMeasures[]): Metric[] {
     });
   return [
     ...MESSAGE_GAUGES.map(([name, help, field]) =>
-      labeled(`queue_${name}`, "gauge", help, samples(({ alive }) => alive?.[field]))
+      gauge(`queue_${name}`, help, samples(({ alive }) => alive?.[field]))
     ),
-    labeled(
+    gauge(
       "queue_oldest_message_age_seconds",
-      "gauge",
       AGE_HELP,
       samples(({ alive }) => alive && alive.oldestMs / 1_000),
     ),
     ...MESSAGE_COUNTERS.map(([name, help, field]) =>
-      labeled(`queue_${name}`, "counter", help, samples(({ tally }) => tally[field]))
+      counter(`queue_${name}`, help, samples(({ tally }) => tally[field]))
     ),
-    labeled(
+    gauge(
       "queue_paused",
-      "gauge",
       "Whether the queue is paused",
       samples(({ alive, isPaused }) => alive && Number(isPaused)),
     ),

@@ -7,7 +7,7 @@
 import type { BufferMeasures, PortMeasures } from "../../../broker/mod.ts";
 import { type Rejection, REJECTIONS } from "../common/problem.ts";
 import type { AmqpStats, HttpStats } from "../common/stats.ts";
-import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
+import { counter, gauge, type Metric, type Sample } from "./exposition.ts";
 
 export function portMetrics(
   ports: readonly PortMeasures[],
@@ -26,11 +26,10 @@ export function portMetrics(
   const rejections = (Object.keys(REJECTIONS) as Rejection[])
     .map((reason) => ({ value: http.rejections.get(reason) ?? 0, labels: { reason } }));
   return [
-    labeled("connections", "gauge", "Open connections", byState((port) => port)),
-    labeled("connections_limit", "gauge", "Current connection limit of the port", limits),
-    labeled(
+    gauge("connections", "Open connections", byState((port) => port)),
+    gauge("connections_limit", "Current connection limit of the port", limits),
+    counter(
       "connections_rejected_total",
-      "counter",
       "Connections refused or evicted at the limit",
       byState((port) => port.rejected),
     ),
@@ -45,8 +44,8 @@ export function portMetrics(
       "Memory limit for the connections of all ports",
       buffered("bytesMax"),
     ),
-    labeled("http_requests_total", "counter", "HTTP requests by status code", responses),
-    labeled("http_rejections_total", "counter", "HTTP requests rejected at a limit", rejections),
+    counter("http_requests_total", "HTTP requests by status code", responses),
+    counter("http_rejections_total", "HTTP requests rejected at a limit", rejections),
     gauge("http_requests_in_flight", "HTTP requests that are being handled", http.inFlight),
     gauge("http_buffered_bytes", "Memory held by HTTP requests and responses", http.memory.bytes),
     gauge(
@@ -66,13 +65,8 @@ function amqpMetrics(amqp: AmqpStats | undefined): Metric[] {
   const errors = Array.from(amqp.errors, ([code, value]) => ({ value, labels: { code } }));
   return [
     gauge("amqp_channels", "Open AMQP channels", amqp.channels),
-    labeled("amqp_messages_total", "counter", "AMQP messages by event", messages),
-    labeled(
-      "amqp_errors_total",
-      "counter",
-      "AMQP channels and connections closed with an error",
-      errors,
-    ),
+    counter("amqp_messages_total", "AMQP messages by event", messages),
+    counter("amqp_errors_total", "AMQP channels and connections closed with an error", errors),
     gauge("amqp_buffered_bytes", "Memory held by AMQP connections", amqp.bufferedBytes),
     gauge("amqp_buffered_bytes_limit", "Memory limit for AMQP connections", amqp.bufferedBytesMax),
   ];

@@ -6,7 +6,7 @@
  */
 
 import type { TopicInfo } from "../../../../client/mod.ts";
-import { labeled, type Metric } from "./exposition.ts";
+import { type Metric, metric } from "./exposition.ts";
 
 const METRICS = [
   ["messages_published_total", "counter", "Messages published to the topic", "published"],
@@ -18,9 +18,9 @@ const METRICS = [
 
 export function topicMetrics(topics: readonly TopicInfo[]): Metric[] {
   return METRICS.map(([name, type, help, field]) =>
-    labeled(
-      `topic_${name}`,
+    metric(
       type,
+      `topic_${name}`,
       help,
       topics.map((one) => ({ value: one[field] ?? 0, labels: { topic: one.name } })),
     )
