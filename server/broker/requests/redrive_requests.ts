@@ -12,6 +12,7 @@ import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
 import type { LogDates } from "../common/running_shard.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 
 export const redriveDeclarations: Declarations<keyof typeof redriveRequests> = {
   startRedrive: {
@@ -104,11 +105,7 @@ function infoOf(redrive: Redrive, shard: LogDates): RedriveInfo {
   return {
     id,
     state,
-    ...(to === undefined ? {} : { to }),
-    ...(diedIn === undefined ? {} : { diedIn }),
-    ...(ratePerSecond === undefined ? {} : { ratePerSecond }),
-    ...(deathReason === undefined ? {} : { deathReason }),
-    ...(limit === undefined ? {} : { limit }),
+    ...omitUndefined({ to, diedIn, ratePerSecond, deathReason, limit }),
     total,
     moved,
     left: left + missingIdsOf(redrive).length,

@@ -1,8 +1,8 @@
 /**
  * The interface of a partition's optional state, such as its history or its job records.
  *
- * `null` means "nothing to do". Hooks run on every replica: they must be deterministic, and a change
- * of their effect needs a feature level (`feature_level.ts`).
+ * `null` means "nothing to do". Hooks run on every replica: they must be deterministic, and a
+ * change of their effect needs a feature level (`feature_level.ts`).
  *
  * @module
  */

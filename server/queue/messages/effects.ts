@@ -7,22 +7,6 @@
 
 import type { Consumer } from "./consumer.ts";
 
-/**
- * The messages handed to consumers by one `apply`, as parallel arrays: delivery `i` is message
- * `position[i]` of the publish command at log index `entryIndex[i]`. The arrays are reused and may
- * be longer than `count`.
- */
-export interface Deliveries {
-  readonly count: number;
-  readonly sessionId: readonly number[];
-  readonly consumerId: readonly number[];
-  readonly partitionId: readonly number[];
-  readonly offset: readonly number[];
-  readonly deliveryCount: readonly number[];
-  readonly entryIndex: readonly number[];
-  readonly position: readonly number[];
-}
-
 /** Identifies a consumer. */
 export interface ConsumerRef {
   readonly sessionId: number;
@@ -53,57 +37,30 @@ export interface RevokedLogins {
   readonly user?: string;
 }
 
+/** A buffer as its readers see it. */
+type ReadonlyView<Buffer> = { readonly [Name in keyof Buffer]: Readonly<Buffer[Name]> };
+
+/**
+ * The messages handed to consumers by one `apply`, as parallel arrays: delivery `i` is message
+ * `position[i]` of the publish command at log index `entryIndex[i]`. The arrays are reused and may
+ * be longer than `count`.
+ */
+export type Deliveries = ReadonlyView<DeliveryBuffer>;
+
 /**
  * What the leader does after an `apply`; followers discard it. After a crash, an effect may be
  * performed twice or never, so all essential state is in the machine.
  */
-export interface Effects {
-  readonly deliveries: Deliveries;
-  readonly reserved: readonly ReservedEffect[];
-  /**
-   * Consumers that asked to be notified when no message is ready (`drain`), and for which none is.
-   */
-  readonly drained: readonly ConsumerRef[];
-  /**
-   * Sessions that timed out, or lost their producer name to another session. Their clients are
-   * notified.
-   */
-  readonly sessionsEnded: readonly { readonly sessionId: number }[];
-  /**
-   * Sessions with a consumer of a partition that has moved to another shard. If their clients
-   * attach the consumers again, they are relayed there.
-   */
-  readonly sessionsMoved: readonly { readonly sessionId: number }[];
-  /** Consumers whose partition was deleted. Their clients are notified. */
-  readonly consumersEnded: readonly ConsumerRef[];
-  /** Consumers of a queue that gained partitions. Their clients are notified. */
-  readonly queuesGrown: readonly ConsumerRef[];
-  /**
-   * Consumers that became unresponsive. After a short delay, the leader probes those that have not
-   * recovered.
-   */
-  readonly unresponsive: readonly Readonly<Pick<Consumer, "sessionId" | "isUnresponsive">>[];
-  /** Deliveries that were canceled. Their consumers are notified. */
-  readonly canceled: readonly CanceledDelivery[];
-  /** Consumers of a queue whose `JobSettings` changed. Their clients are notified. */
-  readonly jobSettingsChanged: readonly ConsumerRef[];
-  /** Consumers of a queue whose `leaseMs` changed. */
-  readonly leaseChanged: readonly ConsumerRef[];
-  /**
-   * Pairs of a partition id and the offset of a job that finished, or `ANY_JOB`. Only for queues
-   * with job records.
-   */
-  readonly jobsEnded: readonly number[];
-  /** Partitions that have messages for `Dispatcher.receive`, or were removed. */
-  readonly available: readonly number[];
-  /** Clients that lost access. Every node disconnects them, not only the leader. */
-  readonly loginsEnded: readonly RevokedLogins[];
-}
+export type Effects = ReadonlyView<
+  Omit<EffectBuffer, "hasClients" | "deliveries" | "clear" | "reserve" | "deliver"> & {
+    deliveries: Deliveries;
+  }
+>;
 
 /** Arrays longer than this are not reused. */
 const DELIVERIES_KEPT = 100_000;
 
-class DeliveryBuffer implements Deliveries {
+class DeliveryBuffer {
   count = 0;
   readonly sessionId: number[] = [];
   readonly consumerId: number[] = [];
@@ -115,22 +72,48 @@ class DeliveryBuffer implements Deliveries {
 }
 
 /** The effects of one `apply`, valid until the next. */
-export class EffectBuffer implements Effects {
+export class EffectBuffer {
   /** Whether there are clients to deliver to. If not, log locations are not looked up. */
   hasClients = true;
   deliveries = new DeliveryBuffer();
   readonly reserved: ReservedEffect[] = [];
+  /**
+   * Consumers that asked to be notified when no message is ready (`drain`), and for which none is.
+   */
   readonly drained: ConsumerRef[] = [];
+  /**
+   * Sessions that timed out, or lost their producer name to another session. Their clients are
+   * notified.
+   */
   readonly sessionsEnded: { readonly sessionId: number }[] = [];
+  /**
+   * Sessions with a consumer of a partition that has moved to another shard. If their clients
+   * attach the consumers again, they are relayed there.
+   */
   readonly sessionsMoved: { readonly sessionId: number }[] = [];
+  /** Consumers whose partition was deleted. Their clients are notified. */
   readonly consumersEnded: ConsumerRef[] = [];
+  /** Consumers of a queue that gained partitions. Their clients are notified. */
   readonly queuesGrown: ConsumerRef[] = [];
-  readonly unresponsive: Consumer[] = [];
+  /**
+   * Consumers that became unresponsive. After a short delay, the leader probes those that have not
+   * recovered.
+   */
+  readonly unresponsive: Readonly<Pick<Consumer, "sessionId" | "isUnresponsive">>[] = [];
+  /** Deliveries that were canceled. Their consumers are notified. */
   readonly canceled: CanceledDelivery[] = [];
+  /** Consumers of a queue whose `JobSettings` changed. Their clients are notified. */
   readonly jobSettingsChanged: ConsumerRef[] = [];
+  /** Consumers of a queue whose `leaseMs` changed. */
   readonly leaseChanged: ConsumerRef[] = [];
+  /**
+   * Pairs of a partition id and the offset of a job that finished, or `ANY_JOB`. Only for queues
+   * with job records.
+   */
   readonly jobsEnded: number[] = [];
+  /** Partitions that have messages for `Dispatcher.receive`, or were removed. */
   readonly available: number[] = [];
+  /** Clients that lost access. Every node disconnects them, not only the leader. */
   readonly loginsEnded: RevokedLogins[] = [];
 
   clear(): void {
