@@ -15,6 +15,7 @@ import {
   indented,
 } from "../format/bodies.ts";
 import { bytes } from "../format/numbers.ts";
+import { Switch } from "./inputs.tsx";
 
 /** The display limit in characters. Longer bodies are slow to render. */
 const SHOWN_MAX = 100_000;
@@ -49,18 +50,13 @@ export function BodyView({ message, name, subject = "Body" }: BodyViewProps) {
   return (
     <div class="body">
       <div class="tools">
-        <span class="switch" role="group" aria-label={`${subject} format`}>
-          {forms.map((one) => (
-            <button
-              type="button"
-              key={one}
-              aria-pressed={one === form}
-              onClick={() => choose(one)}
-            >
-              {NAMES[one]}
-            </button>
-          ))}
-        </span>
+        <Switch
+          label={`${subject} format`}
+          choices={forms}
+          value={form}
+          onChange={choose}
+          show={(one) => NAMES[one]}
+        />
         <small>{bytes(whole.length)}</small>
         <button type="button" class="small" onClick={save}>Download</button>
       </div>

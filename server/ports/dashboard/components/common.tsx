@@ -77,15 +77,6 @@ export function ErrorMessage({ error }: { error: ApiError | undefined }) {
   return error === undefined ? null : <p class="error-text" role="alert">{formatError(error)}</p>;
 }
 
-/** A table that scrolls horizontally on narrow screens, also with the arrow keys. */
-export function WideTable({ label, children }: { label: string; children: ComponentChildren }) {
-  return (
-    <div class="sideways" role="group" aria-label={label} tabIndex={0}>
-      <table>{children}</table>
-    </div>
-  );
-}
-
 /** A column heading: its text, or its content and CSS class. */
 type Heading = string | { readonly title: ComponentChildren; readonly class?: string };
 
@@ -99,7 +90,7 @@ export function numeric(...titles: string[]): Heading[] {
   return titles.map((title) => ({ title, class: "number" }));
 }
 
-/** A {@linkcode WideTable} with one row of headings. Its children are the rows. */
+/** A table that scrolls sideways on narrow screens, also by keyboard. Its children are the rows. */
 export function ListTable(
   { label, columns, children }: { label: string; columns: Heading[]; children: ComponentChildren },
 ) {
@@ -107,14 +98,16 @@ export function ListTable(
     typeof one === "string" ? { title: one } : one
   );
   return (
-    <WideTable label={label}>
-      <thead>
-        <tr>
-          {headings.map((one, at) => <th scope="col" class={one.class} key={at}>{one.title}</th>)}
-        </tr>
-      </thead>
-      <tbody>{children}</tbody>
-    </WideTable>
+    <div class="sideways" role="group" aria-label={label} tabIndex={0}>
+      <table>
+        <thead>
+          <tr>
+            {headings.map((one, at) => <th scope="col" class={one.class} key={at}>{one.title}</th>)}
+          </tr>
+        </thead>
+        <tbody>{children}</tbody>
+      </table>
+    </div>
   );
 }
 

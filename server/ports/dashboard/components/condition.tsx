@@ -35,12 +35,8 @@ const CONDITION_LABELS: { readonly [S in QueueCondition]: readonly [mood: Tone, 
 /** How often the reason for a stall is refreshed, in milliseconds. */
 const REFRESH_MS = 15_000;
 
-interface ConditionProps {
-  readonly queue: LiveQueueStats;
-}
-
 /** The status as a badge. */
-export function ConditionBadge({ queue }: ConditionProps) {
+export function ConditionBadge({ queue }: { queue: LiveQueueStats }) {
   if (queue.condition === "empty" && deadLetterCountOf(queue, live.value!.queues) > 0) {
     return <Badge mood="warn">has dead letters</Badge>;
   }
@@ -59,7 +55,7 @@ export function ConditionBadge({ queue }: ConditionProps) {
 }
 
 /** The status as one line, with a button for the suggested fix. */
-export function Condition({ queue }: ConditionProps) {
+export function Condition({ queue }: { queue: LiveQueueStats }) {
   const { condition } = queue;
   return (
     <span class="condition">

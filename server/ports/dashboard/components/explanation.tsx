@@ -18,7 +18,7 @@ import { Sentence } from "./sentence.tsx";
 
 /** The suggested fix for each reason; none if waiting is enough. */
 const SUGGESTED_FIXES: {
-  readonly [Reason in Explanation["reason"]]: (queue: string) => ComponentChildren;
+  readonly [Reason in Explanation["reason"]]?: (queue: string) => ComponentChildren;
 } = {
   paused: (queue) =>
     hasPermission("manage", queue) && (
@@ -37,25 +37,9 @@ const SUGGESTED_FIXES: {
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,
-  keyReturned: () => null,
-  keyDeadLetter: () => null,
-  keyCooldown: () => null,
-  queueCooldown: () => null,
-  queueGrowing: () => null,
-  targetBlocked: () => null,
   memoryFull: seeNodes,
   diskFull: seeNodes,
   queueFull: changeSettings,
-  limitReached: () => null,
-  jobRecordsFull: () => null,
-  jobRecordsNearlyFull: () => null,
-  delayed: () => null,
-  underWay: () => null,
-  empty: () => null,
-  gone: () => null,
-  unpublished: () => null,
-  noSubscription: () => null,
-  copiesBlocked: () => null,
 };
 
 function seeConsumers(queue: string) {

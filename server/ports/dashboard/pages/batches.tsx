@@ -19,6 +19,7 @@ import {
   RelativeTime,
   StateBadge,
 } from "../components/common.tsx";
+import { Switch } from "../components/inputs.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { notify } from "../state/notices.ts";
 import { type Resource, useResource } from "../state/resource.ts";
@@ -78,7 +79,8 @@ function listRefreshMs({ value }: Resource<{ readonly batches: readonly Batch[] 
 }
 
 function BatchList({ queue }: { queue: string }) {
-  const [onlyUnfinished, setOnlyUnfinished] = useState(false);
+  const [filter, setFilter] = useState("All");
+  const onlyUnfinished = filter === "Unfinished";
   const { value, error } = useResource(
     endpoint("GET /v1/queues/{queue}/batches", { queue }),
     { unfinished: onlyUnfinished ? "true" : undefined },
@@ -93,18 +95,12 @@ function BatchList({ queue }: { queue: string }) {
   return (
     <section aria-label="Batches" class="batches">
       <div class="tools">
-        <span class="switch" role="group" aria-label="Filter by state">
-          {[false, true].map((one) => (
-            <button
-              type="button"
-              key={one}
-              aria-pressed={one === onlyUnfinished}
-              onClick={() => setOnlyUnfinished(one)}
-            >
-              {one ? "Unfinished" : "All"}
-            </button>
-          ))}
-        </span>
+        <Switch
+          label="Filter by state"
+          choices={["All", "Unfinished"]}
+          value={filter}
+          onChange={setFilter}
+        />
         <input
           type="search"
           value={typed}

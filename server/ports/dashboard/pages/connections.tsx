@@ -4,18 +4,16 @@
  * @module
  */
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { Connection } from "../../http/common/connection_shapes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton } from "../components/buttons.tsx";
 import { ErrorMessage, RelativeTime } from "../components/common.tsx";
+import { SearchBox } from "../components/inputs.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { count } from "../format/numbers.ts";
 import { useResource } from "../state/resource.ts";
 import { hasPermission } from "../state/session.ts";
-
-/** The nodes apply the filter, so it is sent only after this pause in typing. */
-const TYPING_MS = 300;
 
 const COLUMNS: readonly Column<Connection>[] = [
   { name: "Client", cell: ({ clientName }) => <Untrusted text={clientName} /> },
@@ -48,12 +46,8 @@ const COLUMNS: readonly Column<Connection>[] = [
 ];
 
 export function Connections() {
-  const [typed, setTyped] = useState("");
   const [text, setText] = useState("");
-  useEffect(() => {
-    const timer = setTimeout(() => setText(typed.trim()), TYPING_MS);
-    return () => clearTimeout(timer);
-  }, [typed]);
+
   const { value, error, reload } = useResource(
     endpoint("GET /v1/connections"),
     text === "" ? {} : { text },
@@ -71,12 +65,11 @@ export function Connections() {
       </header>
       <section aria-label="Connections">
         <div class="tools">
-          <input
-            type="search"
+          <SearchBox
+            label="Filter connections"
             placeholder="Filter by client, user or address"
-            aria-label="Filter connections"
-            value={typed}
-            onInput={(event) => setTyped(event.currentTarget.value)}
+            value={text}
+            onSearch={setText}
           />
         </div>
         <ErrorMessage error={error} />

@@ -12,6 +12,7 @@ import type { DeadLetterMatch, Message } from "../../http/common/shapes.ts";
 import { ActionButton, ConfirmButton, ConfirmDelete } from "../components/buttons.tsx";
 import { DropWarning } from "../components/drop_warning.tsx";
 import { ErrorMessage, RelativeTime } from "../components/common.tsx";
+import { SearchBox } from "../components/inputs.tsx";
 import { type Selection, SelectionBar, useSelection } from "../components/selection.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { deadLetterQueueNameOf, messagesToSearch } from "../state/dead_letter_counts.ts";
@@ -36,9 +37,6 @@ const GROUPS_MAX = 100;
  * `dropOldest` warning, because each takes a request.
  */
 const ORIGINS_MAX = 20;
-
-/** The pause in typing after which a search starts, in milliseconds. */
-const DEBOUNCE_MS = 300;
 
 /** How long the live counts may lag behind a change, in milliseconds. */
 const COUNT_LAG_MS = 3_000;
@@ -150,7 +148,11 @@ function DeadLetterList({ queue }: QueueProps) {
   return (
     <section aria-label="Dead letters">
       <div class="tools">
-        <SearchBox value={view.text} onSearch={(text) => show({ text, group: undefined })} />
+        <SearchBox
+          label="Search errors and bodies"
+          value={view.text}
+          onSearch={(text) => show({ text, group: undefined })}
+        />
         <button type="button" onClick={() => search.restart()}>Refresh</button>
       </div>
       <Coverage search={search} waiting={waiting} isFiltered={view.text !== ""} />
@@ -234,26 +236,6 @@ export function DeadLetterActions({ queue, selected, apply }: DeadLetterActionsP
         </ConfirmDelete>
       )}
     </>
-  );
-}
-
-function SearchBox({ value, onSearch }: { value: string; onSearch: (text: string) => void }) {
-  const [typed, setTyped] = useState(value);
-  useEffect(() => setTyped((typed) => typed.trim() === value ? typed : value), [value]);
-  useEffect(() => {
-    if (typed.trim() === value) return;
-    const timer = setTimeout(() => onSearch(typed.trim()), DEBOUNCE_MS);
-    return () => clearTimeout(timer);
-  }, [typed]);
-  return (
-    <input
-      type="search"
-      value={typed}
-      maxLength={500}
-      placeholder="Search errors and bodies"
-      aria-label="Search errors and bodies"
-      onInput={(event) => setTyped(event.currentTarget.value)}
-    />
   );
 }
 

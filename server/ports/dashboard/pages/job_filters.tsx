@@ -6,6 +6,7 @@
 
 import { parsePastTime } from "../../../../lib/text/times.ts";
 import { FormButton } from "../components/buttons.tsx";
+import { Field } from "../components/inputs.tsx";
 import { goTo, isJobId, linkWith, messageLink, parameters } from "../state/route.ts";
 
 /** The labels of the filters, by their name in the URL and in the API. */
@@ -50,14 +51,14 @@ export function JobFilters() {
       <FormButton label="Filter" submitLabel="Apply filters" run={apply}>
         <div class="fields">
           {Object.entries(FILTERS).map(([name, label]) => (
-            <label key={name} class={name === "key" ? "full" : ""}>
-              {label}
-              <input
-                name={name}
-                defaultValue={fieldValue(name)}
-                {...isTime(name) ? { type: "datetime-local", step: 1 } : { autocapitalize: "off" }}
-              />
-            </label>
+            <Field
+              key={name}
+              label={label}
+              isFull={name === "key"}
+              name={name}
+              defaultValue={fieldValue(name)}
+              {...isTime(name) ? { type: "datetime-local", step: 1 } : { autocapitalize: "off" }}
+            />
           ))}
         </div>
       </FormButton>

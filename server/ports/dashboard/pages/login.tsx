@@ -6,6 +6,7 @@
 
 import { useState } from "preact/hooks";
 import { hasToken, loginReason } from "../api/request.ts";
+import { Field } from "../components/inputs.tsx";
 import { Logo } from "../components/layout.tsx";
 import { logIn } from "../state/session.ts";
 
@@ -27,10 +28,7 @@ export function Login() {
           <Logo />FlowMQ
         </h1>
         <p>This cluster requires authentication. Enter your token.</p>
-        <label>
-          Token
-          <input name="token" type="password" autocomplete="off" required autofocus />
-        </label>
+        <Field label="Token" name="token" type="password" required autofocus />
         {reason !== undefined && <p class="error-text" role="alert">{reason}</p>}
         <button type="submit" class="main">Log in</button>
         <p class="hint">

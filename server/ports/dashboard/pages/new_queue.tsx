@@ -6,6 +6,7 @@
 
 import { endpoint, fetchJson } from "../api/request.ts";
 import { FormButton } from "../components/buttons.tsx";
+import { Field } from "../components/inputs.tsx";
 import { goTo, queueLink } from "../state/route.ts";
 
 export function NewQueue() {
@@ -16,11 +17,9 @@ export function NewQueue() {
   };
   return (
     <FormButton label="New queue" submitLabel="Create queue" run={create}>
-      <label>
-        Name
-        <input name="queue" required autocomplete="off" />
-        <small>The queue starts with the default settings. You can change them next.</small>
-      </label>
+      <Field label="Name" name="queue" required>
+        The queue starts with the default settings. You can change them next.
+      </Field>
     </FormButton>
   );
 }

@@ -13,6 +13,7 @@ import { Chart } from "../components/chart.tsx";
 import { AwaitingQueues, Health } from "../components/health.tsx";
 import { Card, Figure } from "../components/common.tsx";
 import { failingStateOf, FrequentError } from "../components/frequent_error.tsx";
+import { Switch } from "../components/inputs.tsx";
 import { Tenants } from "../components/tenants.tsx";
 import { useResource } from "../state/resource.ts";
 import { clusterStats, live, rateSamples } from "../state/live.ts";
@@ -147,20 +148,8 @@ function Throughput() {
     ratesOf,
     rateSamples,
   );
-  const side = (
-    <span class="switch" role="group" aria-label="Time range">
-      {(Object.keys(SPANS) as (keyof typeof SPANS)[]).map((one) => (
-        <button
-          type="button"
-          key={one}
-          aria-pressed={one === span}
-          onClick={() => setSpan(one)}
-        >
-          {one}
-        </button>
-      ))}
-    </span>
-  );
+  const spans = Object.keys(SPANS) as (keyof typeof SPANS)[];
+  const side = <Switch label="Time range" choices={spans} value={span} onChange={setSpan} />;
   return (
     <Card title="Messages per second" side={side}>
       <dl class="figures">

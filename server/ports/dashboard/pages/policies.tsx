@@ -9,7 +9,8 @@ import { QUOTA_NAMES, type QuotaName } from "../../../../format/queue_info.ts";
 import { parseSize, writeSize } from "../../../../lib/text/sizes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
-import { ErrorMessage, WideTable } from "../components/common.tsx";
+import { actionsHeading, ErrorMessage, ListTable } from "../components/common.tsx";
+import { Field } from "../components/inputs.tsx";
 import { count } from "../format/numbers.ts";
 import { useResource } from "../state/resource.ts";
 import { queueLink } from "../state/route.ts";
@@ -21,6 +22,8 @@ const QUOTA_LABELS: { readonly [Name in QuotaName]: string } = {
   diskQuotaBytes: "Disk quota",
   maxDiskBytes: "Max disk",
 };
+
+const TITLES = ["Policy", "Pattern", "Queues", "Defaults", "Limits", "Above a limit"];
 
 export function Policies() {
   const { value, error, reload } = useResource(
@@ -46,22 +49,9 @@ export function Policies() {
           </p>
         )}
         {value !== undefined && value.policies.length > 0 && (
-          <WideTable label="Policies">
-            <thead>
-              <tr>
-                <th>Policy</th>
-                <th>Pattern</th>
-                <th>Queues</th>
-                <th>Defaults</th>
-                <th>Limits</th>
-                <th>Above a limit</th>
-                <th aria-label="Actions" />
-              </tr>
-            </thead>
-            <tbody>
-              {value.policies.map((one) => <Row key={one.name} policy={one} onChange={reload} />)}
-            </tbody>
-          </WideTable>
+          <ListTable label="Policies" columns={[...TITLES, actionsHeading()]}>
+            {value.policies.map((one) => <Row key={one.name} policy={one} onChange={reload} />)}
+          </ListTable>
         )}
       </section>
     </>
@@ -158,20 +148,20 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
   };
   return (
     <FormButton label={policy ? "Edit" : "New policy"} submitLabel="Save policy" run={save}>
-      <label>
-        Name
-        <input
-          name="policy"
-          required
-          autocomplete="off"
-          readOnly={!!policy}
-          defaultValue={policy?.name ?? ""}
-        />
-      </label>
-      <label>
-        Pattern
-        <input name="pattern" required placeholder="shop.*" defaultValue={policy?.pattern ?? ""} />
-      </label>
+      <Field
+        label="Name"
+        name="policy"
+        required
+        readOnly={!!policy}
+        defaultValue={policy?.name ?? ""}
+      />
+      <Field
+        label="Pattern"
+        name="pattern"
+        required
+        placeholder="shop.*"
+        defaultValue={policy?.pattern ?? ""}
+      />
       <label>
         Virtual hosts
         <select name="local">
@@ -179,40 +169,33 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
           <option value="true" selected={policy?.local === true}>One: * does not match /</option>
         </select>
       </label>
-      <label>
-        Defaults
-        <input
-          name="defaults"
-          placeholder="maxMessages=10000, leaseMs=60000"
-          defaultValue={formatSettings(policy?.defaults)}
-        />
-      </label>
-      <label>
-        Limits
-        <input
-          name="limits"
-          placeholder="maxMessages=1000000, partitions=4"
-          defaultValue={formatSettings(policy?.limits)}
-        />
-      </label>
-      <label>
-        Maximum number of queues (0 for no limit)
-        <input
-          name="maxQueues"
-          type="number"
-          min="0"
-          defaultValue={String(policy?.maxQueues ?? 0)}
-        />
-      </label>
+      <Field
+        label="Defaults"
+        name="defaults"
+        placeholder="maxMessages=10000, leaseMs=60000"
+        defaultValue={formatSettings(policy?.defaults)}
+      />
+      <Field
+        label="Limits"
+        name="limits"
+        placeholder="maxMessages=1000000, partitions=4"
+        defaultValue={formatSettings(policy?.limits)}
+      />
+      <Field
+        label="Maximum number of queues (0 for no limit)"
+        name="maxQueues"
+        type="number"
+        min="0"
+        defaultValue={String(policy?.maxQueues ?? 0)}
+      />
       {QUOTA_NAMES.map((name) => (
-        <label key={name}>
-          {QUOTA_LABELS[name]}
-          <input
-            name={name}
-            placeholder="Optional, such as 64MiB"
-            defaultValue={policy?.[name] === undefined ? "" : writeSize(policy[name])}
-          />
-        </label>
+        <Field
+          key={name}
+          label={QUOTA_LABELS[name]}
+          name={name}
+          placeholder="Optional, such as 64MiB"
+          defaultValue={policy?.[name] === undefined ? "" : writeSize(policy[name])}
+        />
       ))}
     </FormButton>
   );

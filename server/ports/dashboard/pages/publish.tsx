@@ -6,6 +6,7 @@
 
 import { endpoint, fetchJson } from "../api/request.ts";
 import { FormButton } from "../components/buttons.tsx";
+import { Field } from "../components/inputs.tsx";
 import { pluralize } from "../format/numbers.ts";
 import { notify } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
@@ -80,38 +81,18 @@ export function Publish({ queue, topic, kind, onPublished }: PublishProps) {
       submitLabel="Publish"
       run={publish}
     >
-      {topic !== undefined && (
-        <label>
-          Routing key
-          <input name="routing-key" autocomplete="off" />
-        </label>
-      )}
-      {destination === undefined && (
-        <label>
-          Queue
-          <input name="queue" required autocomplete="off" />
-        </label>
-      )}
-      <label>
-        Body
-        <textarea name="body" rows={6} spellcheck={false} />
-        <small>Stored as entered. For JSON, the content type is set automatically.</small>
-      </label>
+      {topic !== undefined && <Field label="Routing key" name="routing-key" />}
+      {destination === undefined && <Field label="Queue" name="queue" required />}
+      <Field label="Body" name="body" rows={6}>
+        Stored as entered. For JSON, the content type is set automatically.
+      </Field>
       <details>
         <summary>Key, delay, priority, {topic === undefined && "debounce, "}headers</summary>
         <div class="fields">
           {fields.map(([name, label, help]) => (
-            <label key={name}>
-              {label}
-              <input name={name} autocomplete="off" />
-              <small>{help}</small>
-            </label>
+            <Field key={name} label={label} name={name}>{help}</Field>
           ))}
-          <label class="full">
-            Headers
-            <textarea name="headers" rows={2} spellcheck={false} />
-            <small>NAME: VALUE, one per line</small>
-          </label>
+          <Field label="Headers" name="headers" rows={2} isFull>NAME: VALUE, one per line</Field>
         </div>
       </details>
     </FormButton>

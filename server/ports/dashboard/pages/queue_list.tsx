@@ -8,6 +8,7 @@ import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { needsAttention } from "../../../../lib/health/queue_health.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
+import { Switch } from "../components/inputs.tsx";
 import { type Column, type Sorting, VirtualTable } from "../components/virtual_table.tsx";
 import { Condition, ConditionBadge } from "../components/condition.tsx";
 import { live } from "../state/live.ts";
@@ -94,24 +95,17 @@ export function Queues() {
     <section aria-label="Queues" class="queues">
       <div class="tools">
         <SearchBox value={search} onInput={(search) => change({ search })} onKeyDown={open} />
-        <span class="switch" role="group" aria-label="Filter queues">
-          {Object.entries(FILTERS).map(([name, matchesFilter]) => {
-            let matchCount = 0;
-            for (const queue of numbers.queues.values()) {
-              if (matchesFilter(queue, numbers)) matchCount++;
-            }
-            return (
-              <button
-                type="button"
-                key={name}
-                aria-pressed={filter === name}
-                onClick={() => change({ filter: name })}
-              >
-                {name} <small>{count(matchCount)}</small>
-              </button>
-            );
-          })}
-        </span>
+        <Switch
+          label="Filter queues"
+          choices={Object.keys(FILTERS)}
+          value={filter}
+          onChange={(filter) => change({ filter })}
+          show={(name) => (
+            <>
+              {name} <small>{count(matching(numbers, name).length)}</small>
+            </>
+          )}
+        />
         {hasPermission("manage") && <NewQueue />}
       </div>
       <VirtualTable
@@ -134,20 +128,18 @@ export function Queues() {
   );
 }
 
+function matching(numbers: QueueSnapshot, filter: string): LiveQueueStats[] {
+  return [...numbers.queues.values()].filter((queue) => FILTERS[filter]!(queue, numbers));
+}
+
 function sorted(
   numbers: QueueSnapshot,
   search: string,
   filter: string,
-  { by, isDescending: isDescending }: Sorting,
+  { by, isDescending }: Sorting,
 ) {
   const wanted = search.trim().toLowerCase();
-  const matchesFilter = FILTERS[filter]!;
-  const found: LiveQueueStats[] = [];
-  for (const queue of numbers.queues.values()) {
-    if (queue.name.toLowerCase().includes(wanted) && matchesFilter(queue, numbers)) {
-      found.push(queue);
-    }
-  }
+  const found = matching(numbers, filter).filter(({ name }) => name.toLowerCase().includes(wanted));
   const rows = found.map((queue) => ({
     name: queue.name,
     rank: SORTS[by]?.(queue, numbers) ?? 0,

@@ -15,6 +15,7 @@ import {
   ListTable,
   RelativeTime,
 } from "../components/common.tsx";
+import { Field } from "../components/inputs.tsx";
 import { useResource } from "../state/resource.ts";
 import { hasPermission } from "../state/session.ts";
 import { bytes, count, formatTime } from "../format/numbers.ts";
@@ -170,34 +171,16 @@ function NewSchedule(
   return (
     <FormButton label="New schedule" title={title} submitLabel="Add schedule" run={add}>
       <div class="fields">
-        <label>
-          When
-          <input name="when" required autocomplete="off" />
-          <small>An interval (10m) or a cron expression (30 6 * * MON-FRI)</small>
-        </label>
-        <label>
-          Cron time zone
-          <input name="zone" value={zone} autocomplete="off" />
-          <small>Such as Europe/Berlin</small>
-        </label>
-        {isTopic && (
-          <label class="full">
-            Routing key
-            <input name="routing-key" autocomplete="off" />
-          </label>
-        )}
-        <label class="full">
-          Name
-          <input name="id" autocomplete="off" />
-          <small>
-            Optional. Adding a schedule with the same name again creates no duplicate.
-          </small>
-        </label>
+        <Field label="When" name="when" required>
+          An interval (10m) or a cron expression (30 6 * * MON-FRI)
+        </Field>
+        <Field label="Cron time zone" name="zone" value={zone}>Such as Europe/Berlin</Field>
+        {isTopic && <Field label="Routing key" name="routing-key" isFull />}
+        <Field label="Name" name="id" isFull>
+          Optional. Adding a schedule with the same name again creates no duplicate.
+        </Field>
       </div>
-      <label>
-        Body
-        <textarea name="body" rows={4} spellcheck={false} />
-      </label>
+      <Field label="Body" name="body" rows={4} />
     </FormButton>
   );
 }

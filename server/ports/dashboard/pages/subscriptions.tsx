@@ -16,6 +16,7 @@ import {
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
 import { actionsHeading, Card, ErrorMessage, ListTable } from "../components/common.tsx";
+import { Field } from "../components/inputs.tsx";
 import { count, pluralize } from "../format/numbers.ts";
 import { live } from "../state/live.ts";
 import { useResource } from "../state/resource.ts";
@@ -209,27 +210,15 @@ function Subscribe({ topic, onAdded }: { topic: string; onAdded: () => Promise<v
   };
   return (
     <FormButton label="New subscription" submitLabel="Subscribe" run={subscribe}>
-      <label>
-        Target
-        <input name="target" required autocomplete="off" />
-        <small>An existing queue, or topic:NAME. Without a filter, it gets all messages.</small>
-      </label>
+      <Field label="Target" name="target" required>
+        An existing queue, or topic:NAME. Without a filter, it gets all messages.
+      </Field>
       <div class="fields">
-        <label>
-          Exact routing key
-          <input name="routingKey" autocomplete="off" />
-          <small>Such as order.paid</small>
-        </label>
-        <label>
-          Or a pattern
-          <input name="pattern" autocomplete="off" />
-          <small>* matches one word, and # zero or more</small>
-        </label>
-        <label class="full">
-          Headers
-          <textarea name="headers" rows={2} spellcheck={false} />
-          <small>NAME: VALUE, or NAME for any value, one per line</small>
-        </label>
+        <Field label="Exact routing key" name="routingKey">Such as order.paid</Field>
+        <Field label="Or a pattern" name="pattern">* matches one word, and # zero or more</Field>
+        <Field label="Headers" name="headers" rows={2} isFull>
+          NAME: VALUE, or NAME for any value, one per line
+        </Field>
         <label>
           Match
           <select name="match">
@@ -237,11 +226,7 @@ function Subscribe({ topic, onAdded }: { topic: string; onAdded: () => Promise<v
             <option value="any">Any header</option>
           </select>
         </label>
-        <label>
-          Name
-          <input name="name" autocomplete="off" />
-          <small>Optional. Distinguishes equal filters.</small>
-        </label>
+        <Field label="Name" name="name">Optional. Distinguishes equal filters.</Field>
       </div>
     </FormButton>
   );

@@ -12,6 +12,7 @@ import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton } from "../components/buttons.tsx";
 import { Chart } from "../components/chart.tsx";
 import { Card, ErrorMessage, Facts, Figure } from "../components/common.tsx";
+import { Field } from "../components/inputs.tsx";
 import { compactCount, count, pluralize, rate } from "../format/numbers.ts";
 import { ratesOf, series } from "../format/series.ts";
 import { useResource } from "../state/resource.ts";
@@ -165,16 +166,8 @@ function RoutingTest({ topic }: { topic: string }) {
     <Card title="Test a routing key">
       <form onSubmit={submit} onInput={() => setRoute(undefined)}>
         <div class="fields">
-          <label>
-            Routing key
-            <input name="routing-key" autocomplete="off" />
-            <small>The test publishes nothing.</small>
-          </label>
-          <label>
-            Headers
-            <textarea name="headers" rows={1} spellcheck={false} />
-            <small>NAME: VALUE, one per line</small>
-          </label>
+          <Field label="Routing key" name="routing-key">The test publishes nothing.</Field>
+          <Field label="Headers" name="headers" rows={1}>NAME: VALUE, one per line</Field>
         </div>
         <p class="choices">
           <button type="submit" disabled={isBusy}>Test</button>

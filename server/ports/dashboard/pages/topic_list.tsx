@@ -9,6 +9,7 @@ import type { Topic } from "../../http/common/topic_shapes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { FormButton } from "../components/buttons.tsx";
 import { ErrorMessage } from "../components/common.tsx";
+import { Field } from "../components/inputs.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { compactCount, count } from "../format/numbers.ts";
 import { useResource } from "../state/resource.ts";
@@ -90,10 +91,7 @@ function NewTopic() {
   };
   return (
     <FormButton label="New topic" submitLabel="Create topic" run={create}>
-      <label>
-        Name
-        <input name="topic" required autocomplete="off" />
-      </label>
+      <Field label="Name" name="topic" required />
     </FormButton>
   );
 }
