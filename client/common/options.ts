@@ -89,6 +89,21 @@ export function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
   return { signal, timeoutMs };
 }
 
+/**
+ * Checks the options of a call that sends requests, and returns those that each request takes.
+ *
+ * @param names The options that the call has in addition to `signal` and `timeoutMs`.
+ * @throws {TypeError} when an option is unknown.
+ */
+export function checkOptions<Options extends WaitOptions>(
+  what: string,
+  options: Options,
+  names: OptionNames<NoInfer<Options>> = [],
+): WaitOptions {
+  checkOptionNames<Options>(what, options, [...names, ...waitOptionNames]);
+  return waitOf(options ?? {});
+}
+
 type SettingName = Exclude<
   keyof ConnectOptions,
   "token" | "tls" | "signal" | "telemetry" | "onBlocked" | "runtime"
