@@ -41,11 +41,7 @@ export { plainSettle, type SettleBatch, type SettleOptions } from "./consume/set
 export { batchMembers } from "./batches/batch_members.ts";
 export { failureOf, finishedJob, jobStatus } from "./jobs/job_status.ts";
 export { cancelJob } from "./manage/cancel_job.ts";
-export {
-  type DeadLetterLocation,
-  deadLetterLocationVia,
-  locateDeadLetters,
-} from "./jobs/dead_letter_location.ts";
+export { type DeadLetterLocation, locateDeadLetters } from "./jobs/dead_letter_location.ts";
 export {
   countDeadLetters,
   type DeadLetterCounts,

@@ -16,8 +16,7 @@ import { setPolicyRequest } from "../lib/wire/messages/policy_messages.ts";
 import { argumentTypeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
-import { checkOptionNames } from "./common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
+import { checkOptions, type WaitOptions } from "./common/options.ts";
 
 /** The definition of a policy, for `policies.set()`. */
 export interface PolicyDefinition {
@@ -122,10 +121,10 @@ export class Policies {
    * @returns The policies, sorted by name. For a queue, the most specific comes first.
    */
   async list(options: ListPoliciesOptions = {}): Promise<readonly PolicyInfo[]> {
-    checkOptionNames<ListPoliciesOptions>("list policies", options, ["queue", ...waitOptionNames]);
+    const wait = checkOptions("list policies", options, ["queue"]);
     const { queue } = options;
     const request = { kind: "listPolicies", ...(queue !== undefined && { queue }) } as const;
-    return (await this.#core.shards.request("list policies", request, waitOf(options))).policies;
+    return (await this.#core.shards.request("list policies", request, wait)).policies;
   }
 
   /**

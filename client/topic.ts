@@ -7,7 +7,7 @@
 import { type Subscription, TOPIC_HEADER, type TopicInfo, topicTarget } from "../format/topic.ts";
 import { argumentTypeError } from "../lib/wire/mod.ts";
 import { checkOptionNames, extraArgumentsError, type OptionNames } from "./common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
+import { checkOptions, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import type { Receipt } from "./publish/completions.ts";
 import { type MessageProperties, propertyNames } from "./publish/message_properties.ts";
 import type { PublishOptions } from "./publish/publisher.ts";
@@ -113,11 +113,11 @@ export class Topic<Body = MessageBody> {
     if (!Array.isArray(messages)) {
       throw argumentTypeError("Cannot publish a batch that is not an array");
     }
-    checkOptionNames("publish a batch", options, waitOptionNames);
+    const wait = checkOptions("publish a batch", options);
     const routed = (messages as readonly TopicMessage[]).map((one) => this.#withTopicHeader(one));
     try {
       const publisher = this.#host.topicPublisher(this.target);
-      return await publisher.publishBatch(routed, { ...waitOf(options), create: false });
+      return await publisher.publishBatch(routed, { ...wait, create: false });
     } catch (error) {
       throw asTopicError(error);
     }
@@ -175,7 +175,7 @@ export class Topic<Body = MessageBody> {
    * @throws {TopicNotFoundError} when the topic does not exist.
    */
   async route(messages: readonly MessageToRoute[], options: WaitOptions = {}): Promise<Routing> {
-    checkOptionNames("route messages", options, waitOptionNames);
+    checkOptions("route messages", options);
     return await routeMessages(this.#host.core, this.name, messages, options);
   }
 
@@ -187,7 +187,7 @@ export class Topic<Body = MessageBody> {
    * @throws {TopicNotFoundError} when the topic does not exist.
    */
   async info(options: WaitOptions = {}): Promise<TopicInfo> {
-    checkOptionNames("look up a topic", options, waitOptionNames);
+    checkOptions("look up a topic", options);
     const request = { kind: "findTopic", topic: this.name } as const;
     return (await topicRequest(this.#host.core, "look up", request, options)).topic;
   }

@@ -4,11 +4,10 @@
  * @module
  */
 
-import { BackupFileError, BackupReader } from "../../server/broker/backup/backup_reader.ts";
+import { BackupReader } from "../../server/broker/backup/backup_reader.ts";
 import { Restorer } from "../../server/broker/restore/restoration.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { QueueInfo } from "../../server/queue/mod.ts";
-import { CommandError } from "../terminal/failures.ts";
 
 export interface QueueContents {
   readonly name: string;
@@ -46,27 +45,22 @@ export async function readContents(
   name: string,
   read: (entries: number) => void,
 ): Promise<BackupContents> {
-  try {
-    const backup = await BackupReader.open(source, name);
-    // Before the restore changes the states.
-    const contents = contentsOf(backup);
-    const saved = {
-      machines: backup.machines,
-      transfers: () => backup.transfers(),
-      async *entries() {
-        let count = 0;
-        for await (const block of backup.entries()) {
-          read(count += block.entries.length);
-          yield block;
-        }
-      },
-    };
-    await new Restorer(saved, {}).verify();
-    return contents;
-  } catch (error) {
-    if (!(error instanceof BackupFileError)) throw error;
-    throw new CommandError(error.message.replace(/^C/, "c"), undefined, { cause: error });
-  }
+  const backup = await BackupReader.open(source, name);
+  // Before the restore changes the states.
+  const contents = contentsOf(backup);
+  const saved = {
+    machines: backup.machines,
+    transfers: () => backup.transfers(),
+    async *entries() {
+      let count = 0;
+      for await (const block of backup.entries()) {
+        read(count += block.entries.length);
+        yield block;
+      }
+    },
+  };
+  await new Restorer(saved, {}).verify();
+  return contents;
 }
 
 function contentsOf(backup: BackupReader): BackupContents {

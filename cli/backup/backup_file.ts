@@ -13,8 +13,6 @@ export interface BackupFile extends Disposable {
   /** The name of the backup in error messages. */
   readonly name: string;
   readonly bytes: ReadableStream<Uint8Array>;
-  /** Whether this is a regular file. Unlike a pipe, it can be read a second time. */
-  readonly isRegular: boolean;
 }
 
 /** Opens `path`, or stdin for `-`. */
@@ -23,7 +21,7 @@ export async function openBackup(path: string, terminal: Terminal): Promise<Back
   const pipe = (name: string, source: ReadableStream<Uint8Array>) => {
     const options = { signal: terminal.interrupted };
     const bytes = source.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), options);
-    return { name, bytes, isRegular: false };
+    return { name, bytes };
   };
   if (path === "-") {
     return { ...pipe("the backup on stdin", terminal.stdin), [Symbol.dispose]() {} };
@@ -33,7 +31,7 @@ export async function openBackup(path: string, terminal: Terminal): Promise<Back
   });
   const { isDirectory, isFile } = await file.stat();
   const closing = { [Symbol.dispose]: () => file[Symbol.dispose]() };
-  if (isFile) return { name: path, bytes: file.readable, isRegular: true, ...closing };
+  if (isFile) return { name: path, bytes: file.readable, ...closing };
   if (!isDirectory) return { ...pipe(path, file.readable), ...closing };
   file.close();
   throw new CommandError(

@@ -7,7 +7,7 @@
 
 import { coreOf, Restoration } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
-import { topicNameOf } from "../../format/topic.ts";
+import { describeName, topicNameOf } from "../../format/topic.ts";
 import { replacedMembersWarnings } from "./batch_warnings.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
@@ -78,7 +78,7 @@ export function replacementWarnings(effects: ReplacementEffects): string[] {
     ...Array.from(
       effects.arriving,
       ([name, count]) =>
-        `warning: ${describe(name)} also gets ${formatMany(count, "pending message")} from ` +
+        `warning: ${describeName(name)} also gets ${formatMany(count, "pending message")} from ` +
         "other queues or topics, which may duplicate restored ones",
     ),
     ...discardedCount(effects) === 0
@@ -114,12 +114,7 @@ function describeDiscarded({ withoutSource, withoutPartition }: ReplacementEffec
 
 function list(counts: Counts): string {
   const shown = [...counts].sort(([, a], [, b]) => b - a).slice(0, NAMES_MAX)
-    .map(([name, count]) => `${formatCount(count)} for ${describe(name)}`);
+    .map(([name, count]) => `${formatCount(count)} for ${describeName(name)}`);
   const more = counts.size - shown.length;
   return shown.join(", ") + (more === 0 ? "" : `, and more for ${formatMany(more, "other")}`);
-}
-
-function describe(name: string): string {
-  const topic = topicNameOf(name);
-  return topic === undefined ? `queue ${JSON.stringify(name)}` : `topic ${JSON.stringify(topic)}`;
 }

@@ -9,7 +9,6 @@
 import type { Restorer } from "../../server/broker/restore/restoration.ts";
 import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
-import { messageOf } from "../../lib/runtime/thrown.ts";
 import { forEachConcurrently, sleep } from "../../lib/runtime/waiting.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
@@ -154,11 +153,9 @@ function abortedError(): CommandError {
 function failure(cause: unknown, { signal }: RestoreOptions): CommandError {
   const isAborted = hasCode(cause, ErrorCode.partitionNotFound) ||
     (cause instanceof Error && cause.name === "InterruptedError");
-  const isFileError = cause instanceof Error && cause.name === "BackupFileError";
+
   const { line, exitCode } = signal.aborted
     ? { line: "interrupted", exitCode: ExitCode.interrupted }
-    : isFileError
-    ? { line: messageOf(cause).replace(/^C/, "c"), exitCode: ExitCode.failed }
     : describeError(isAborted ? abortedError() : cause);
   // Without a commit, it does not matter whether the failed request was applied.
   const problem = line.replace(maybeAppliedNote, "");

@@ -33,11 +33,8 @@ export interface RateFigures {
 }
 
 /** Combined resource usage of the processes. */
-export interface UsageFigures {
-  readonly cpuSeconds: number;
+export interface UsageFigures extends NodesUsage {
   readonly cpuSecondsPerMillion: number;
-  readonly memoryBytes: number;
-  readonly memoryPeakBytes: number;
 }
 
 /** All figures of a run. A workload measures only some of them. */

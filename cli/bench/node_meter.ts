@@ -12,14 +12,8 @@ import { denoClock } from "../../lib/runtime/platforms/deno_client_runtime.ts";
 import { repeat } from "../../lib/runtime/waiting.ts";
 import { type ProcessUsage, processUsage } from "../local_cluster/local_processes.ts";
 
-/** Combined resource usage of the nodes. */
-export interface NodesUsage {
-  readonly cpuSeconds: number;
-  /** Memory in use at the end. */
-  readonly memoryBytes: number;
-  /** The sum of each node's peak since it started. */
-  readonly memoryPeakBytes: number;
-}
+/** The sum over the nodes. Each peak counts from the start of its node. */
+export type NodesUsage = ProcessUsage;
 
 /** The sampling interval. Each sample takes CPU time from the measured processes. */
 const intervalMs = 500;

@@ -14,7 +14,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { addressFlag, type FlagValues, integerFlag, pathFlag, switchFlag } from "../flags/flags.ts";
 import { withVariables } from "../flags/variables.ts";
-import { formatMany, formatTable } from "../terminal/format.ts";
+import { formatMany, formatRows } from "../terminal/format.ts";
 import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import type { LocalNodeSettings } from "../local_cluster/local_node.ts";
 import { isPortFree, portsFrom } from "../local_cluster/ports.ts";
@@ -230,18 +230,14 @@ function printCluster(
     }
     return;
   }
-  const table = formatTable(
-    ["node", "clients", "peers", "process", "data", "log"],
-    cluster.nodes.map(({ settings, pid }) => [
-      String(settings.id),
-      paint.cyan(settings.clientAddress),
-      settings.peerAddress,
-      String(pid ?? ""),
-      settings.dataDirectory,
-      settings.logPath,
-    ]),
-    paint.dim,
-  );
+  const rows = cluster.nodes.map(({ settings, pid }) => ({
+    node: String(settings.id),
+    clients: paint.cyan(settings.clientAddress),
+    peers: settings.peerAddress,
+    process: String(pid ?? ""),
+    data: settings.dataDirectory,
+    log: settings.logPath,
+  }));
   const servers = cluster.nodes.map(({ clientAddress }) => clientAddress).join(",");
   const dashboard = dashboardUrl(cluster);
   const amqpUrls = [amqpUrl, amqpPlaintextUrl]
@@ -266,7 +262,7 @@ function printCluster(
     ...(dashboard === undefined ? [] : [`Dashboard: ${paint.cyan(dashboard)}`]),
     ...amqpUrls.map((urls) => `AMQP: ${urls.map((url) => paint.cyan(url)).join(", ")}`),
     "",
-    ...table,
+    ...formatRows(rows, paint),
     "",
     paint.dim("Try in another terminal"),
     ...suggestions.map((command) => `  ${paint.cyan(command)}`),

@@ -10,7 +10,13 @@ import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";
 import { replayFailureText } from "../node/replay_failure.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { formatBytes, formatCount, formatMany, formatTable, right } from "../terminal/format.ts";
+import {
+  alignRight,
+  formatBytes,
+  formatCount,
+  formatMany,
+  formatRows,
+} from "../terminal/format.ts";
 import type { SegmentContents, ShardContents } from "../node/shard_contents.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
@@ -89,24 +95,20 @@ function summaryLines(contents: ShardContents, paint: Paint): string[] {
 }
 
 function tableLines({ segments }: ShardContents, paint: Paint): string[] {
-  if (segments.length === 0) return [];
-  return formatTable(
-    ["  segment", ...right("first", "last", "records", "terms", "bytes", "live", "dead")],
-    segments.map((segment) => {
-      const { path, firstIndex, lastIndex, sparse, records, terms, bytes, liveBytes } = segment;
-      return [
-        `  ${path.slice(path.lastIndexOf("/") + 1)}`,
-        formatCount(firstIndex),
-        lastIndex < firstIndex ? "-" : formatCount(lastIndex),
-        formatCount(records) + (sparse ? " (sparse)" : ""),
-        terms === null ? "-" : terms[0] === terms[1] ? `${terms[0]}` : `${terms[0]}-${terms[1]}`,
-        formatBytes(bytes),
-        formatBytes(liveBytes),
-        formatBytes(deadBytesOf(segment)),
-      ];
-    }),
-    paint.dim,
-  );
+  const rows = segments.map((segment) => {
+    const { path, firstIndex, lastIndex, sparse, records, terms, bytes, liveBytes } = segment;
+    return {
+      "  segment": `  ${path.slice(path.lastIndexOf("/") + 1)}`,
+      first: firstIndex,
+      last: lastIndex < firstIndex ? alignRight("-") : lastIndex,
+      records: alignRight(formatCount(records) + (sparse ? " (sparse)" : "")),
+      terms: alignRight(terms === null ? "-" : [...new Set(terms)].join("-")),
+      bytes: alignRight(formatBytes(bytes)),
+      live: alignRight(formatBytes(liveBytes)),
+      dead: alignRight(formatBytes(deadBytesOf(segment))),
+    };
+  });
+  return formatRows(rows, paint);
 }
 
 export const logInspect = defineCommand({

@@ -31,7 +31,7 @@ import {
   textFlag,
 } from "../flags/flags.ts";
 import { readSecret } from "../node/secret_file.ts";
-import { formatTable } from "../terminal/format.ts";
+import { formatRows, formatTable } from "../terminal/format.ts";
 import { formatTimestamp } from "../messages/schedule_text.ts";
 
 const userArgument = { name: "NAME", help: "The user." } as const;
@@ -189,28 +189,19 @@ const userLs = clusterCommand({
 
   async answer(_args, withCluster, { stdout }) {
     const users = await withCluster((client) => client.users.list());
-    const hasKeys = users.some((user) => accessKeyIds(user).length > 0);
+
     const hasPasswords = users.some((user) => passwordOf(user) !== undefined);
-    const showsLimits = users.some(hasLimits);
-    const rows = users.map((user) => [
-      user.name,
-      user.allow.join(","),
-      `${user.tokens.filter((token) => !isPassword(token)).length}`,
-      ...(hasPasswords ? [passwordOf(user) === undefined ? "no" : "yes"] : []),
-      ...(hasKeys ? [accessKeyIds(user).join(",") || "-"] : []),
-      ...(showsLimits ? [formatLimits(user) || "-"] : []),
-    ]);
-    const titles = [
-      "name",
-      "permissions",
-      "tokens",
-      ...(hasPasswords ? ["password"] : []),
-      ...(hasKeys ? ["SQS keys"] : []),
-      ...(showsLimits ? ["limits"] : []),
-    ];
+    const rows = users.map((user) => ({
+      name: user.name,
+      permissions: user.allow.join(","),
+      tokens: `${user.tokens.filter((token) => !isPassword(token)).length}`,
+      password: hasPasswords ? (passwordOf(user) ? "yes" : "no") : undefined,
+      "SQS keys": accessKeyIds(user).join(",") || undefined,
+      limits: formatLimits(user) || undefined,
+    }));
     const none =
       "no users, so all clients have full access. Create one with: flowmq user add NAME --allow admin";
-    return listOutput(users.map(userJson), formatTable(titles, rows, stdout.paint.dim), none);
+    return listOutput(users.map(userJson), formatRows(rows, stdout.paint), none);
   },
 });
 

@@ -7,7 +7,7 @@
 import type { ReplicaHash } from "../../mod.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { formatCount, formatMany, formatTable, right } from "../terminal/format.ts";
+import { alignRight, formatMany, formatRows } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
 /**
@@ -92,18 +92,15 @@ function jsonOf({ shard, nodeId: node, address, verdict, ...replica }: JudgedRep
 }
 
 function tableLines(replicas: readonly JudgedReplica[], paint: Paint): string[] {
-  return formatTable(
-    [...right("shard", "node"), "address", ...right("index"), "hash", "verdict"],
-    replicas.map(({ shard, nodeId, address, index, hash, verdict, problem }) => [
-      String(shard),
-      String(nodeId),
-      address ?? "unknown",
-      index === undefined ? "-" : formatCount(index),
-      hash ?? "-",
-      paintVerdict(verdict, problem, paint),
-    ]),
-    paint.dim,
-  );
+  const rows = replicas.map(({ shard, nodeId, address, index, hash, verdict, problem }) => ({
+    shard: alignRight(shard),
+    node: alignRight(nodeId),
+    address: address ?? "unknown",
+    index: index ?? alignRight("-"),
+    hash: hash ?? "-",
+    verdict: paintVerdict(verdict, problem, paint),
+  }));
+  return formatRows(rows, paint);
 }
 
 export const verify = clusterCommand({

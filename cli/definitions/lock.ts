@@ -5,7 +5,7 @@
  * @module
  */
 
-import { coreOf, createTemporaryQueue, hasCode } from "../../client/internal.ts";
+import { coreOf, createTemporaryQueue, hasCode, ignoreCodes } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
 import { ErrorCode } from "../../lib/wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -42,9 +42,7 @@ export async function takeLock(client: Client, options: LockOptions): Promise<Lo
     // `use` keeps the queue from expiring under a policy that limits `removeUnusedMs`.
     const request = { kind: "findQueue", name: LOCK_QUEUE, use: true } as const;
     const reply = await core.shards.request("check the lock", request, { signal })
-      .catch((error) =>
-        hasCode(error, ErrorCode.queueNotFound) ? undefined : Promise.reject(error)
-      );
+      .catch(ignoreCodes(ErrorCode.queueNotFound));
     if (reply?.queue.id === id) return;
     throw new CommandError(`lost the lock, because queue ${LOCK_QUEUE} expired or was deleted`);
   };

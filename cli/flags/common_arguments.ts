@@ -85,15 +85,13 @@ export const jobIdArgument = {
 } as const;
 
 /**
- * Checks mutually exclusive flags. `flags` maps each name to whether it is set.
- *
- * @returns The name of the flag that is set, if any.
- * @throws {UsageError} If more than one is set.
+ * Rejects flags that are given together. `flags` has their values by name, and a flag that is
+ * `undefined` or `false` is not given. Returns the name of the one that is.
  */
 export function checkMutuallyExclusive(
-  flags: Readonly<Record<string, boolean>>,
+  flags: Readonly<Record<string, unknown>>,
 ): string | undefined {
-  const given = Object.keys(flags).filter((name) => flags[name]);
+  const given = Object.keys(flags).filter((name) => (flags[name] ?? false) !== false);
   if (given.length > 1) throw new UsageError(`${given.join(" and ")} are mutually exclusive`);
   return given[0];
 }

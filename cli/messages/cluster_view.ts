@@ -7,7 +7,7 @@
 import { type Client, ErrorCode, FlowMQError, type NodeInfo, type NodeStatus } from "../../mod.ts";
 import { type Leader, leaderOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import { TlsError } from "../../lib/runtime/tls_failure.ts";
-import { CommandError } from "../terminal/failures.ts";
+import { causesOf, CommandError } from "../terminal/failures.ts";
 import type { LocalNode } from "../local_cluster/local_node.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";
 
@@ -65,7 +65,7 @@ export async function viewNodes(
       await Promise.all([status.address, ...peers.map((peer) => peer.address)].map(query));
     } catch (error) {
       treatAsDown(error);
-      const refusal = tlsErrorIn(error);
+      const refusal = causesOf(error).find((one) => one instanceof TlsError);
       if (refusal !== undefined) tlsErrors.set(address, refusal.message);
     }
   };
@@ -114,13 +114,6 @@ function dropOtherCluster(statuses: Map<number, NodeStatus>, nodes: readonly Nod
       );
     if (isRecovered) statuses.delete(nodeId);
   }
-}
-
-function tlsErrorIn(error: unknown): TlsError | undefined {
-  for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    if (cause instanceof TlsError) return cause;
-  }
-  return undefined;
 }
 
 export interface LeaderView extends Pick<Leader, "shard"> {

@@ -13,14 +13,14 @@ import type {
   QueueReport,
 } from "../../mod.ts";
 import {
+  alignRight,
   formatBytes,
   formatCount,
   formatMany,
   formatMs,
   formatRate,
-  formatTable,
+  formatRows,
   oneLine,
-  right,
 } from "../terminal/format.ts";
 import { consumersOf } from "../../lib/health/queue_health.ts";
 import type { Paint } from "../terminal/terminal.ts";
@@ -172,24 +172,21 @@ export function historyLine(
 /** Returns a blank line and the consumer table, or no lines if the queue has no consumers. */
 export function consumerTable(activity: readonly PartitionActivity[], paint: Paint): string[] {
   const rows = activity.flatMap(({ partition, nowMs, consumers }) =>
-    consumers.map(({ clientName, address, receiving, held, prefetch, heldSinceMs }) => [
-      String(partition),
-      clientName === "" ? "-" : oneLine(clientName, 40),
-      address === null
+    consumers.map(({ clientName, address, receiving, held, prefetch, heldSinceMs }) => ({
+      partition: alignRight(partition),
+      consumer: clientName === "" ? "-" : oneLine(clientName, 40),
+      address: address === null
         ? paint.yellow("not connected")
         : address + (receiving ? "" : paint.yellow(" (unresponsive)")),
-      formatCount(held),
-      formatCount(prefetch),
-      heldSinceMs === undefined ? "-" : formatMs(Math.max(0, nowMs - heldSinceMs)),
-    ])
+      leased: held,
+      prefetch,
+      "last renewal": alignRight(
+        heldSinceMs === undefined ? "-" : formatMs(Math.max(0, nowMs - heldSinceMs)),
+      ),
+    }))
   );
   if (rows.length === 0) return [];
   const count = activity.reduce((sum, { consumerCount }) => sum + consumerCount, 0);
   const more = count > rowsMax ? [`and ${formatCount(count - rowsMax)} more`] : [];
-  const table = formatTable(
-    [...right("partition"), "consumer", "address", ...right("leased", "prefetch", "last renewal")],
-    rows.slice(0, rowsMax),
-    paint.dim,
-  );
-  return ["", ...table, ...more];
+  return ["", ...formatRows(rows.slice(0, rowsMax), paint), ...more];
 }

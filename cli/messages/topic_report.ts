@@ -7,7 +7,7 @@
 import type { Subscription, TopicInfo } from "../../mod.ts";
 import { describeFilter } from "../../lib/text/subscriptions.ts";
 import { writeTags } from "../../lib/text/tags.ts";
-import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";
+import { formatBytes, formatCount, formatRows, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
 export function describeOptions(topic: TopicInfo): string {
@@ -34,20 +34,15 @@ export function subscriptionTable(
   rowsMax = Infinity,
 ): string[] {
   if (subscriptions.length === 0) return [];
-  const shown = subscriptions.slice(0, rowsMax);
-  const hasNames = shown.some(({ name }) => name !== undefined);
-  const more = subscriptions.length - shown.length;
+  const rows = subscriptions.slice(0, rowsMax).map((one) => ({
+    [column === "topic" ? "subscribed to topic" : "target"]: one[column],
+    filter: describeFilter(one),
+    name: one.name,
+  }));
+  const more = subscriptions.length - rows.length;
   return [
     "",
-    ...formatTable(
-      [
-        column === "topic" ? "subscribed to topic" : "target",
-        "filter",
-        ...hasNames ? ["name"] : [],
-      ],
-      shown.map((one) => [one[column], describeFilter(one), one.name ?? "-"]),
-      paint.dim,
-    ),
+    ...formatRows(rows, paint),
     ...more === 0 ? [] : [`and ${formatCount(more)} more (--json lists them all)`],
   ];
 }

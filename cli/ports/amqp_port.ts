@@ -4,18 +4,12 @@
  * @module
  */
 
-import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
+import type { AmqpOptions, AmqpServer } from "../../server/ports/amqp/mod.ts";
 import type { Logger, NodeConfig, RunningNode } from "../../server/broker/mod.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
-import type { Address, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { NodeRuntime } from "../../lib/runtime/runtime.ts";
 
-export interface AmqpSettings {
-  /** Uses TLS if the client port does. */
-  readonly listen?: Address | undefined;
-  /** Never uses TLS. */
-  readonly listenPlaintext?: Address | undefined;
-  readonly bufferBytes?: number | undefined;
-}
+export type AmqpSettings = Pick<AmqpOptions, "listen" | "listenPlaintext" | "bufferBytes">;
 
 type PortRuntime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 type PortConfig = Pick<NodeConfig, "tls" | "messageBytesMax"> & { readonly log: Logger };

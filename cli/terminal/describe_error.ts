@@ -286,8 +286,9 @@ function describe(error: unknown): ErrorDescription {
   if (error instanceof InvalidTextError) return { line: error.message, exitCode: ExitCode.usage };
   if (error instanceof FlowMQError) return describeClientError(error);
   if (error instanceof Error) {
-    // Matched by name, because an error from another thread arrives as a plain `Error`.
-    if (error.name === "AllReplicasLostError") {
+    // Matched by name, because an error from another thread arrives as a plain `Error`, and the
+    // code for backups is loaded on demand.
+    if (/^(AllReplicasLost|BackupFile|RestoreChoice)Error$/.test(error.name)) {
       return { line: lowerFirst(error.message), exitCode: ExitCode.failed };
     }
     const storage = describeStorageError(error);

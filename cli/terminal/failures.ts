@@ -26,3 +26,8 @@ export class UsageError extends CommandError {
     super(message, ExitCode.usage);
   }
 }
+
+/** Yields an error and then its causes, outermost first. */
+export function* causesOf(error: unknown): Generator<Error> {
+  for (let cause = error; cause instanceof Error; cause = cause.cause) yield cause;
+}

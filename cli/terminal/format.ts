@@ -8,6 +8,7 @@ import { eastAsianWidth } from "npm:get-east-asian-width@1.7.0";
 import { threeDigits } from "../../lib/text/sizes.ts";
 import { safeLine, withoutColors } from "./safe_text.ts";
 import { formatCount, formatMany } from "../../lib/text/counts.ts";
+import type { Paint } from "./terminal.ts";
 
 export { formatBytes } from "../../lib/text/sizes.ts";
 
@@ -36,7 +37,6 @@ export function formatRate(rate: number): string {
   return rate === 0 ? "0" : rate < 0.05 ? "<0.1" : rate.toFixed(1);
 }
 
-/** Three significant digits, but always the full integer part and at most two decimals. */
 export interface Column {
   readonly title: string;
   /** Defaults to left. */
@@ -102,6 +102,36 @@ export function formatTable(
     formatRow(columns.map((column) => column.title), paintTitle),
     ...rows.map((row) => formatRow(row, (text) => text)),
   ];
+}
+
+/** A cell of a table. A number is a count, and is aligned right. */
+export type Cell = string | number | { readonly right: string } | undefined;
+
+/** Creates a right-aligned cell, for a quantity or an id. */
+export function alignRight(text: string | number): Cell {
+  return { right: String(text) };
+}
+
+/**
+ * Formats rows whose keys are the titles of the columns. A cell that is `undefined` shows a dash,
+ * and a column with only such cells is omitted. Without rows, there are no lines.
+ */
+export function formatRows(rows: readonly Record<string, Cell>[], paint: Paint): string[] {
+  if (rows.length === 0) return [];
+  const titles = Object.keys(rows[0]!).filter((title) =>
+    rows.some((row) => row[title] !== undefined)
+  );
+  const isText = (cell: Cell = ""): boolean => typeof cell === "string";
+  return formatTable(
+    titles.flatMap((title) => rows.every((row) => isText(row[title])) ? { title } : right(title)),
+    rows.map((row) => titles.map((title) => textOf(row[title]))),
+    paint.dim,
+  );
+}
+
+function textOf(cell: Cell = "-"): string {
+  if (typeof cell === "object") return cell.right;
+  return typeof cell === "number" ? formatCount(cell) : cell;
 }
 
 /** Wraps text at spaces. */

@@ -7,14 +7,13 @@
 import type { MemberPlace } from "../../format/job_batch.ts";
 import type { JobState } from "../../format/job_status.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
-import { argumentRangeError, argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
+import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { findMemberPlaces } from "./batch_requests.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestPartition } from "../cluster/partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
-import { checkOptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, limitOf, type WaitOptions } from "../common/options.ts";
 import { locateJob } from "../jobs/job_lookup.ts";
 import { type JobStatus, statusOf } from "../jobs/job_status.ts";
 
@@ -49,14 +48,14 @@ export async function* batchMembers(
   options: BatchMembersOptions,
   parse?: (json: string) => unknown,
 ): AsyncGenerator<BatchMember, void, undefined> {
-  const names = ["queue", "state", "after", "limit", ...waitOptionNames] as const;
-  checkOptionNames<BatchMembersOptions>("list the members of a batch", options, names);
-  const { queue: only, state, after: afterId, limit = Infinity } = options;
-  if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit > 0)) {
-    throw argumentRangeError(
-      `limit must be a positive integer: current value is ${showValue(limit)}`,
-    );
-  }
+  const wait = checkOptions("list the members of a batch", options, [
+    "queue",
+    "state",
+    "after",
+    "limit",
+  ]);
+  const { queue: only, state, after: afterId } = options;
+  const limit = limitOf("limit", options.limit);
   const after = typeof afterId === "string" ? parseMessageId(afterId) : undefined;
   if (afterId !== undefined && after === undefined) {
     throw argumentTypeError(
@@ -65,7 +64,6 @@ export async function* batchMembers(
       }`,
     );
   }
-  const wait = waitOf(options);
   const { batch, places } = await findMemberPlaces(core, id, wait);
   const wanted = places.filter((place) =>
     (only ?? place.queue) === place.queue && (after === undefined || compare(place, after) >= 0)

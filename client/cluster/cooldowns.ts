@@ -12,7 +12,7 @@ import { withFreshQueue } from "./partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
 
 /** The end of a cooldown. Give one of the two. A cooldown lasts at most 24 hours. */
@@ -104,10 +104,9 @@ export async function startCooldown(
   queue: string,
   options: CooldownOptions,
 ): Promise<Cooldown> {
-  const names = ["key", "forMs", "until", ...waitOptionNames] as const;
-  checkOptionNames<CooldownOptions>("start a cooldown", options, names);
+  const wait = checkOptions("start a cooldown", options, ["key", "forMs", "until"]);
   const forMs = cooldownMsOf(options, core.runtime.clock.now());
-  return await setCooldown(core, queue, options.key, forMs, waitOf(options));
+  return await setCooldown(core, queue, options.key, forMs, wait);
 }
 
 /**
@@ -143,10 +142,7 @@ export async function liftCooldowns(
   queue: string,
   options: LiftCooldownsOptions,
 ): Promise<boolean> {
-  checkOptionNames<LiftCooldownsOptions>("lift cooldowns", options, [
-    "key",
-    ...waitOptionNames,
-  ]);
+  checkOptions("lift cooldowns", options, ["key"]);
   const { key, ...wait } = options;
   const what = `lift the cooldowns of queue ${JSON.stringify(queue)}`;
   const { partitions } = await core.queues.refreshQueueOnly(queue, wait, "manage");

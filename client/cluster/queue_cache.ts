@@ -23,8 +23,7 @@ import {
   RequestTimeoutError,
   withPermission,
 } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import type { Tags } from "../../format/tags.ts";
 import { topicNameOf } from "../../format/topic.ts";
 import type { Verb } from "../../format/rules/permissions.ts";
@@ -40,8 +39,6 @@ export interface ListQueuesOptions extends WaitOptions {
 }
 
 type ListScope = Pick<TypedRequest<"listQueues">, "withTopics">;
-
-const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNames];
 
 /** Options of a request that sets settings. */
 export interface SettingsOptions extends WaitOptions {
@@ -270,7 +267,7 @@ export class QueueCache {
     options: ListQueuesOptions,
     scope: ListScope = {},
   ): AsyncGenerator<readonly QueueInfo[]> {
-    checkOptionNames("list queues", options, listOptionNames);
+    const wait = checkOptions("list queues", options, ["tags"]);
     const wanted = Object.entries(options.tags ?? {});
     let after: string | undefined = "";
     while (after !== undefined) {
@@ -278,7 +275,7 @@ export class QueueCache {
       const page: ReplyTo<"listQueues"> = await this.#shards.request(
         "list queues",
         request,
-        waitOf(options),
+        wait,
       );
       yield page.queues.filter(({ settings }) =>
         wanted.every(([name, text]) => settings.tags[name] === text)

@@ -6,10 +6,9 @@
 
 import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, waitOf, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 
 /** How long `ifEmpty` waits for messages in transit to arrive, and how often it checks. */
 const TRANSIT_WAIT_MS = 500;
@@ -26,11 +25,9 @@ export interface DeleteQueueOptions extends WaitOptions {
   readonly ifUnused?: boolean | undefined;
 }
 
-const optionNames: OptionNames<DeleteQueueOptions> = ["ifEmpty", "ifUnused", ...waitOptionNames];
-
 /** Rejects an unknown condition, without which the queue would be deleted unconditionally. */
 export function checkDeleteQueueOptions(options: DeleteQueueOptions): void {
-  checkOptionNames("delete a queue", options, optionNames);
+  checkOptions("delete a queue", options, ["ifEmpty", "ifUnused"]);
 }
 
 export async function deleteQueue(

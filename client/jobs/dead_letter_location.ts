@@ -10,7 +10,6 @@ import {
   ErrorCode,
   type MessageHeaders,
   parseDeadLetterHeaders,
-  type QueueSettings,
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode, QueueNotFoundError } from "../common/errors.ts";
@@ -51,19 +50,19 @@ export async function inEachLocation<T>(
 /**
  * Locates a queue's dead letters. For a dead-letter queue, they are all of its messages.
  *
- * @param settingsOf Fetches the settings of a queue.
  * @throws {QueueNotFoundError} when neither the queue nor `NAME.dead` exists.
  */
-export async function deadLetterLocation(
+export async function locateDeadLetters(
+  core: ClientCore,
   name: string,
-  settingsOf: (queue: string) => Promise<QueueSettings>,
+  options: WaitOptions = {},
 ): Promise<DeadLetterLocation> {
   // A missing or forbidden queue is not an error: dead letters can outlive their queue, and a user
   // may have permission only for the dead-letter queue.
   const missing: QueueNotFoundError[] = [];
   const find = async (queue: string) => {
     try {
-      return await settingsOf(queue);
+      return (await core.queues.refresh(queue, options)).settings;
     } catch (error) {
       if (error instanceof QueueNotFoundError) missing.push(error);
       else if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
@@ -85,26 +84,4 @@ export async function deadLetterLocation(
   const queue = deadLetterQueueOf(name, settings);
   if (queue === ownName) return own;
   return { ...locationIn(queue, true), ...(ownSettings === undefined ? {} : { former: own }) };
-}
-
-/** Like `deadLetterLocation`, with the current settings from the cluster. */
-export function locateDeadLetters(
-  core: ClientCore,
-  queue: string,
-  options: WaitOptions = {},
-): Promise<DeadLetterLocation> {
-  return deadLetterLocation(
-    queue,
-    async (name) => (await core.queues.refresh(name, options)).settings,
-  );
-}
-
-/** Like `deadLetterLocation`, using only the public client API. */
-export function deadLetterLocationVia(
-  client: {
-    queue(name: string): { info(): Promise<{ readonly settings: QueueSettings }> };
-  },
-  name: string,
-): Promise<DeadLetterLocation> {
-  return deadLetterLocation(name, async (queue) => (await client.queue(queue).info()).settings);
 }

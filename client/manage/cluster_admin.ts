@@ -9,8 +9,7 @@ import type { ConnectionInfo } from "../../lib/wire/messages/connection_messages
 import { COMMAND_BOUNDS } from "../../format/limits.ts";
 import { argumentTypeError, type ClusterMetadata, type NodeStatus } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { compareReplicas, type ShardComparison } from "./comparison.ts";
 import {
   closeConnection,
@@ -44,15 +43,11 @@ export interface DrainOptions extends WaitOptions {
   readonly end?: boolean | undefined;
 }
 
-const drainOptionNames: OptionNames<DrainOptions> = ["end", ...waitOptionNames];
-
 /** Options for `client.cluster.edit()`. */
 export interface EditClusterOptions extends WaitOptions {
   /** The target number of shards. It cannot decrease. */
   readonly shards: number;
 }
-
-const editClusterOptionNames: OptionNames<EditClusterOptions> = ["shards", ...waitOptionNames];
 
 /** Options for `client.cluster.removeProducers()`. Set either `user` or `all`. */
 export interface RemoveProducersOptions extends WaitOptions {
@@ -61,12 +56,6 @@ export interface RemoveProducersOptions extends WaitOptions {
   /** Removes the producers of all users, and those without a user. */
   readonly all?: boolean | undefined;
 }
-
-const removeProducersOptionNames: OptionNames<RemoveProducersOptions> = [
-  "user",
-  "all",
-  ...waitOptionNames,
-];
 
 /** Inspects and administers the nodes and shards of a cluster; see `Client.cluster`. */
 export class ClusterAdmin {
@@ -101,7 +90,7 @@ export class ClusterAdmin {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
-    checkOptionNames("list the nodes", options, waitOptionNames);
+    checkOptions("list the nodes", options);
     const members = await memberList(this.#core, options);
     return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
   }
@@ -161,13 +150,12 @@ export class ClusterAdmin {
    */
   async removeProducers(options: RemoveProducersOptions): Promise<number> {
     const what = "remove producers";
-    checkOptionNames(what, options, removeProducersOptionNames);
+    const wait = checkOptions(what, options, ["user", "all"]);
     const { user, all } = options;
     if (all === true ? user !== undefined : typeof user !== "string") {
       throw argumentTypeError(`Cannot ${what}: set either user or all`);
     }
     const request = { kind: "removeProducers", ...(user !== undefined && { user }) } as const;
-    const wait = waitOf(options);
     let removed = 0;
     for (const { id } of (await this.metadata(wait)).shards) {
       for (let count = Infinity; count >= COMMAND_BOUNDS.removedProducersMax; removed += count) {
@@ -189,11 +177,11 @@ export class ClusterAdmin {
    *   unreachable.
    */
   async edit(options: EditClusterOptions): Promise<void> {
-    checkOptionNames("change the cluster", options, editClusterOptionNames);
+    const wait = checkOptions("change the cluster", options, ["shards"]);
     const { shards } = options;
     const request = { kind: "editCluster", shards } as const;
     const what = `grow the cluster to ${shards} shards`;
-    await this.#core.shards.request(what, request, waitOf(options));
+    await this.#core.shards.request(what, request, wait);
   }
 
   /**
@@ -209,11 +197,11 @@ export class ClusterAdmin {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
-    checkOptionNames("drain a node", options, drainOptionNames);
+    const wait = checkOptions("drain a node", options, ["end"]);
     const { end = false } = options;
     const request = { kind: "drainNode", node: nodeId, isDrained: !end } as const;
     const what = end ? `end the drain of node ${nodeId}` : `drain node ${nodeId}`;
-    await this.#core.shards.request(what, request, waitOf(options));
+    await this.#core.shards.request(what, request, wait);
   }
 
   /**

@@ -13,8 +13,7 @@ import { messageOf } from "../../lib/runtime/thrown.ts";
 import { withTimeout } from "../../lib/runtime/waiting.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { checkOptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { parseServer } from "../cluster/servers.ts";
 
 /** The state hash of one replica of a shard. */
@@ -51,7 +50,7 @@ export async function compareReplicas(
   core: ClientCore,
   options: WaitOptions,
 ): Promise<ShardComparison[]> {
-  checkOptionNames("compare replicas", options, waitOptionNames);
+  checkOptions("compare replicas", options);
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
   await core.cluster.acquireAny(options.signal);
   const { nodes, shards } = await core.cluster.metadata();

@@ -23,8 +23,8 @@ import {
 import type { ClientCore } from "../cluster/core.ts";
 import { checkRequest } from "../common/check_request.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import type { OptionNames } from "../common/option_names.ts";
+import { checkOptions, waitOf, type WaitOptions } from "../common/options.ts";
 import { clusterMetadata, queryNode } from "./nodes.ts";
 
 /** Options for `client.cluster.connections()`. */
@@ -52,7 +52,6 @@ const listOptionNames: OptionNames<ListConnectionsOptions> = [
   "search",
   "limit",
   "after",
-  ...waitOptionNames,
 ];
 
 /** A node whose connections could not be listed. */
@@ -112,7 +111,7 @@ export async function listConnections(
 }
 
 function checkedQuery(options: ListConnectionsOptions): Query {
-  checkOptionNames("list connections", options, listOptionNames);
+  checkOptions("list connections", options, listOptionNames);
   const { user, nodeId = 0, protocol, search, after, limit = Number.MAX_SAFE_INTEGER } = options;
   const query = {
     nodeId,

@@ -18,8 +18,7 @@ import {
 import { mergeBacklogs } from "../../lib/health/transit.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, waitOf, type WaitOptions } from "../common/options.ts";
 import { withoutTypeMark } from "../typed/type_mark.ts";
 import { ignoreCodes } from "./ignore_codes.ts";
 
@@ -63,8 +62,6 @@ export interface IncomingOptions extends WaitOptions {
   readonly diedIn?: string | undefined;
 }
 
-const incomingOptionNames: OptionNames<IncomingOptions> = ["limit", "diedIn", ...waitOptionNames];
-
 /** A shard that does not respond within this time is skipped, so that the others can be listed. */
 const SHARD_TIMEOUT_MS = 2_000;
 
@@ -74,7 +71,7 @@ export async function incomingMessages(
   queue: string,
   given: IncomingOptions,
 ): Promise<IncomingReport> {
-  checkOptionNames("list incoming messages", given, incomingOptionNames);
+  checkOptions("list incoming messages", given, ["limit", "diedIn"]);
   const { limit = Number.MAX_SAFE_INTEGER, diedIn, ...options } = given;
   const which = { queue, ...(diedIn === undefined ? {} : { diedIn }) };
   const from = (shard: number) => incomingFrom(core, which, shard, limit, briefly(core, options));

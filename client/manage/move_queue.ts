@@ -7,8 +7,7 @@
 import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { clusterMetadata } from "./nodes.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { ignoreCodes } from "./ignore_codes.ts";
 
 /** Options for `Queue.move()`. */
@@ -20,8 +19,6 @@ export interface MoveOptions extends WaitOptions {
    */
   readonly shards?: readonly number[] | undefined;
 }
-
-const moveOptionNames: OptionNames<MoveOptions> = ["shards", ...waitOptionNames];
 
 /** A partition that has moved. */
 export interface MovedPartition {
@@ -44,7 +41,7 @@ export async function moveQueue(
   name: string,
   { shards, ...options }: MoveOptions,
 ): Promise<MovedPartition[]> {
-  checkOptionNames("move", { shards, ...options }, moveOptionNames);
+  checkOptions("move", { shards, ...options }, ["shards"]);
   const before = await core.queues.refresh(name, options, "manage");
   const request = { kind: "moveQueue", name, ...(shards === undefined ? {} : { shards }) } as const;
   await core.queues.request("move", request, options);
@@ -57,7 +54,7 @@ export async function cancelMove(
   name: string,
   options: WaitOptions,
 ): Promise<MovedPartition[]> {
-  checkOptionNames("cancel a move", options, waitOptionNames);
+  checkOptions("cancel a move", options);
   const before = await core.queues.refresh(name, options, "manage");
   await core.queues.request("cancel the move of", { kind: "cancelMove", name }, options);
   return await awaitMove(core, before, options);
@@ -71,7 +68,7 @@ export async function spreadQueues(
   core: ClientCore,
   options: WaitOptions,
 ): Promise<MovedPartition[]> {
-  checkOptionNames("rebalance queues", options, waitOptionNames);
+  checkOptions("rebalance queues", options);
   const { shards } = await clusterMetadata(core, options);
   const queues = await core.queues.list(options);
   const loads = new Array<number>(shards.length).fill(0);

@@ -9,8 +9,7 @@ import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
-import { checkOptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { parseServer } from "../cluster/servers.ts";
 
 /** Fetches the cluster map from any node. */
@@ -66,7 +65,7 @@ export async function queryNode<T>(
   { isChange = false } = {},
 ): Promise<T> {
   if (core.isClosed) throw new ClientClosedError();
-  checkOptionNames(what, options, waitOptionNames);
+  checkOptions(what, options);
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
   const timedOut = new RequestTimeoutError(what, timeoutMs, { maybeApplied: isChange });
   const { runtime: { clock }, cluster: { closed } } = core;

@@ -5,8 +5,7 @@
  */
 
 import type { ClientCore } from "../cluster/core.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { epochMsOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptions, epochMsOf, type WaitOptions } from "../common/options.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 
 /** Options for `Queue.replay()`. */
@@ -17,8 +16,6 @@ export interface ReplayOptions extends WaitOptions {
    */
   readonly since: Date | number;
 }
-
-const replayOptionNames: OptionNames<ReplayOptions> = ["since", ...waitOptionNames];
 
 /** The result of `Queue.replay()`. */
 export interface ReplayReport {
@@ -40,7 +37,7 @@ export async function replayQueue(
   name: string,
   { since, ...options }: ReplayOptions,
 ): Promise<ReplayReport> {
-  checkOptionNames("replay", { since, ...options }, replayOptionNames);
+  checkOptions("replay", { since, ...options }, ["since"]);
   const sinceMs = epochMsOf("since", since);
   const what = `replay queue ${JSON.stringify(name)}`;
   const queue = await core.queues.refresh(name, options, "manage");

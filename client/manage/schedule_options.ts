@@ -17,8 +17,8 @@ import {
   type MessageProperties,
   uniqueTimeOf,
 } from "../publish/message_properties.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
+import type { OptionNames } from "../common/option_names.ts";
+import { checkOptions, type WaitOptions, wholeMs } from "../common/options.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { markOf } from "../publish/checked_message.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
@@ -96,7 +96,6 @@ const optionNames: OptionNames<ScheduleOptions> = [
   "delayMs",
   "unique",
   "uniqueUntil",
-  ...waitOptionNames,
 ];
 
 /** Message options that schedules do not support, with the reason. */
@@ -130,7 +129,7 @@ export function checkSchedule(
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
   rejectUnsupportedOptions(options);
-  checkOptionNames("add a schedule", options, optionNames);
+  checkOptions("add a schedule", options, optionNames);
   const headers = withTypeMark(routedHeaders(options) ?? {}, markOf(core, options.body, options));
   encodeProperties(options, core.runtime.clock);
   uniqueTimeOf({ unique, uniqueUntil });

@@ -22,8 +22,8 @@ import {
 } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, FlowMQError } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { checkOptionNames } from "../common/option_names.ts";
+import { checkOptions, type WaitOptions } from "../common/options.ts";
 import { processRandom, randomHex } from "../common/secure_random.ts";
 
 /** Options for a new token. */
@@ -58,13 +58,6 @@ export interface UserWithToken {
    */
   readonly accessKeyId?: string;
 }
-
-const tokenOptionNames: OptionNames<TokenOptions> = [
-  "label",
-  "endsAt",
-  "sqs",
-  ...waitOptionNames,
-];
 
 /**
  * Manages the users of a cluster; see `Client.users`. Every method requires the `admin` permission.
@@ -201,7 +194,7 @@ export class Users {
     options: PasswordOptions = {},
   ): Promise<UserRecord> {
     const { allow, create = false, ...wait } = options;
-    checkOptionNames("set a password", options, ["allow", "create", ...waitOptionNames]);
+    checkOptions("set a password", options, ["allow", "create"]);
     // Checked here, because a plain password that is passed by mistake must not reach the log.
     const problem = passwordHashProblem(passwordHash);
     if (problem !== undefined) throw argumentRangeError(problem);
@@ -244,7 +237,7 @@ export class Users {
     options: TokenOptions,
   ): Promise<UserWithToken> {
     const { label, endsAt, sqs = false, ...wait } = options;
-    checkOptionNames("create a token", options, tokenOptionNames);
+    checkOptions("create a token", options, ["label", "endsAt", "sqs"]);
     const token = makeToken(this.#core.runtime.secureRandom);
     const addToken = {
       hash: hashToken(token),

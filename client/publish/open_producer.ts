@@ -8,16 +8,9 @@ import { argumentRangeError, argumentTypeError } from "../../lib/wire/mod.ts";
 import { untilAborted } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { clientLimits, positiveMs, waitOptionNames } from "../common/options.ts";
+import { checkOptions, clientLimits, positiveMs } from "../common/options.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { NamedProducer, type ProducerOptions } from "./named_producer.ts";
-
-const producerOptionNames: OptionNames<ProducerOptions> = [
-  "partition",
-  "create",
-  ...waitOptionNames,
-];
 
 /** See `Queue.producer()`. */
 export async function openProducer<Body>(
@@ -38,7 +31,7 @@ export async function openProducer<Body>(
         `characters, but has ${name.length}`,
     );
   }
-  checkOptionNames("open a producer", options, producerOptionNames);
+  checkOptions("open a producer", options, ["partition", "create"]);
   const { partition: number = 0, create = true, timeoutMs = core.settings.requestTimeoutMs } =
     options;
   const signal = signalOf(options.signal);

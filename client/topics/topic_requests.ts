@@ -24,7 +24,13 @@ import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { TopicNotFoundError } from "../common/topic_not_found.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { limitOf, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import {
+  checkOptions,
+  limitOf,
+  waitOf,
+  waitOptionNames,
+  type WaitOptions,
+} from "../common/options.ts";
 
 /**
  * Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and
@@ -164,8 +170,7 @@ export async function deleteTopic(
   topic: string,
   options: DeleteTopicOptions,
 ): Promise<void> {
-  const known = [...deleteOptionNames, ...waitOptionNames];
-  checkOptionNames("delete a topic", options, known);
+  checkOptions("delete a topic", options, [...deleteOptionNames]);
   const fields = definedFields(options, deleteOptionNames);
   const removal = topicRequest(core, "delete", { kind: "deleteTopic", topic, ...fields }, options);
   await awaitRemoval(removal, ErrorCode.topicNotFound);
@@ -175,14 +180,14 @@ export async function listTopics(
   core: ClientCore,
   options: ListTopicsOptions,
 ): Promise<TopicInfo[]> {
-  checkOptionNames<ListTopicsOptions>("list topics", options, ["tags", ...waitOptionNames]);
+  const wait = checkOptions("list topics", options, ["tags"]);
   const wanted = Object.entries(options.tags ?? {});
   const topics: TopicInfo[] = [];
   for (let after: string | undefined = ""; after !== undefined;) {
     const page: ReplyTo<"listTopics"> = await core.shards.request(
       "list topics",
       { kind: "listTopics", after },
-      waitOf(options),
+      wait,
     );
     topics.push(...page.topics);
     after = page.next;
@@ -197,13 +202,12 @@ export async function changeSubscription(
   ends: Pick<Subscription, "topic" | "target">,
   options: SubscribeOptions,
 ): Promise<boolean> {
-  const known = [...filterNames, ...waitOptionNames];
   if (typeof options !== "object") {
     throw argumentTypeError(
       `Cannot ${kind} with a filter that is not an object: use { routingKey } or { pattern }`,
     );
   }
-  checkOptionNames(kind, options, known);
+  const wait = checkOptions(kind, options, [...filterNames]);
   const subscription: Subscription = { ...ends, ...definedFields(options, filterNames) };
   const { topic, target } = ends;
   const problem = subscriptionProblem(subscription);
@@ -211,7 +215,7 @@ export async function changeSubscription(
   const what = `${kind} ${JSON.stringify(target)} ${kind === "subscribe" ? "to" : "from"} ` +
     `topic ${JSON.stringify(topic)}`;
   try {
-    return (await core.shards.request(what, { kind, subscription }, waitOf(options))).changed;
+    return (await core.shards.request(what, { kind, subscription }, wait)).changed;
   } catch (error) {
     if (!hasCode(error, ErrorCode.topicNotFound, ErrorCode.queueNotFound)) throw error;
     const details = { maybeApplied: error.maybeApplied, cause: error };
@@ -230,8 +234,7 @@ export async function listSubscriptions(
   of: { readonly topic: string } | { readonly target?: string },
   options: ListSubscriptionsOptions,
 ): Promise<Subscription[]> {
-  const known = ["after", "limit", ...waitOptionNames] as const;
-  checkOptionNames<ListSubscriptionsOptions>("list subscriptions", options, known);
+  const wait = checkOptions("list subscriptions", options, ["after", "limit"]);
   const limit = limitOf("limit", options.limit);
   const subscriptions: Subscription[] = [];
   let after: string | undefined = options.after === undefined ? "" : subscriptionKey(options.after);
@@ -239,7 +242,7 @@ export async function listSubscriptions(
     const kind = "listSubscriptions";
     const page: ReplyTo<typeof kind> = "topic" in of
       ? await topicRequest(core, "list the subscriptions of", { kind, ...of, after }, options)
-      : await core.shards.request("list subscriptions", { kind, ...of, after }, waitOf(options))
+      : await core.shards.request("list subscriptions", { kind, ...of, after }, wait)
         .catch((error) => {
           if (of.target === undefined || !hasCode(error, ErrorCode.queueNotFound)) throw error;
           throw new QueueNotFoundError(of.target, { cause: error });

@@ -8,7 +8,7 @@ import type { BackupContents } from "../../backup/backup_contents.ts";
 import { openBackup } from "../../backup/backup_file.ts";
 import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
-import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { formatMany, formatRows, oneLine } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
@@ -47,18 +47,13 @@ export const backupCheck = defineCommand({
 
 function linesOf(contents: BackupContents, name: string, paint: Paint): string[] {
   const { program, takenAt, clusterId, shards, queues, topics = [], onTheirWay, users } = contents;
-  const counts = ["partitions", "ready", "leased", "delayed", "schedules"] as const;
-  const rows = queues.map((queue) => [
-    oneLine(queue.name, 48),
-    ...counts.map((key) => formatCount(queue[key])),
-  ]);
-  const table = formatTable(["queue", ...right(...counts)], rows, paint.dim);
+  const rows = queues.map(({ name, ...counts }) => ({ queue: oneLine(name, 48), ...counts }));
   return [
     `${name} is ${paint.green("intact")}: taken at ${takenAt} by flowmq ${program}`,
     `cluster ${clusterId}, ${formatMany(shards, "shard")}, ${formatMany(users, "user")}` +
     (contents.policies ? `, ${formatMany(contents.policies.length, "policy", "policies")}` : "") +
     (onTheirWay === 0 ? "" : `, ${formatMany(onTheirWay, "message")} in transit between queues`),
-    ...(queues.length === 0 ? ["no queues"] : ["", ...table]),
+    ...(queues.length === 0 ? ["no queues"] : ["", ...formatRows(rows, paint)]),
     ...(topics.length === 0
       ? []
       : ["", paint.dim("topic"), ...topics.map((topic) => oneLine(topic, 48))]),

@@ -17,6 +17,7 @@ import type { ListedNode, MemberList } from "../../../server/queue/mod.ts";
 import {
   DEFAULT_PORT,
   formatAddress,
+  isLoopback,
   isWildcard,
   parseAddress,
 } from "../../../lib/runtime/address.ts";
@@ -347,7 +348,8 @@ function instructions(
   const members = list.nodes;
   const [first] = members;
   const isStandalone = members.length === 1;
-  if (isStandalone && !isLoopback(address) && [first!.peerAddress, ...known].some(isLoopback)) {
+  const isLocal = [first!.peerAddress, ...known].map(parseAddress).some(isLoopback);
+  if (isStandalone && isLocal && !isLoopback({ hostname, port })) {
     throw new CommandError(
       `node ${first!.id} is unreachable from other machines: restart it with ` +
         `--listen HOST:7400 --peer HOST:${PEER_PORT}, where HOST is its name or IP address, ` +
@@ -396,10 +398,6 @@ function instructions(
       ]
       : []),
   ];
-}
-
-function isLoopback(address: string): boolean {
-  return /^(localhost|127\.[\d.]+|\[::1\]):/.test(address);
 }
 
 function jsonOf({ id, peerAddress }: ListedNode): object {

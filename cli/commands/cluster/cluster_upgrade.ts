@@ -25,7 +25,7 @@ import {
   upgradeProblems,
 } from "../../messages/upgrade_check.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
-import { CommandError } from "../../terminal/failures.ts";
+import { causesOf, CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { NODE_ID_MAX } from "../../../server/broker/common/replica_id.ts";
@@ -44,11 +44,7 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
 
 /** The result for a node that the client rejects as too old. Rethrows any other error. */
 function tooOldResult(error: unknown): CommandResult & { readonly exitCode: number } {
-  let cause = error;
-  while (cause instanceof Error && !hasCode(cause, ErrorCode.unsupportedProtocol)) {
-    cause = cause.cause;
-  }
-  if (!(cause instanceof Error)) throw error;
+  if (!causesOf(error).some((one) => hasCode(one, ErrorCode.unsupportedProtocol))) throw error;
   const obstacle = `the cluster has no rolling upgrade to ${version}, which needs ${
     LEVEL_VERSIONS[BASE_LEVEL]
   } or later on all nodes`;

@@ -10,19 +10,7 @@ import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import { formatMany, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
-
-const TITLES = [
-  "id",
-  ...right("node"),
-  "protocol",
-  "tls",
-  "user",
-  "address",
-  "vhost",
-  ...right("age"),
-  "client name",
-];
+import { alignRight, formatMany, formatMs, formatRows, oneLine } from "../../terminal/format.ts";
 
 const connectionLs = clusterCommand({
   name: "connection ls",
@@ -55,20 +43,20 @@ const connectionLs = clusterCommand({
       client.cluster.connections({ user, nodeId: node, protocol })
     );
     const nowMs = Date.now();
-    const rows = list.connections.map((one) => [
-      one.id,
-      String(one.nodeId),
-      one.protocol,
-      one.isTls ? "yes" : "no",
-      one.user ?? "-",
-      one.address,
-      oneLine(one.virtualHost ?? "-", 32),
-      formatMs(Math.max(0, nowMs - one.connectedAtMs)),
-      oneLine(one.clientName || "-", 64),
-    ]);
+    const rows = list.connections.map((one) => ({
+      id: one.id,
+      node: alignRight(one.nodeId),
+      protocol: one.protocol,
+      tls: one.isTls ? "yes" : "no",
+      user: one.user ?? "-",
+      address: one.address,
+      vhost: oneLine(one.virtualHost ?? "-", 32),
+      age: alignRight(formatMs(Math.max(0, nowMs - one.connectedAtMs))),
+      "client name": oneLine(one.clientName || "-", 64),
+    }));
     return {
       json: list,
-      text: rows.length === 0 ? [] : formatTable(TITLES, rows, stdout.paint.dim),
+      text: formatRows(rows, stdout.paint),
       textNotes: [
         rows.length + list.missingNodes.length === 0 ? "no matching connections" : undefined,
       ],

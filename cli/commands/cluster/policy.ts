@@ -10,7 +10,7 @@ import {
   scaledQuotaProblems,
 } from "../../../lib/health/quotas.ts";
 import type { PolicyInfo, QueueSettings } from "../../../mod.ts";
-import { QUOTA_FIELDS, statedQuotas } from "../../../format/queue_info.ts";
+import { statedQuotas } from "../../../format/queue_info.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../format/rules/policy_rules.ts";
 import { formatBytes, writeSize } from "../../../lib/text/sizes.ts";
 import { flagName } from "../../flags/arguments.ts";
@@ -19,7 +19,14 @@ import { clusterCommand } from "../../messages/cluster_command.ts";
 import { assignmentsFlag, formatAssignments } from "../../messages/queue_settings.ts";
 import { listOutput } from "../../terminal/command_output.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
+import {
+  alignRight,
+  type Cell,
+  formatCount,
+  formatMany,
+  formatRows,
+  oneLine,
+} from "../../terminal/format.ts";
 
 const policyArgument = { name: "POLICY", help: "The name of the policy." };
 
@@ -130,28 +137,18 @@ const policyLs = clusterCommand({
 
   async answer({ flags: { queue } }, withCluster, { stdout }) {
     const policies = await withCluster((client) => client.policies.list({ queue }));
-    const rows = policies.map((
-      { name, pattern, local, queues, maxQueues, exceeding, limits, usage },
-    ) => [
-      name,
-      oneLine(pattern, 48) + (local ? " (local)" : ""),
-      formatCount(queues),
-      maxQueues === 0 ? "-" : formatCount(maxQueues),
-      formatCount(exceeding),
-      ...Object.keys(QUOTA_FIELDS).map((resource) =>
-        usage?.filter((one) => one.resource === resource)
-          .map((one) => `${formatQuotaUse(one)}, limit ${formatBytes(one.limit)}`)[0] ?? "-"
-      ),
-      formatSettings(limits),
-    ]);
-    const titles = [
-      "policy",
-      "pattern",
-      ...right("queues", "max queues", "exceeding", "memory", "disk"),
-      "limits",
-    ];
+    const rows = policies.map((policy) => ({
+      policy: policy.name,
+      pattern: oneLine(policy.pattern, 48) + (policy.local ? " (local)" : ""),
+      queues: policy.queues,
+      "max queues": policy.maxQueues || alignRight("-"),
+      exceeding: policy.exceeding,
+      memory: usageCell(policy, "memory"),
+      disk: usageCell(policy, "disk"),
+      limits: formatSettings(policy.limits),
+    }));
     const none = "no policies: create one with flowmq policy set";
-    return listOutput(policies, formatTable(titles, rows, stdout.paint.dim), none);
+    return listOutput(policies, formatRows(rows, stdout.paint), none);
   },
 });
 
@@ -209,6 +206,11 @@ function coverage({ pattern, local, queues, maxQueues }: PolicyInfo): string {
   const maximum = maxQueues === 0 ? "" : ` of at most ${formatCount(maxQueues)}`;
   const scope = local ? " (local)" : "";
   return `${JSON.stringify(pattern)}${scope} covers ${formatMany(queues, "queue")}${maximum}`;
+}
+
+function usageCell({ usage }: PolicyInfo, resource: "memory" | "disk"): Cell {
+  const use = usage?.find((one) => one.resource === resource);
+  return alignRight(use ? `${formatQuotaUse(use)}, limit ${formatBytes(use.limit)}` : "-");
 }
 
 function formatSettings(settings: Partial<QueueSettings>): string {

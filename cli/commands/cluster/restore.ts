@@ -168,7 +168,7 @@ export const restore = clusterCommand({
         ? []
         : restorer.policies.filter(({ name }) => !hasPolicy.has(name));
       const policies = isEmpty || flags.policies ? missingPolicies : [];
-      if (dryRun || usersOnly) await withFileErrors(restorer.verify());
+      if (dryRun || usersOnly) await restorer.verify();
       else {
         await deleteQueues(client, abandoned);
         using progress = new ProgressLine(terminal.stderr);
@@ -304,20 +304,7 @@ function extraTokens(
 async function readPlan({ bytes, name }: BackupFile, choice: RestoreChoice): Promise<Restorer> {
   // Imported lazily: it pulls in much of the broker, which other commands do not need.
   const { openRestorer } = await import("../../backup/open_restorer.ts");
-  return await withFileErrors(openRestorer(bytes, name, choice));
-}
-
-/** Reports a damaged backup, or a selection that it cannot satisfy, as an error of the command. */
-async function withFileErrors<T>(work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    if (!(error instanceof Error && /^(BackupFile|RestoreChoice)Error$/.test(error.name))) {
-      throw error;
-    }
-    const message = error.message.replace(/^[CT]/, (first) => first.toLowerCase());
-    throw new CommandError(message, undefined, { cause: error });
-  }
+  return await openRestorer(bytes, name, choice);
 }
 
 /**

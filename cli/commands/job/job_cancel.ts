@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasCode } from "../../../client/internal.ts";
+import { ignoreCodes } from "../../../client/internal.ts";
 import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
 import { jobIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
@@ -26,17 +26,13 @@ async function replacementOf(
   cancellation: Cancellation,
 ): Promise<ResultDetails | undefined> {
   if (cancellation !== "finished") return undefined;
-  try {
-    const { replacedBy } = await client.job(id);
-    if (replacedBy === undefined) return undefined;
-    const sentence =
-      `${id} was not canceled: it was replaced by ${replacedBy}, so cancel that job instead`;
-    return { sentence, fields: { replacedBy } };
-  } catch (error) {
-    const { noJobRecords, jobRecordExpired, permissionDenied } = ErrorCode;
-    if (hasCode(error, noJobRecords, jobRecordExpired, permissionDenied)) return undefined;
-    throw error;
-  }
+  const { noJobRecords, jobRecordExpired, permissionDenied } = ErrorCode;
+  const { replacedBy } = await client.job(id)
+    .catch(ignoreCodes(noJobRecords, jobRecordExpired, permissionDenied)) ?? {};
+  if (replacedBy === undefined) return undefined;
+  const sentence =
+    `${id} was not canceled: it was replaced by ${replacedBy}, so cancel that job instead`;
+  return { sentence, fields: { replacedBy } };
 }
 
 /** Reports that the members of a batch outlive its completion job. */

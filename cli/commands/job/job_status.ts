@@ -14,10 +14,17 @@ import { checkJobId } from "../../flags/id_arguments.ts";
 import { durationFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { describeBlock } from "../../messages/message_report.ts";
+import type { Paint } from "../../terminal/terminal.ts";
 import { completionJobLines } from "../queue/batch.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
-import { formatBytes, formatCount, formatTable, oneLine } from "../../terminal/format.ts";
+import {
+  formatBytes,
+  formatCount,
+  formatRows,
+  formatTable,
+  oneLine,
+} from "../../terminal/format.ts";
 
 const encoder = new TextEncoder();
 
@@ -46,7 +53,7 @@ export const jobGet = clusterCommand({
     if (json) stdout.line(JSON.stringify(jobJson(job)));
     else {
       const facts = formatTable(["job", id], detailRows(job), stdout.paint.bold);
-      stdout.text([...facts, ...attemptTable(job, stdout.paint.dim)].join("\n") + "\n");
+      stdout.text([...facts, ...attemptTable(job, stdout.paint)].join("\n") + "\n");
     }
     return ExitCode.ok;
   },
@@ -120,16 +127,14 @@ function dateOf(ms: number | undefined): string | undefined {
   return ms ? new Date(ms).toISOString() : undefined;
 }
 
-function attemptTable({ attemptHistory = [] }: JobStatus, dim: (text: string) => string): string[] {
-  const rows = attemptHistory.map(({ attempt, startedAtMs, outcome, error }) => [
-    formatCount(attempt),
-    dateOf(startedAtMs) ?? "-",
+function attemptTable({ attemptHistory = [] }: JobStatus, paint: Paint): string[] {
+  const rows = attemptHistory.map(({ attempt, startedAtMs, outcome, error }) => ({
+    attempt: formatCount(attempt),
+    started: dateOf(startedAtMs) ?? "-",
     outcome,
-    describeAttemptError(error) ?? oneLine(error ?? "-", 200),
-  ]);
-  return rows.length === 0
-    ? []
-    : ["", ...formatTable(["attempt", "started", "outcome", "error"], rows, dim)];
+    error: describeAttemptError(error) ?? oneLine(error ?? "-", 200),
+  }));
+  return rows.length === 0 ? [] : ["", ...formatRows(rows, paint)];
 }
 
 function detailRows(job: JobStatus): string[][] {

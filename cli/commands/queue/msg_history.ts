@@ -11,7 +11,7 @@ import { jobIdArgument } from "../../flags/common_arguments.ts";
 import { checkJobId } from "../../flags/id_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
-import { formatCount, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { alignRight, formatCount, formatMs, formatRows, oneLine } from "../../terminal/format.ts";
 
 /** Display text for each kind of history event. */
 const EVENT_LABELS: Readonly<Record<MessageHappening["what"], string>> = {
@@ -73,22 +73,20 @@ export const msgHistory = clusterCommand({
     const report = await withCluster((client) => client.messageHistory(id));
     const { happenings: events, state, nowMs } = report;
     if (events.length === 0) throw new CommandError(noHistoryMessage(report), ExitCode.notFound);
-    const table = formatTable(
-      ["time", ...right(""), "event", "client", ...right("delivery"), "detail", ...right("index")],
-      events.map((event) => [
-        new Date(event.atMs).toISOString(),
-        `${formatMs(Math.max(0, nowMs - event.atMs))} ago`,
-        EVENT_LABELS[event.what] ?? event.what,
-        clientLabel(event),
+    const rows = events.map((event) => ({
+      time: new Date(event.atMs).toISOString(),
+      "": alignRight(`${formatMs(Math.max(0, nowMs - event.atMs))} ago`),
+      event: EVENT_LABELS[event.what] ?? event.what,
+      client: clientLabel(event),
+      delivery: alignRight(
         event.deliveryCount === undefined ? "-" : `${formatCount(event.deliveryCount)}.`,
-        event.detail === undefined ? "-" : oneLine(event.detail, 60),
-        String(event.index),
-      ]),
-      stdout.paint.dim,
-    );
+      ),
+      detail: oneLine(event.detail ?? "-", 60),
+      index: alignRight(event.index),
+    }));
     return {
       json: events.map((event) => historyEventJson(id, event)),
-      text: [...table, "", `${id} is ${state} now`],
+      text: [...formatRows(rows, stdout.paint), "", `${id} is ${state} now`],
     };
   },
 });

@@ -168,11 +168,7 @@ function publishOptions(values: Values): PublishMessageOptions {
   const { key, header, delay, at, ttl, priority, unique, uniqueFor, uniqueUntil, noCreate } =
     values;
   const { debounce, debounceMax } = values;
-  checkMutuallyExclusive({
-    "--delay": delay !== undefined,
-    "--at": at !== undefined,
-    "--debounce": debounce !== undefined,
-  });
+  checkMutuallyExclusive({ "--delay": delay, "--at": at, "--debounce": debounce });
   for (const name of ["sequence", "partition"] as const) {
     if (values[name] !== undefined && values.producer === undefined) {
       throw new UsageError(`--${name} needs --producer`);
@@ -187,15 +183,15 @@ function publishOptions(values: Values): PublishMessageOptions {
     throw new UsageError("--debounce-max needs a --debounce that is no longer than it");
   }
   checkMutuallyExclusive({
-    "--debounce": debounce !== undefined,
-    "--unique-for": uniqueFor !== undefined,
-    "--unique-until": uniqueUntil !== undefined,
-    "--producer": values.producer !== undefined,
+    "--debounce": debounce,
+    "--unique-for": uniqueFor,
+    "--unique-until": uniqueUntil,
+    "--producer": values.producer,
   });
   for (const name of ["join", "producer"] as const) {
     checkMutuallyExclusive({
       "--fail-when-full": values.failWhenFull,
-      [`--${name}`]: values[name] !== undefined,
+      [`--${name}`]: values[name],
     });
   }
   const problem = routingKeyProblem(values.routingKey);

@@ -23,8 +23,8 @@ import {
   countDeadLetters,
   type DeadLetterCounts,
   type DeadLetterLocation,
-  deadLetterLocationVia,
-  hasCode,
+  ignoreCodes,
+  locateDeadLetters,
   peekDeadLetters,
   redriveFailure,
 } from "../../../client/internal.ts";
@@ -89,7 +89,7 @@ const queueDlqLs = clusterCommand({
     const table = new TableWriter(TITLES, stdout, stdout.paint.dim, "-");
     let shown = 0;
     const [incoming, deadQueue] = await withCluster(async (client) => {
-      const place = await deadLetterLocationVia(client, name!);
+      const place = await locateDeadLetters(coreOf(client), name!);
       const show = (deadLetter: IncomingMessage, where: Whereabouts): void => {
         shown++;
         if (flags.json) stdout.line(JSON.stringify(deadLetterJson(deadLetter, where)));
@@ -194,7 +194,7 @@ const queueDlqRedrive = clusterCommand({
     return await withCluster(async (client) => {
       const note = await dropOldestWarning(client, name!, to);
       if (note !== undefined) stderr.line(note);
-      const place = await deadLetterLocationVia(client, name!);
+      const place = await locateDeadLetters(coreOf(client), name!);
       if (to === place.queue) {
         stderr.line(
           "warning: --to names the dead-letter queue itself. The messages lose their original queue and reason, " +
@@ -240,7 +240,7 @@ const queueDlqPurge = clusterCommand({
 
   async answer({ positionals: [name] }, withCluster) {
     const [purged, left, location] = await withCluster(async (client) => {
-      const place = await deadLetterLocationVia(client, name!);
+      const place = await locateDeadLetters(coreOf(client), name!);
       const count = await client.queue(name!).purgeDeadLetters();
       const left = await countDeadLetters(coreOf(client), name!, place);
       if (count + totalOf(left) === 0) await checkSourceQueue(client, name!, place);
@@ -299,9 +299,8 @@ async function dropOldestWarning(
   name: string,
   to: string | undefined,
 ): Promise<string | undefined> {
-  const info = await client.queue(to ?? name).info().catch((error) => {
-    if (!hasCode(error, ErrorCode.queueNotFound, ErrorCode.permissionDenied)) throw error;
-  });
+  const info = await client.queue(to ?? name).info()
+    .catch(ignoreCodes(ErrorCode.queueNotFound, ErrorCode.permissionDenied));
   if (info === undefined) return undefined;
   // If `name` is itself a dead-letter queue, the targets are all of its source queues.
   const targets = to === undefined && isDeadLetterQueue(name, info.settings)

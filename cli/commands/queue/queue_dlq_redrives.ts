@@ -6,11 +6,11 @@
  */
 
 import type { Client, RedriveInfo } from "../../../mod.ts";
-import { deadLetterLocationVia } from "../../../client/internal.ts";
+import { coreOf, locateDeadLetters } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { listOutput } from "../../terminal/command_output.ts";
-import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { alignRight, formatMany, formatRows, oneLine } from "../../terminal/format.ts";
 import { checkSourceQueue, redriveJson, sourceArgument } from "./queue_dlq.ts";
 
 const queueDlqRedrives = clusterCommand({
@@ -28,21 +28,18 @@ const queueDlqRedrives = clusterCommand({
 
   async answer({ positionals: [name] }, withCluster, { stdout }) {
     const redrives = await withCluster((client) => redrivesOf(client, name!));
-    const table = formatTable(
-      ["id", "state", ...right("moved", "total", "skipped", "rate/s"), "to", "started", "ended"],
-      redrives.map((one) => [
-        oneLine(one.id, 32),
-        one.reason === undefined ? one.state : `${one.state}: ${oneLine(one.reason, 60)}`,
-        formatCount(one.moved),
-        formatCount(one.total),
-        formatCount(one.left),
-        one.ratePerSecond === undefined ? "-" : formatCount(one.ratePerSecond),
-        one.to === undefined ? "-" : oneLine(one.to, 32),
-        formatTimestamp(one.startedAtMs),
-        one.endedAtMs === undefined ? "-" : formatTimestamp(one.endedAtMs),
-      ]),
-      stdout.paint.dim,
-    );
+    const rows = redrives.map((one) => ({
+      id: oneLine(one.id, 32),
+      state: one.reason === undefined ? one.state : `${one.state}: ${oneLine(one.reason, 60)}`,
+      moved: one.moved,
+      total: one.total,
+      skipped: one.left,
+      "rate/s": one.ratePerSecond ?? alignRight("-"),
+      to: oneLine(one.to ?? "-", 32),
+      started: formatTimestamp(one.startedAtMs),
+      ended: one.endedAtMs === undefined ? "-" : formatTimestamp(one.endedAtMs),
+    }));
+    const table = formatRows(rows, stdout.paint);
     const none =
       `queue ${name} has no redrives. Start one with: flowmq queue dlq redrive ${name} --background`;
     return listOutput(redrives.map((one) => redriveJson(name!, one)), table, none);
@@ -92,7 +89,7 @@ const queueDlqCancel = clusterCommand({
 async function redrivesOf(client: Client, name: string): Promise<readonly RedriveInfo[]> {
   const redrives = await client.queue(name).redrives();
   if (redrives.length > 0) return redrives;
-  await checkSourceQueue(client, name, await deadLetterLocationVia(client, name));
+  await checkSourceQueue(client, name, await locateDeadLetters(coreOf(client), name));
   return redrives;
 }
 

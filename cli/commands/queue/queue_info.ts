@@ -11,10 +11,10 @@ import type {
   PolicyInfo,
   QueueReport,
 } from "../../../mod.ts";
-import { deadLetterLocationVia } from "../../../client/internal.ts";
+import { coreOf, locateDeadLetters } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
-import { formatBytes, formatCount, formatMs, formatTable, right } from "../../terminal/format.ts";
+import { alignRight, formatBytes, formatMs, formatRows } from "../../terminal/format.ts";
 import {
   consumerTable,
   countsLine,
@@ -72,7 +72,7 @@ export const queueInfo = clusterCommand({
       await withCluster(
         async (client) => {
           const queue = client.queue(name!);
-          const place = await deadLetterLocationVia(client, name!);
+          const place = await locateDeadLetters(coreOf(client), name!);
           const info = queue.info();
           return Promise.all([
             info,
@@ -138,23 +138,19 @@ function policyLine(policies: readonly PolicyInfo[]): string[] {
 }
 
 function partitionTable({ partitions }: QueueReport, paint: Paint): string[] {
-  const counts = ["ready", "leased", "delayed", "acked", "published"];
-  return formatTable(
-    right("partition", "shard", ...counts, "bytes", "redelivered", "consumers"),
-    partitions.map((partition) => [
-      String(partition.partition),
-      shardLabel(partition),
-      formatCount(partition.ready),
-      formatCount(partition.leased),
-      formatCount(partition.delayed),
-      formatCount(partition.acked),
-      formatCount(partition.published),
-      formatBytes(partition.bytesPublished),
-      formatCount(partition.redelivered),
-      formatCount(partition.consumers),
-    ]),
-    paint.dim,
-  );
+  const rows = partitions.map((one) => ({
+    partition: alignRight(one.partition),
+    shard: alignRight(shardLabel(one)),
+    ready: one.ready,
+    leased: one.leased,
+    delayed: one.delayed,
+    acked: one.acked,
+    published: one.published,
+    bytes: alignRight(formatBytes(one.bytesPublished)),
+    redelivered: one.redelivered,
+    consumers: one.consumers,
+  }));
+  return formatRows(rows, paint);
 }
 
 /** Formats a partition's shard, with the target shard and progress if it is moving. */
@@ -164,18 +160,16 @@ function shardLabel({ shard, moving }: PartitionReport): string {
 
 function diskTable(storage: readonly PartitionStorageReport[], paint: Paint): string[] {
   const nowMs = Date.now();
-  const live = ["live records", "live bytes"];
-  return formatTable(
-    right("partition", "node", ...live, "files kept", "bytes kept", "oldest message"),
-    storage.map(({ partition, node, records, bytes, segments, segmentBytes, oldestAtMs }) => [
-      String(partition),
-      String(node),
-      formatCount(records),
-      formatBytes(bytes),
-      formatCount(segments),
-      formatBytes(segmentBytes),
+  const rows = storage.map(({ oldestAtMs, ...one }) => ({
+    partition: alignRight(one.partition),
+    node: alignRight(one.node),
+    "live records": one.records,
+    "live bytes": alignRight(formatBytes(one.bytes)),
+    "files kept": one.segments,
+    "bytes kept": alignRight(formatBytes(one.segmentBytes)),
+    "oldest message": alignRight(
       oldestAtMs === 0 ? "-" : `${formatMs(Math.max(0, nowMs - oldestAtMs))} old`,
-    ]),
-    paint.dim,
-  );
+    ),
+  }));
+  return formatRows(rows, paint);
 }

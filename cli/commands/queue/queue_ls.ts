@@ -9,13 +9,12 @@ import type { QueueReport } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import {
+  alignRight,
   formatBytes,
-  formatCount,
   formatMany,
   formatMs,
-  formatTable,
+  formatRows,
   oneLine,
-  right,
 } from "../../terminal/format.ts";
 import { consumersOf, isQuarantined } from "../../../lib/health/queue_health.ts";
 import { queueJson } from "../../messages/queue_report.ts";
@@ -51,7 +50,7 @@ export const queueLs = clusterCommand({
       : "no queues yet: create one with flowmq queue add or flowmq pub";
     return {
       json: reports.map(queueJson),
-      text: reports.length === 0 ? [] : tableOf(reports, stdout.paint),
+      text: tableOf(reports, stdout.paint),
       textNotes: [reports.length + halted.length === 0 ? none : undefined],
       ...halted.length > 0 && { notes: [haltedNote(halted)], exitCode: ExitCode.unreachable },
     };
@@ -73,30 +72,18 @@ function stateOf(report: QueueReport): string {
 
 function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
   const hasTransit = reports.some(({ waitingInTransit }) => waitingInTransit !== undefined);
-  const counts = [
-    "ready",
-    "leased",
-    "delayed",
-    ...hasTransit ? ["in transit"] : [],
-    "consumers",
-    "published",
-    "bytes",
-  ];
-  return formatTable(
-    ["queue", "state", ...right("partitions", "lease", ...counts)],
-    reports.map((report) => [
-      oneLine(report.name, 48),
-      stateOf(report),
-      formatCount(report.settings.partitions),
-      formatMs(report.settings.leaseMs),
-      formatCount(report.ready),
-      formatCount(report.leased),
-      formatCount(report.delayed),
-      ...hasTransit ? [formatCount(report.waitingInTransit ?? 0)] : [],
-      formatCount(consumersOf(report)),
-      formatCount(report.published),
-      formatBytes(report.bytesPublished),
-    ]),
-    paint.dim,
-  );
+  const rows = reports.map((report) => ({
+    queue: oneLine(report.name, 48),
+    state: stateOf(report),
+    partitions: report.settings.partitions,
+    lease: alignRight(formatMs(report.settings.leaseMs)),
+    ready: report.ready,
+    leased: report.leased,
+    delayed: report.delayed,
+    "in transit": hasTransit ? report.waitingInTransit ?? 0 : undefined,
+    consumers: consumersOf(report),
+    published: report.published,
+    bytes: alignRight(formatBytes(report.bytesPublished)),
+  }));
+  return formatRows(rows, paint);
 }

@@ -77,7 +77,7 @@ const queueCooldown = clusterCommand({
   },
 
   async answer({ flags: { key, for: forMs, lift }, positionals: [name] }, withCluster) {
-    checkMutuallyExclusive({ "--for": forMs !== undefined, "--lift": lift });
+    checkMutuallyExclusive({ "--for": forMs, "--lift": lift });
     return await withCluster(async (client) => {
       const queue = client.queue(name!);
       if (lift) {

@@ -28,7 +28,13 @@ import {
   switchFlag,
   textFlag,
 } from "../../flags/flags.ts";
-import { formatBytes, formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
+import {
+  alignRight,
+  formatBytes,
+  formatCount,
+  formatRows,
+  oneLine,
+} from "../../terminal/format.ts";
 import {
   formatNext,
   formatScheduleOptions,
@@ -126,7 +132,7 @@ const queueScheduleAdd = clusterCommand({
     if (uniqueUntil !== undefined && unique === undefined) {
       throw new UsageError("--unique-until needs --unique");
     }
-    checkMutuallyExclusive({ "--body": body !== undefined, "--file": file !== undefined });
+    checkMutuallyExclusive({ "--body": body, "--file": file });
     const options = {
       ...(cron === undefined ? { everyMs: every! } : { cron, timeZone: tz }),
       ...omitUndefined({ key, ttlMs: ttl, priority, delayMs: delay, unique, uniqueUntil }),
@@ -185,22 +191,18 @@ const queueScheduleLs = clusterCommand({
     const [schedules, owner] = await withSchedules(withCluster, name!, (all) => all.list());
     const none = `${owner} has no schedules. Create one with: flowmq queue schedule add`;
     const nowMs = Date.now();
-    const table = formatTable(
-      ["id", "when", "next", "last", ...right("fired", "skipped", "body")],
-      schedules.map((one) => [
-        oneLine(one.id, 32),
-        `${formatTiming(one.timing)}${formatScheduleOptions(one)}`,
-        formatNext(one, nowMs),
-        one.lastMs === 0 ? "-" : formatTimestamp(one.lastMs),
-        formatCount(one.fired),
-        formatCount(one.skipped ?? 0),
-        formatBytes(one.bodyBytes),
-      ]),
-      stdout.paint.dim,
-    );
+    const rows = schedules.map((one) => ({
+      id: oneLine(one.id, 32),
+      when: `${formatTiming(one.timing)}${formatScheduleOptions(one)}`,
+      next: formatNext(one, nowMs),
+      last: one.lastMs === 0 ? "-" : formatTimestamp(one.lastMs),
+      fired: one.fired,
+      skipped: one.skipped ?? 0,
+      body: alignRight(formatBytes(one.bodyBytes)),
+    }));
     return {
       json: schedules.map((one) => scheduleJson(name!, one)),
-      text: schedules.length === 0 ? [] : table,
+      text: formatRows(rows, stdout.paint),
       textNotes: schedules.length === 0 ? [none] : schedules.map(questionMarkWarning),
     };
   },

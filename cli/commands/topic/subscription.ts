@@ -55,10 +55,7 @@ const positionals = [topicArgument, { name: "TARGET", help: "A queue, or topic:N
 function filterOf(
   { routingKey, pattern, header, match, name }: FlagValues<typeof filterFlags>,
 ): SubscriptionFilter {
-  checkMutuallyExclusive({
-    "--routing-key": routingKey !== undefined,
-    "--pattern": pattern !== undefined,
-  });
+  checkMutuallyExclusive({ "--routing-key": routingKey, "--pattern": pattern });
   if (match !== undefined && header.length === 0) throw new UsageError("--match needs --header");
   const repeated = header.find(([name], i) => header.findIndex(([other]) => other === name) < i);
   if (repeated !== undefined) {
