@@ -14,6 +14,7 @@ import { formatMany, formatMs } from "../terminal/format.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted, sleep } from "../terminal/waiting.ts";
 import { OutageMonitor } from "../messages/outage_monitor.ts";
+import { explainLeftovers, explainSilence } from "../messages/silence.ts";
 import { type JobHandler, ReleaseError } from "./job_handler.ts";
 import { JobOutput } from "./job_output.ts";
 import { OutputLostError, TerminatedError } from "./shell_job.ts";
@@ -72,7 +73,10 @@ export async function runQueueWorker(
   });
   void watch.timedOut.then(() => stop.abort());
   if (create) await createIfMissing(client, queue, stop.signal);
+  const silence = new AbortController();
+  void explainSilence(client, queue, terminal, silence.signal);
   const { returned, lost } = await client.queue(queue).work(async (job, signal) => {
+    silence.abort();
     started++;
     running++;
     watch.recordTraffic();
@@ -120,7 +124,7 @@ export async function runQueueWorker(
     create: false,
     signal: stop.signal,
     onFailure: (error, { id }) => stderr.line(`flowmq: ${id} failed: ${firstLine(error)}`),
-  });
+  }).finally(() => silence.abort());
   if (watch.hasTimedOut) {
     // The cluster is not responding, so do not wait for a graceful close.
     await client.close({ timeoutMs: 1 });
@@ -153,6 +157,7 @@ export async function runQueueWorker(
     );
   }
   if (lost > 0 && interrupted.aborted) return ExitCode.interrupted;
+  if (options.drain && started !== options.maxJobs) await explainLeftovers(client, queue, terminal);
   if (unfinished.size > 0) {
     throw new CommandError(`${formatMany(unfinished.size, "job")} did not succeed`);
   }

@@ -302,6 +302,19 @@ Deno.test("flowmq sub exits with 1 on a closed pipe, and does not ack the unwrit
   });
 });
 
+Deno.test("flowmq sub --no-wait explains a message that a dead letter blocks", async () => {
+  await withNode(async (call) => {
+    await call("queue add jobs --max-deliveries 1");
+    await call("pub jobs --key k", "a\nb\n");
+    await call("sub jobs --count 1 --nack down");
+    for (const flags of ["", " --count 1", " --exec cat"]) {
+      const { code, stdout, stderr } = await call(`sub jobs --no-wait${flags}`);
+      assertEquals([code, stdout], [ExitCode.ok, ""]);
+      assertMatch(stderr.join(), /^flowmq: messages remain: jobs\/0\/1 .*jobs\/0\/0/);
+    }
+  });
+});
+
 Deno.test("flowmq pub --unique-for deduplicates even after the first message is acked", async () => {
   await withNode(async (call) => {
     const pub = "pub q once --unique a --unique-for 1h";

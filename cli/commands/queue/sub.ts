@@ -43,10 +43,11 @@ import {
 } from "../../flags/flags.ts";
 import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { OutageMonitor } from "../../messages/outage_monitor.ts";
+import { explainLeftovers, explainSilence } from "../../messages/silence.ts";
 import { waitUntilBlocked } from "../../messages/unacked_drain.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
-import { aborted, interruptGrace, sleep } from "../../terminal/waiting.ts";
+import { aborted, interruptGrace } from "../../terminal/waiting.ts";
 
 const newline = Uint8Array.of(10);
 const prefetchDefault = 256;
@@ -265,27 +266,6 @@ function workerOptions(
   };
 }
 
-/** If the first message has not arrived after this long, the command explains why. */
-const silenceMs = 2_000;
-
-/**
- * Prints why a non-empty queue delivers nothing. Otherwise a paused or fully leased queue looks
- * empty.
- */
-async function explainSilence(
-  client: Client,
-  queueName: string,
-  { stderr, clock }: Terminal,
-  signal: AbortSignal,
-): Promise<void> {
-  await sleep(silenceMs, signal, clock);
-  if (signal.aborted) return;
-  // Ignore errors, because `OutageMonitor` already reports an unresponsive cluster.
-  const [explanation] = await client.explain(queueName, { signal }).catch(() => []);
-  if (signal.aborted || explanation?.id === undefined || explanation.reason === "underWay") return;
-  stderr.line(`flowmq: no message received yet: ${explanation.sentence}`);
-}
-
 /** Messages that were written but not settled. */
 interface Unsettled {
   /** The number of messages whose lease expired before they could be settled. */
@@ -430,6 +410,7 @@ async function print(
         "acking: list all with flowmq queue peek",
     );
   }
+  if (values.noWait && !isFull) await explainLeftovers(client, queueName, terminal);
   const short = values.count !== undefined && taken < values.count;
   if (terminal.interrupted.aborted && short) return ExitCode.interrupted;
   return values.failEmpty && taken === 0 ? ExitCode.nothingCame : ExitCode.ok;
