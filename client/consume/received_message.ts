@@ -24,7 +24,8 @@ import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOfMessage } from "../../format/job_batch.ts";
 import { customIdOf } from "../../format/job_record.ts";
 import { formatJobId } from "../common/job_id.ts";
-import { parseJson, valueOf, withoutTypeMark } from "../typed/type_mark.ts";
+import { parseJson } from "../typed/parse_json.ts";
+import { valueOf, withoutTypeMark } from "../typed/type_mark.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
@@ -133,7 +134,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    * See `Delivery.saveCheckpoint()`.
    */
   get checkpoint(): unknown {
-    return this.parseCheckpoint(JSON.parse);
+    return this.parseCheckpoint(parseJson);
   }
 
   /**
@@ -176,7 +177,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   /**
    * The value that was published, or with a schema, the schema's output. A body from another
    * interface, such as HTTP, is the parsed JSON, or a string if it is not JSON, or bytes if it is
-   * not UTF-8.
+   * not UTF-8. Reading a property whose number JavaScript cannot hold throws a `RangeError`.
    */
   get value(): Value {
     if (this.#value instanceof UnreadValue) this.#value = this.#value.read(this);
@@ -249,7 +250,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * Parses the body as JSON.
+   * Parses the body as JSON. Numbers that are too large are handled as in {@linkcode value}.
    *
    * @returns The parsed value.
    * @throws {TypeError} when the body is not UTF-8.

@@ -33,6 +33,7 @@ import {
 } from "../common/options.ts";
 import { inEachLocation, locateDeadLetters } from "./dead_letter_location.ts";
 import { placeOfJob } from "./job_lookup.ts";
+import { parseJson } from "../typed/parse_json.ts";
 
 /** Selects the jobs for `Queue.jobs()` and `Queue.jobPage()`. */
 export interface ListJobsOptions extends WaitOptions {
@@ -131,7 +132,7 @@ export async function jobPage(
   core: ClientCore,
   queue: string,
   options: ListJobsOptions,
-  parse: (json: string) => unknown = JSON.parse,
+  parse: (json: string) => unknown = parseJson,
 ): Promise<JobPage> {
   const query = await queryOf(core, queue, options);
   const pageSize = Math.min(positive("pageSize", options.pageSize ?? 100), PAGE_SIZE_MAX);

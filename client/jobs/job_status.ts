@@ -23,6 +23,7 @@ import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common
 import { decodeResult, resultErrorOf, validateResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { type LocatedJob, locateJob, noRecords, notFound } from "./job_lookup.ts";
+import { parseJson } from "../typed/parse_json.ts";
 
 /** The status of a job. */
 export interface JobStatus<Result = unknown> {
@@ -232,7 +233,7 @@ export async function finishedJob<Result>(
 export async function statusOf<Result>(
   target: JobTarget,
   located: LocatedJob,
-  schema: ResultReader<Result> = JSON.parse,
+  schema?: ResultReader<Result>,
 ): Promise<JobStatus<Result>> {
   const { found, found: { customId, startedAtMs, checkpoint, block, attemptHistory }, partition } =
     located;
@@ -251,11 +252,11 @@ export async function statusOf<Result>(
       { code: ErrorCode.jobRecordExpired },
     );
   }
-  const parse = typeof schema === "function" ? schema : JSON.parse;
+  const parse = typeof schema === "function" ? schema : parseJson;
   const value = result &&
-    (typeof schema === "function"
-      ? decodeResult(result, parse)
-      : await validateResult({ id }, result, schema));
+    (typeof schema === "object"
+      ? await validateResult({ id }, result, schema)
+      : decodeResult(result, parse));
   return {
     id,
     ...(customId === undefined ? {} : { jobId: formatJobId({ queue: target.queue, customId }) }),

@@ -19,6 +19,7 @@ import type { OptionNames } from "../common/option_names.ts";
 import { epochMsOf, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { ReceivedMessage } from "../consume/received_message.ts";
+import { parseJson } from "../typed/parse_json.ts";
 
 const FIRST_PAGE_BYTES = 1 << 20;
 
@@ -81,6 +82,12 @@ export class PeekedMessage extends ReceivedMessage {
   readonly startedAtMs: number | undefined;
   /** The last value of `job.progress()`, if any. */
   readonly progress: unknown;
+  /**
+   * The progress as it is stored.
+   *
+   * @ignore
+   */
+  readonly progressJson: string | undefined;
   /** When a delayed message becomes ready, in milliseconds since the epoch. */
   readonly dueAtMs: number | undefined;
   /** When its TTL expires, in milliseconds since the epoch. */
@@ -110,7 +117,8 @@ export class PeekedMessage extends ReceivedMessage {
     this.publishedAtMs = peeked.publishedAtMs;
     this.lease = peeked.lease;
     this.startedAtMs = peeked.startedAtMs;
-    this.progress = peeked.progress === undefined ? undefined : JSON.parse(peeked.progress);
+    this.progress = peeked.progress === undefined ? undefined : parseJson(peeked.progress);
+    this.progressJson = peeked.progress;
     this.dueAtMs = peeked.dueAtMs;
     this.expiresAtMs = peeked.expiresAtMs;
     this.block = peeked.block;

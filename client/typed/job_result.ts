@@ -18,6 +18,7 @@ import { andThen } from "../common/thenable.ts";
 import { toJson } from "./json.ts";
 import { encodeBody } from "./message_body.ts";
 import type { MessageSchema } from "./message_schema.ts";
+import { parseJson } from "./parse_json.ts";
 
 /** The result of a handler that returns nothing. */
 export const NO_VALUE: Uint8Array = Uint8Array.of(ResultType.none);
@@ -69,7 +70,7 @@ export function resultErrorOf(result: Uint8Array | undefined): string | undefine
 /** Decodes a result into the value that was passed to {@linkcode encodeResult}. */
 export function decodeResult(
   result: Uint8Array,
-  parse: (json: string) => unknown = JSON.parse,
+  parse: (json: string) => unknown = parseJson,
 ): unknown {
   const [type] = result;
   if (type === ResultType.none) return undefined;

@@ -17,11 +17,14 @@ export interface ValueSource {
 
 export const BODY: ValueSource = { role: "body" };
 
+/** The property names and array indexes that lead to a part of a value. */
+export type Path = readonly (string | number)[];
+
 /** A part of a value that does not survive JSON. */
 interface Loss {
   /** Describes the part, and the fix. */
   readonly problem: string;
-  readonly path: (string | number)[];
+  readonly path: Path;
 }
 
 /** The parts of a value that JSON preserves only with help. */
@@ -71,16 +74,21 @@ export function toJson(value: unknown, source: ValueSource = BODY, dates?: Set<s
 export function serializationError(
   { role, job }: ValueSource,
   problem: string,
-  path: Loss["path"] = [],
+  path: Path = [],
   options: ErrorOptions = {},
 ): TypeError {
-  // A name that is not an identifier is probably data, such as an email address, which does not
-  // belong in a log.
-  const place = path.slice(0, SHOWN_DEPTH_MAX).map((name) =>
-    typeof name === "number" ? `[${name}]` : IDENTIFIER.test(name) ? `.${name}` : "[…]"
-  ).join("");
+  const place = formatPath(path);
   const subject = job === undefined ? role : `${role} of job ${job.id}`;
   return argumentTypeError(`Cannot serialize the ${subject}: ${role}${place} ${problem}`, options);
+}
+
+/** Formats a path for an error, such as `.items[0]`. */
+export function formatPath(path: Path): string {
+  // A name that is not an identifier is probably data, such as an email address, which does not
+  // belong in a log.
+  return path.slice(0, SHOWN_DEPTH_MAX).map((name) =>
+    typeof name === "number" ? `[${name}]` : IDENTIFIER.test(name) ? `.${name}` : "[…]"
+  ).join("");
 }
 
 /** Whether a value is an object literal of any realm, or has no prototype. */

@@ -17,12 +17,11 @@ import {
   TYPE_HEADER,
   utf8Length,
 } from "../../lib/wire/mod.ts";
+import { parseJson } from "./parse_json.ts";
 
 /** Matches all JSON. Parsing would be slower, and a needless mark does no harm. */
 const MAY_BE_JSON =
   /^(?:[{["].*[}\]"]|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?|true|false|null)$/is;
-
-const INTEGER = /^\s*-?\d+\s*$/;
 
 /** A received body. */
 export interface Content {
@@ -64,11 +63,7 @@ export function valueOf(content: Content): unknown {
   const text = textOrBytesOf(content);
   if (typeof text !== "string" || isMarked("text")) return text;
   try {
-    const value = parseJson(text);
-    // No JavaScript number serializes to an integer that parsing changes. It is a 64-bit id.
-    const isRounded = typeof value === "number" && !Number.isSafeInteger(value) &&
-      INTEGER.test(text) && String(value) !== text.trim();
-    return isRounded ? text : value;
+    return parseJson(text);
   } catch {
     return text;
   }
@@ -81,9 +76,4 @@ export function textOrBytesOf(content: Content): string | Uint8Array {
   } catch {
     return content.body;
   }
-}
-
-/** Skips a byte order mark, which editors on Windows put at the start of a file. */
-export function parseJson(text: string): unknown {
-  return JSON.parse(text.startsWith("\ufeff") ? text.slice(1) : text);
 }

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { encodeUtf8 } from "../../lib/wire/mod.ts";
 import { typeMarkOf, valueOf } from "./type_mark.ts";
 
@@ -27,6 +27,28 @@ Deno.test("an unmarked integer stays a string if parsing would change it", () =>
   assertEquals(read("1234567890123456789"), "1234567890123456789");
   for (const number of [42, 2 ** 60, 1e21, 0.5]) assertEquals(read(String(number)), number);
   assertEquals(read("1.10"), 1.1);
+});
+
+Deno.test("an unmarked number stays a string if it would become Infinity", () => {
+  for (const text of ["12e4567", "-1E+400", "9007199254740993"]) assertEquals(read(text), text);
+});
+
+Deno.test("a nested number that is too large throws when it is read, with its path", () => {
+  const value = read('{"to":[{"id": 1234567890123456789,"n":1.0}],"far":1e400}') as {
+    to: [{ id: number; n: number }];
+    far: number;
+  };
+  assertEquals(value.to[0].n, 1);
+  assertThrows(() => value.to[0].id, RangeError, "value.to[0].id: a JavaScript number cannot hold");
+  assertThrows(() => value.far, RangeError, "1e400. Send it as a string");
+  assertThrows(() => JSON.stringify(value), RangeError);
+});
+
+Deno.test("floats of other languages, and large numbers of JavaScript, are read as numbers", () => {
+  const text = `[0.10000000000000001,1e+300,-0,${
+    2 ** 60
+  },9007199254740991,":12345678901234567890"]`;
+  assertEquals(read(text), JSON.parse(text));
 });
 
 Deno.test("unmarked JSON may start with a byte order mark, which other text keeps", () => {

@@ -1,4 +1,10 @@
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
 import { type Client, connect, ErrorCode, FlowMQError, type LeaseSettle } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { sqs } from "./sqs_client.ts";
@@ -117,10 +123,13 @@ Deno.test("jobs with sessionless leases", async (t) => {
     const post = async (path: string, body: string) =>
       await (await node.ask(`POST /v1/queues/${path}`, { body })).text();
     const object = '{"id":1790000000000000123,"list":[1.0,1e400,-0,2]}';
-    for (const value of [object, "9007199254740993", "1.0", "-1E400", "-0", "null"]) {
+    const tooLarge = ["9007199254740993", "-1E400"];
+    for (const value of [object, ...tooLarge, "1.0", "-0", "null"]) {
       const { id, offset } = await client.queue("exact").publish("job");
       const { leaseId } = await lease("exact");
       await post("exact/messages:progress", `{"leaseId":"${leaseId}","progress": ${value}}`);
+      const peeked = await (await node.ask(`GET /v1/queues/exact/messages/0/${offset}`)).text();
+      assertStringIncludes(peeked, `"progress":${value}`);
       const publish = `[{"queue":"copy","body":${
         JSON.stringify(value)
       },"options":{"priority":1.0}}]`;
@@ -131,7 +140,9 @@ Deno.test("jobs with sessionless leases", async (t) => {
       const job = await (await node.ask(`GET /v1/queues/exact/messages/0/${offset}/job`)).text();
       assertStringIncludes(job, `"progress":${value},`);
       assertStringIncludes(job, `"result":${value},`);
-      assertEquals(await client.waitForJob(id), JSON.parse(value));
+      const result = await client.waitForJob(id);
+      if (value === object) assertThrows(() => JSON.stringify(result), RangeError, "value.id");
+      else assertEquals(result, tooLarge.includes(value) ? value : JSON.parse(value));
       assertEquals(await textsOf(client, "copy", 1), [value]);
     }
     const { ticket } = JSON.parse(await post("copy/batches", JSON.stringify({ body: object })));

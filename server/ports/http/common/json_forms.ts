@@ -6,6 +6,7 @@
  */
 
 import { customIdOf } from "../../../../format/job_record.ts";
+import { parseLossless } from "../../../../lib/text/lossless_json.ts";
 import type { MessageHeaders } from "../../../../lib/wire/mod.ts";
 import { limitsOf } from "../../../../format/users.ts";
 import {
@@ -91,7 +92,7 @@ export function messageJson(
   message: PeekedMessage,
   bodyBytesMax?: number,
 ): Serializable<shapes.Message> {
-  const { id, state, term, index, lease, startedAtMs, progress, dueAtMs, block } = message;
+  const { id, state, term, index, lease, startedAtMs, progressJson, dueAtMs, block } = message;
   return {
     id,
     ...customJobIdOf(message.queue, message.headers),
@@ -106,7 +107,7 @@ export function messageJson(
       endsAt: isoOf(lease.endsAtMs),
     },
     ...(startedAtMs === undefined ? {} : { startedAt: isoOf(startedAtMs) }),
-    ...(progress === undefined ? {} : { progress }),
+    ...(progressJson === undefined ? {} : { progress: parseLossless(progressJson) }),
     dueAt: dueAtMs === undefined ? undefined : isoOf(dueAtMs),
     block: block && blockJson(message, block),
   };
