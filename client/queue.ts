@@ -66,6 +66,7 @@ import { type ReplayOptions, replayQueue, type ReplayReport } from "./manage/rep
 import { Schedules } from "./manage/schedules.ts";
 import type { RequestOptions } from "./request/requester.ts";
 import type { ReceivedMessage } from "./consume/received_message.ts";
+import { captureBody, captureMessage } from "./typed/capture.ts";
 import { encodeBody, type MessageBody } from "./typed/message_body.ts";
 import type { MessageSchema } from "./typed/message_schema.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./worker/work_options.ts";
@@ -129,8 +130,8 @@ export class Queue<
    * automatically, so many concurrent calls are as fast as one batch.
    *
    * @param body A string is sent as UTF-8, a `Uint8Array` unchanged, and plain data as JSON. With a
-   *   schema, every body is validated and sent as JSON. Do not modify an array while the publish is
-   *   pending.
+   *   schema, every body is validated and sent as JSON. You can reuse the body and the options as soon as
+   *   the call returns.
    * @param options Message properties such as key, headers and delay; timeout and abort signal.
    * @returns A receipt, once the message is on disk on a majority of the nodes.
    * @throws {TypeError} when the body would not arrive as it is, such as one with a `Date`.
@@ -156,7 +157,8 @@ export class Queue<
     if (schema === undefined) {
       return this.#host.publisher(name).publish(body as MessageBody, options);
     }
-    const send = (json: MessageBody) => this.#host.publisher(name).publish(json, options);
+    const own = captureMessage(options);
+    const send = (json: MessageBody) => this.#host.publisher(name).publish(json, own);
     return schema.send(() => schema.encode(body), send);
   }
 
@@ -180,8 +182,9 @@ export class Queue<
       return Promise.reject(extraArgumentsError("publishBatch(messages, options)"));
     }
     const schema = this.#schema;
+    const own = captureMessage(options);
     const send = (messages: readonly OutgoingMessage<MessageBody>[]) =>
-      this.#host.publisher(this.name).publishBatch(messages, options);
+      this.#host.publisher(this.name).publishBatch(messages, own);
     return schema === undefined
       ? send(messages as readonly OutgoingMessage<MessageBody>[])
       : schema.send(() => schema.encodeAll(messages), send);
@@ -210,12 +213,15 @@ export class Queue<
     properties: Omit<MessageToQueue, "queue" | "body"> = {},
   ): Promise<MessageToQueue> {
     if (arguments.length > 2) throw extraArgumentsError("prepare(body, properties)");
+    const fields = captureMessage(properties);
     const json = this.#schema === undefined ? undefined : await this.#schema.encode(body);
     const data = encodeBody(json ?? body);
     // Parsing copies the value. A string with a schema must stay JSON, as in a publish.
-    const copy = json === undefined && data === body ? data : JSON.parse(data as string);
+    const copy = json === undefined && data === body
+      ? captureBody(data)
+      : JSON.parse(data as string);
     const own = typeof copy === "string" ? json ?? copy : copy;
-    const message = { ...properties, queue: this.name, body: own };
+    const message = { ...fields, queue: this.name, body: own };
     checkAckMessage(this.#host.core, message);
     return message;
   }
@@ -245,7 +251,7 @@ export class Queue<
     checkOptionNames("publish a stream", options, publishNames);
     const encode = (body: Body) => this.#schema?.encode(body) ?? body as MessageBody;
     const publisher = () => this.#host.publisher(this.name);
-    return messageWriter(encode, publisher, options, this.#host.core.tracing);
+    return messageWriter(encode, publisher, captureMessage(options), this.#host.core.tracing);
   }
 
   /**
@@ -277,7 +283,8 @@ export class Queue<
   ): Promise<ReceivedMessage<Answer>> {
     if (arguments.length > 2) throw extraArgumentsError("request(body, options)");
     const schema = this.#schema;
-    const send = (body: MessageBody) => this.#host.requester().request(this.name, body, options);
+    const own = captureMessage(options);
+    const send = (body: MessageBody) => this.#host.requester().request(this.name, body, own);
     const reply =
       await (schema?.send(() => schema.encode(body), send) ?? send(body as MessageBody));
     if (this.#resultSchema !== undefined) {

@@ -51,6 +51,7 @@ import { encodeProperties } from "../publish/message_properties.ts";
 import { markOf } from "../publish/checked_message.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { withTypeMark } from "../typed/type_mark.ts";
+import { captureMessage } from "../typed/capture.ts";
 
 /** The job that runs when a batch has completed. */
 export interface BatchCompletion {
@@ -140,10 +141,11 @@ const POLL_MS = { first: 10, max: 500 };
 
 export async function createBatch(
   core: ClientCore,
-  options: CreateBatchOptions,
+  given: CreateBatchOptions,
 ): Promise<CreatedBatch> {
+  const options = { ...given, completion: captureMessage(given?.completion) };
   const { tracing } = core;
-  if (tracing === undefined || typeof options?.completion?.queue !== "string") {
+  if (tracing === undefined || typeof options.completion?.queue !== "string") {
     return await create(core, options);
   }
   return await tracing.create(options.completion.queue, options.completion, async (completion) => {
@@ -158,7 +160,7 @@ export async function createBatch(
 }
 
 async function create(core: ClientCore, options: CreateBatchOptions): Promise<CreatedBatch> {
-  const { completion, unique, onFailure = "fail", expiresInMs = EXPIRY_MS } = options ?? {};
+  const { completion, unique, onFailure = "fail", expiresInMs = EXPIRY_MS } = options;
   if (typeof completion?.queue !== "string") {
     throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");
   }

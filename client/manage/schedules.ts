@@ -24,6 +24,7 @@ import { type CheckedSchedule, checkSchedule, type ScheduleOptions } from "./sch
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { findDestination, isForTopic } from "../topics/routing_key.ts";
+import { captureMessage } from "../typed/capture.ts";
 
 /** The result of `Schedules.add()` or `Schedules.ensure()`. */
 export interface AddedSchedule {
@@ -81,8 +82,8 @@ export class Schedules<Body = string | Uint8Array> {
    */
   async add(options: ScheduleOptions<Body>): Promise<AddedSchedule> {
     if (arguments.length > 1) throw extraArgumentsError("add(options)");
-    const checked = checkSchedule(await this.#encode(options), this.#core);
-    return this.#add(options.id ?? undefined, checked, false, options);
+    const own = await this.#encode(options);
+    return this.#add(own.id ?? undefined, checkSchedule(own, this.#core), false, own);
   }
 
   /**
@@ -132,7 +133,7 @@ export class Schedules<Body = string | Uint8Array> {
   /** Validates and encodes the body, if the queue has a schema. */
   async #encode(options: ScheduleOptions<Body>): Promise<ScheduleOptions<MessageBody>> {
     const schema = this.#schema;
-    if (schema === undefined) return options as ScheduleOptions<MessageBody>;
+    if (schema === undefined) return captureMessage(options) as ScheduleOptions<MessageBody>;
     if (options.body === undefined) {
       throw argumentTypeError(
         `Cannot create a schedule without a body, because queue ${JSON.stringify(this.#queue)} ` +
@@ -140,8 +141,9 @@ export class Schedules<Body = string | Uint8Array> {
       );
     }
     const encode = () => schema.encode(options.body, "the messages of a schedule");
-    const body = await encode();
-    if (body.data === (await encode()).data) return { ...options, body };
+    const own = captureMessage({ ...options, body: undefined });
+    const [body, again] = await Promise.all([encode(), encode()]);
+    if (body.data === again.data) return { ...own, body };
     throw argumentTypeError(
       "Cannot create a schedule whose schema generates a default, such as a random id, because " +
         "every run would get the same one. Set that property in the body",

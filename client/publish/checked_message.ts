@@ -113,6 +113,16 @@ export function checkMessage(
 }
 
 /**
+ * Copies the bytes of a message that must wait for a batch, because the caller may reuse its
+ * buffer. A gateway never does.
+ */
+export function withOwnBody(core: ClientCore, message: CheckedMessage): CheckedMessage {
+  if (typeof message.body === "string" || core.isGateway) return message;
+  const body = new Uint8Array(message.body);
+  return { ...message, body, untraced: message.untraced && { ...message.untraced, body } };
+}
+
+/**
  * Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit.
  */
 export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessage {

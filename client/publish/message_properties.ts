@@ -102,9 +102,7 @@ export interface MessageProperties {
 
 /** A message to be published. */
 export interface OutgoingMessage<Body = string | Uint8Array> extends MessageProperties {
-  /**
-   * The body, as for `Queue.publish()`. Do not modify a byte array until the message is confirmed.
-   */
+  /** The body, as for `Queue.publish()`. */
   readonly body: Body;
 }
 

@@ -18,6 +18,7 @@ import {
   checkMessage,
   fanOutRefusal,
   fitted,
+  withOwnBody,
 } from "./checked_message.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -38,6 +39,7 @@ import type { Session, SessionMember } from "../cluster/session.ts";
 import { asTopicError, isForTopic } from "../topics/routing_key.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
+import { captureMessage } from "../typed/capture.ts";
 
 /** Options for `Queue.producer()`. */
 export interface ProducerOptions {
@@ -188,7 +190,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     }
     const schema = this.#schema;
     if (schema === undefined) return this.#publish(body as MessageBody, properties);
-    return schema.send(() => schema.encode(body), (text) => this.#publish(text, properties));
+    const own = captureMessage(properties);
+    return schema.send(() => schema.encode(body), (text) => this.#publish(text, own));
   }
 
   #publish(body: MessageBody, properties: NumberedProperties): Promise<Receipt | undefined> {
@@ -223,7 +226,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
         this.#end(asFlowMQError(error));
       });
       if (this.#waiting.length > 0 || !this.#hasCapacity) {
-        this.#waiting.push({ message, completion });
+        this.#waiting.push({ message: withOwnBody(this.#core, message), completion });
       } else this.#put(message, completion);
     });
   }

@@ -33,6 +33,7 @@ import {
   fanOutRefusal,
   fitted,
   keepsNoMessages,
+  withOwnBody,
 } from "./checked_message.ts";
 import {
   AbortableCompletion,
@@ -217,10 +218,13 @@ export class Publisher implements ProducerEvents, ClientPart {
     const call = this.#abortable(single, 1, options.signal);
     if (needsTopic && !(this.isTopic && this.#hasCapacity())) this.#waitForTopic([message], call);
     else if (this.#hasCapacity()) this.#put(message, call);
-    else this.#wait([message], call);
+    else this.#wait([withOwnBody(this.#core, message)], call);
   }
 
-  /** Like `send`, for a validated message and a caller's own completion. Assigns its `order`. */
+  /**
+   * Like `send`, for a validated message and a caller's own completion. Assigns its `order`. The
+   * body is not copied while it waits, so the caller must not change it.
+   */
   sendChecked(message: CheckedMessage, call: Completion & { order: number }): void {
     this.#checkCall({});
     call.order = this.#nextOrder++;
@@ -287,7 +291,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       const call = this.#abortable(receipts, length, options.signal);
       if (needsTopic && !(this.isTopic && this.#hasCapacity())) this.#waitForTopic(checked, call);
       else if (this.#hasCapacity()) this.#place(checked, call);
-      else this.#wait(checked, call);
+      else this.#wait(checked.map((one) => withOwnBody(this.#core, one)), call);
     });
   }
 
@@ -606,7 +610,8 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   /** Like `#wait`, for messages that must not go to a plain queue named `topic:NAME`. */
-  #waitForTopic(messages: readonly CheckedMessage[], call: Completion): void {
+  #waitForTopic(given: readonly CheckedMessage[], call: Completion): void {
+    const messages = given.map((one) => withOwnBody(this.#core, one));
     // A topic may have replaced the plain queue since the last lookup.
     if (!this.isTopic && !this.#isInUse) this.#unbind();
     const deadlineMs = this.#core.nowMs + call.timeoutMs;

@@ -9,7 +9,12 @@ import type { ClientCore } from "../cluster/core.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { encodeJobValue } from "../typed/job_result.ts";
-import { checkLeaseId, partitionsOfLeases, type SettleResult } from "./lease_settler.ts";
+import {
+  checkLeaseId,
+  jobOfLease,
+  partitionsOfLeases,
+  type SettleResult,
+} from "./lease_settler.ts";
 
 /** See `Queue.progress()` and `Queue.saveCheckpoint()`. */
 export async function storeForLease(
@@ -22,9 +27,9 @@ export async function storeForLease(
 ): Promise<Exclude<SettleResult["status"], "gone">> {
   const lease = checkLeaseId(leaseId);
   const { partitionId, offset, deliveryCount, isShared } = lease;
+  const json = encodeJobValue(jobOfLease(leaseId), role, value);
   const partition = (await partitionsOfLeases(core, queue, [{ leaseId, lease }], options))[0]!;
   const id = formatMessageId({ queue, partition: partition.number, offset });
-  const json = encodeJobValue({ id }, role, value);
   const holder = { partitionId, consumerId: isShared ? SHARED_CONSUMER_ID : 0 };
   // Any process can have the lease id, so the order of the log decides which checkpoint is newer.
   const { statuses: [status] } = await core.shards.request<"reportProgress" | "saveCheckpoint">(

@@ -40,6 +40,7 @@ import { AckPublishGroup, type PreparedMessages } from "../consume/ack_publish_g
 import type { MessageToQueue } from "../consume/delivery.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { prepareLeaseMessages } from "./lease_ack_publish.ts";
+import { captureMessage } from "../typed/capture.ts";
 
 /** An operation on a message that `Queue.receive()` has leased. */
 export interface LeaseSettle {
@@ -97,6 +98,7 @@ interface CheckedSettle extends Pick<LeaseSettle, "leaseId" | "answer" | "publis
   readonly lease: LeaseIdParts;
   readonly operation: SettleOperation;
   readonly options: SettleFields;
+  result?: Uint8Array | undefined;
 }
 
 /**
@@ -104,7 +106,6 @@ interface CheckedSettle extends Pick<LeaseSettle, "leaseId" | "answer" | "publis
  */
 interface PreparedSettle extends CheckedSettle {
   readonly partition: PartitionInfo;
-  result?: Uint8Array | undefined;
   messages?: PreparedMessages;
 }
 
@@ -162,11 +163,15 @@ export class LeaseSettler {
     }
     const checked = settles.map(checkSettle);
     const wait = { ...options, timeoutMs };
+    const answered = checked.filter(({ answer }) => answer !== undefined);
+    // Encode before any wait, because the caller may reuse the values.
+    const encodings = answered.map(async (one) => {
+      one.result = await encodeResult(jobOfLease(one.leaseId), one.answer, resultSchema);
+    });
+    if (answered.length > 0) await Promise.all(encodings);
     const partitions = await partitionsOfLeases(this.#core, this.#queue, checked, wait);
     const all = checked.map((one, at) => Object.assign(one, { partition: partitions[at]! }));
-    if (all.some(({ answer }) => answer !== undefined)) {
-      await this.#prepareResults(all, resultSchema, wait);
-    }
+    if (answered.length > 0) await this.#checkResults(all, wait);
     if (all.some(({ publish }) => publish?.length)) {
       await untilAborted(this.#prepareMessages(all, wait), signal);
     }
@@ -181,29 +186,20 @@ export class LeaseSettler {
     return { queue: this.#queue, partition: partition.number, offset: lease.offset };
   }
 
-  /** Encodes and checks the answers of acks. Unlike in a session, an answer is never a reply. */
-  async #prepareResults(
-    settles: readonly PreparedSettle[],
-    schema: MessageSchema<unknown> | undefined,
-    wait: WaitOptions,
-  ): Promise<void> {
-    const answers: { settle: PreparedSettle; job: { id: string }; result: Uint8Array }[] = [];
-    for (const settle of settles.filter(({ answer }) => answer !== undefined)) {
-      const job = { id: formatMessageId(this.#placeOf(settle)) };
-      const encoding = encodeResult(job, settle.answer, schema);
-      const result = encoding instanceof Promise ? await encoding : encoding;
-      answers.push({ settle, job, result });
-    }
+  /** Checks the size of the answers of acks. Unlike in a session, an answer is never a reply. */
+  async #checkResults(settles: readonly PreparedSettle[], wait: WaitOptions): Promise<void> {
+    const answers = settles.filter(({ result }) => result !== undefined);
     const { queues } = this.#core;
     const limitOf = ({ settings }: QueueInfo) =>
       jobSettingsOf(this.#queue, settings).resultBytesMax;
     let bytesMax = limitOf(await queues.find(this.#queue, wait, "consume"));
     // Never drop or reject a result because of outdated settings.
-    if (bytesMax === 0 || answers.some(({ result }) => result.length - 1 > bytesMax)) {
+    if (bytesMax === 0 || answers.some(({ result }) => result!.length - 1 > bytesMax)) {
       bytesMax = limitOf(await queues.refresh(this.#queue, wait, "consume"));
     }
-    for (const { settle, job, result } of answers) {
-      settle.result = resultToStore(job, result, bytesMax);
+    for (const settle of answers) {
+      const job = { id: formatMessageId(this.#placeOf(settle)) };
+      settle.result = resultToStore(job, settle.result!, bytesMax);
     }
   }
 
@@ -405,7 +401,12 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
     ...checkDuration("leaseMs", leaseMs, 1, COMMAND_BOUNDS.looseLeaseMsMax),
     ...withReason(reason),
   };
-  return { leaseId, lease, operation, options, answer, publish };
+  return { leaseId, lease, operation, options, answer, publish: publish?.map(captureMessage) };
+}
+
+/** Names a job in errors before the queue is looked up, which its message id would need. */
+export function jobOfLease(leaseId: string): { readonly id: string } {
+  return { id: `with lease ${leaseId}` };
 }
 
 function checkDuration(

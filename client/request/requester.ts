@@ -45,6 +45,7 @@ import type { MessageBody } from "../typed/message_body.ts";
 import { ReplyQueue } from "./reply_queue.ts";
 import { RequestFailedError } from "./request_failed.ts";
 import { topicNameOf } from "../../format/topic.ts";
+import { captureBody } from "../typed/capture.ts";
 
 /** Options for `request()`. */
 export interface RequestOptions
@@ -154,6 +155,8 @@ export class Requester implements ClientPart {
       const signal = signalOf(options.signal);
       signal?.throwIfAborted();
       if (this.#core.isClosing) throw new ClientClosedError();
+      const mayBeTopic = topicNameOf(queue) !== undefined;
+      if (mayBeTopic || this.#replies.name === undefined) body = captureBody(body);
       const { settings: { requestTimeoutMs }, nowMs, runtime } = this.#core;
       const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? requestTimeoutMs);
       const deadlineMs = nowMs + timeoutMs;
@@ -198,8 +201,8 @@ export class Requester implements ClientPart {
         if (name === undefined) void this.#open(id, one, publish);
         else publish(name);
       };
-      if (topicNameOf(queue) === undefined) start();
-      else void this.#startUnlessTopic(id, one, start);
+      if (mayBeTopic) void this.#startUnlessTopic(id, one, start);
+      else start();
     });
   }
 

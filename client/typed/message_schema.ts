@@ -10,6 +10,7 @@
 import { argumentTypeError, ErrorCode } from "../../lib/wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { andThen } from "../common/thenable.ts";
+import { captureMessage } from "./capture.ts";
 import { BODY, serializationError, toJson, type ValueSource } from "./json.ts";
 import { SerializedBody } from "./message_body.ts";
 import { snapshotOf, trackReads, withPropertiesOf } from "./schema_input.ts";
@@ -41,7 +42,7 @@ type Candidate = () => string | Promise<string>;
 
 export class MessageSchema<Value> {
   readonly #queue: string;
-  readonly #validate: StandardSchema<unknown, Value>["~standard"]["validate"];
+  readonly #validate: (value: unknown) => SchemaResult<Value> | Promise<SchemaResult<Value>>;
   /**
    * Resolves when all earlier {@linkcode send} calls have been sent. `undefined` if none is
    * waiting.
@@ -58,7 +59,10 @@ export class MessageSchema<Value> {
       );
     }
     this.#queue = queue;
-    this.#validate = (value) => standard.validate(value);
+    this.#validate = (value) => {
+      const result = standard.validate(value);
+      return "then" in result ? Promise.resolve(result) : result;
+    };
   }
 
   /**
@@ -89,13 +93,39 @@ export class MessageSchema<Value> {
       if (dates.size > 0 && expected.split('"').some((text) => dates.has(text))) {
         toJson(value, source);
       }
-      if (expected === json) return json;
       const completed = () => toJson(withPropertiesOf(output, JSON.parse(json)), source, dates);
       const pruned = () => {
         const { input, readPart } = trackReads(json);
         return andThen(this.#snapshot(input), readPart);
       };
-      return this.#firstWithOutput([completed, pruned, () => json], expected, source);
+      const candidates = [completed, pruned, () => json];
+      return andThen(
+        this.#checkDates(value, dates, expected, source),
+        () => expected === json ? json : this.#firstWithOutput(candidates, expected, source),
+      );
+    });
+  }
+
+  /**
+   * Throws if the schema keeps a date of the value, but not the date's JSON. `z.date().catch()`
+   * replaces that string with its fallback.
+   */
+  #checkDates(
+    value: unknown,
+    dates: ReadonlySet<string>,
+    expected: string,
+    source: ValueSource,
+  ): void | Promise<void> {
+    const missing = [...dates].map((date) => snapshotOf(new Date(date)))
+      .filter((date) => !expected.includes(date));
+    if (missing.length === 0) return;
+    return andThen(this.#validate(value), (result) => {
+      const direct = result.issues ? "" : snapshotOf(result.value);
+      if (!missing.some((date) => direct.includes(date))) return;
+      throw serializationError(
+        source,
+        "has a Date that the schema does not restore from JSON. Use z.coerce.date() or the like",
+      );
     });
   }
 
@@ -133,8 +163,9 @@ export class MessageSchema<Value> {
     messages: readonly Message[],
   ): MessageWithText<Message>[] | Promise<MessageWithText<Message>[]> {
     const bodies = messages.map(({ body }, at) => this.encode(body, `message ${at} of a batch`));
+    const copies = messages.map((message) => captureMessage({ ...message, body: undefined }));
     const withTexts = (texts: readonly JsonBody[]) =>
-      messages.map((message, at) => ({ ...message, body: texts[at]! }));
+      copies.map((message, at) => ({ ...message, body: texts[at]! }));
     const isReady = bodies.every((body) => body instanceof SerializedBody);
     return isReady ? withTexts(bodies) : Promise.all(bodies).then(withTexts);
   }
@@ -146,12 +177,10 @@ export class MessageSchema<Value> {
    * @throws {MessageInvalidError} when validation fails.
    */
   check(value: unknown, errorPrefix: string): Value | Promise<Value> {
-    const read = (result: SchemaResult<Value>): Value => {
+    return andThen(this.#validate(value), (result): Value => {
       if (result.issues) throw new MessageInvalidError(errorPrefix, result.issues);
       return result.value;
-    };
-    const result = this.#validate(value);
-    return "then" in result ? Promise.resolve(result).then(read) : read(result);
+    });
   }
 
   /**

@@ -57,3 +57,15 @@ Deno.test("a schema accepts a date only if it restores the date", async () => {
   assertEquals(await stored(z.object({ at: z.coerce.date() }), body), { at: ISO });
   await assertRejects(() => stored(z.any(), body), TypeError, "body.at is of type Date");
 });
+
+Deno.test("a date is refused if the schema would replace its JSON with a fallback", async () => {
+  const body = { at: new Date(ISO) };
+  for (const at of [z.date().catch(new Date(5)), z.date().nullable().catch(null)]) {
+    await assertRejects(() => stored(z.object({ at }), body), TypeError, "does not restore");
+  }
+  const year = z.coerce.date().transform((date) => date.getUTCFullYear());
+  for (const at of [year, z.coerce.date().catch(new Date(5))]) {
+    assertEquals(await stored(z.object({ at }), body), { at: ISO });
+  }
+  assertEquals(await stored(z.object({}), body), {});
+});
