@@ -248,7 +248,8 @@ export async function statusOf<Result>(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
         `resultTtlMs of ${found.resultTtlMs} ms or gave way to newer work (see maxResults), the ` +
         "job finished before the queue kept records, a large purge deleted it, or it was a " +
-        "discarded duplicate",
+        "discarded duplicate. If the job failed, its dead letter outlasts the record, and may " +
+        `still block its key. To list it, run: flowmq queue dlq ls ${target.queue}`,
       { code: ErrorCode.jobRecordExpired },
     );
   }
