@@ -14,6 +14,7 @@ import {
   type ListBatchesOptions,
   waitForBatch,
 } from "./batches/batch_requests.ts";
+import { blockedJobs } from "./manage/blocked_members.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { WaitOptions } from "./common/options.ts";
 import { JobBatch } from "./job_batch.ts";
@@ -106,7 +107,8 @@ export interface JobBatches {
    * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options An abort signal, and a timeout for the whole wait. There is none by default.
    * @returns The final status.
-   * @throws {BatchFailedError} when the batch ends in any other state. Its `batch` is the status.
+   * @throws {BatchFailedError} when the batch ends in any other state, or must fail while blocked
+   *   keys hold up its remaining members. Its `batch` is the status.
    * @throws The same errors as {@linkcode status}.
    */
   wait(id: string, options?: WaitOptions): Promise<BatchStatus>;
@@ -133,7 +135,7 @@ export function jobBatches(
     status: async (id, options = {}) => await findBatch(core, id, options),
     members: (id, options = {}) => batchMembers(core, id, options),
     list: async (queue, options = {}) => await listBatches(core, queue, options),
-    wait: async (id, options = {}) => await waitForBatch(core, id, options),
+    wait: async (id, options = {}) => await waitForBatch(core, id, options, blockedJobs),
     cancel: async (id, options = {}) => await cancelBatch(core, id, options),
   };
 }

@@ -39,6 +39,7 @@ export { PartitionConsumer } from "./consume/partition_consumer.ts";
 export { JSON_TYPE } from "./consume/reply.ts";
 export { plainSettle, type SettleBatch, type SettleOptions } from "./consume/settle_batch.ts";
 export { batchMembers } from "./batches/batch_members.ts";
+export { waitForBatch } from "./batches/batch_requests.ts";
 export { failureOf, finishedJob, jobStatus } from "./jobs/job_status.ts";
 export { cancelJob } from "./manage/cancel_job.ts";
 export { type DeadLetterLocation, locateDeadLetters } from "./jobs/dead_letter_location.ts";

@@ -1,6 +1,6 @@
 /** A completion job runs only after success, unless the batch tolerates failed members. */
 
-import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertIsError, assertRejects, assertStringIncludes } from "@std/assert";
 import {
   BatchFailedError,
   type CreateBatchOptions,
@@ -119,6 +119,45 @@ Deno.test("seal() throws after a failed add(), until the caller states the count
   await batch.add("photos", "b");
   assertEquals((await batch.seal({ count: 2 })).total, 2);
 });
+
+for (const onFailure of ["fail", "continue"] as const) {
+  Deno.test(`wait() and explain() report members behind a blocked key: ${onFailure}`, async () => {
+    await using broker = await startTestBroker();
+    const client = await broker.connect();
+    await client.createQueue("photos", { maxDeliveries: 1 });
+    const photos = client.queue("photos");
+    const batch = await client.batches.create({ completion: { queue: "albums" }, onFailure });
+    for (const body of ["broken", "blocked"]) await batch.add(photos, body, { key: "k" });
+    await batch.add(photos, "slow", { delayMs: 60_000 });
+    await batch.seal();
+    let outcome: unknown;
+    const waiting = client.batches.wait(batch.id).catch((error) => error).then((one) =>
+      outcome = one
+    );
+    void photos.work((job) => {
+      if (job.text() === "broken") throw new Error("Down");
+    }, { onFailure() {} });
+    await broker.advance(10_000);
+    assertEquals(outcome, undefined);
+
+    await broker.advance(60_000);
+    const fix = "To list it, run: flowmq queue dlq ls photos";
+    if (onFailure === "fail") assertIsError(outcome, BatchFailedError, fix);
+    else assertEquals(outcome, undefined);
+    for (const target of [batch.id, "albums"]) {
+      const [{ reason, sentence } = {}] = await client.explain(target);
+      assertEquals(reason, "keyDeadLetter");
+      assertStringIncludes(sentence!, "is sealed: 1 pending, 1 failed");
+      assertStringIncludes(sentence!, fix);
+    }
+
+    await client.queue("photos.dead").purge();
+    await broker.advance(120_000);
+    await waiting;
+    const { state, succeeded } = await client.batches.status(batch.id);
+    assertEquals([state, succeeded], [onFailure === "fail" ? "failed" : "completed", 2]);
+  });
+}
 
 Deno.test("a canceled member fails its batch", async () => {
   await using album = await start();

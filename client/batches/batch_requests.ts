@@ -109,18 +109,19 @@ export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
   readonly id: string;
 }
 
-/** Thrown by `client.batches.wait()` when a batch has ended without completing. */
+/** Thrown by `client.batches.wait()` when a batch did not complete, or no longer can. */
 export class BatchFailedError extends FlowMQError {
-  /** The final status of the batch. */
+  /** The status of the batch. It is final, unless blocked keys hold up the remaining members. */
   readonly batch: BatchStatus;
 
   /**
    * Creates the error.
    *
-   * @param batch The final status of the batch.
+   * @param batch The status of the batch.
+   * @param problem What happened to the batch, as the predicate of a sentence.
    */
-  constructor(batch: BatchStatus) {
-    super(`Batch ${batch.id} ${describeBatchEnd(batch)}`, { code: ErrorCode.batchFailed });
+  constructor(batch: BatchStatus, problem: string = describeBatchEnd(batch)) {
+    super(`Batch ${batch.id} ${problem}`, { code: ErrorCode.batchFailed });
     this.name = "BatchFailedError";
     this.batch = batch;
   }
@@ -244,11 +245,27 @@ export async function cancelBatch(
   return await requestForBatch(core, place, "cancel", { kind: "cancelBatch", ...secret }, options);
 }
 
-/** Polls a batch until it has finished, and throws unless it completed. Outlasts an outage. */
+export interface BlockedJobs {
+  readonly count: number;
+  /** The problem and its fix. */
+  readonly sentence: string;
+}
+
+/**
+ * Polls a batch until it has finished, and throws unless it completed. Outlasts an outage.
+ *
+ * @param findBlocked Also ends the wait for a batch that must fail, but whose remaining members
+ *   wait for an operator. Its errors are ignored, because the caller may lack its permissions.
+ */
 export async function waitForBatch(
   core: ClientCore,
   id: string,
   options: WaitOptions,
+  findBlocked?: (
+    core: ClientCore,
+    id: string,
+    options: WaitOptions,
+  ) => Promise<BlockedJobs | undefined>,
 ): Promise<BatchStatus> {
   checkOptionNames("wait for a batch", options, waitOptionNames);
   const { timeoutMs } = options;
@@ -267,6 +284,13 @@ export async function waitForBatch(
         const status = await findBatch(core, id, { signal });
         if (status.state === "completed") return status;
         if (isFinished(status.state)) throw new BatchFailedError(status);
+        if (status.state === "sealed" && status.onFailure === "fail" && status.failed > 0) {
+          const blocked = await findBlocked?.(core, id, { signal }).catch(() => undefined);
+          if (blocked !== undefined && blocked.count >= status.pending) {
+            const problem = `cannot complete, because a member has failed. ${blocked.sentence}`;
+            throw new BatchFailedError(status, problem);
+          }
+        }
       } catch (error) {
         if (signal?.aborted || !(error instanceof RequestTimeoutError)) throw error;
       }

@@ -13,6 +13,9 @@ import {
   type NodeStatus,
 } from "../../lib/wire/mod.ts";
 import { isServed } from "../../lib/health/quorum.ts";
+import { isFinished, JobBatchHeader } from "../../format/job_batch.ts";
+import { findBatch } from "../batches/batch_requests.ts";
+import { blockedJobs } from "./blocked_members.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   FlowMQError,
@@ -112,7 +115,30 @@ async function explainOne(
     }
   }
   const activity = await activityOf(core, report.queue, options);
-  return explainMessage(report, activity.find((one) => one.partition === report.partition)!);
+  return await explainBatch(core, report.message, options) ??
+    explainMessage(report, activity.find((one) => one.partition === report.partition)!);
+}
+
+/** Explains the completion job of a running batch; `undefined` for any other message. */
+async function explainBatch(
+  core: ClientCore,
+  message: PeekedMessage | undefined,
+  options: WaitOptions,
+): Promise<Explanation | undefined> {
+  if (message?.state !== "delayed" || message.headers[JobBatchHeader.completion] !== "") {
+    return undefined;
+  }
+  // A publisher can forge the header.
+  const batch = await findBatch(core, message.id, options).catch(() => undefined);
+  if (batch === undefined || isFinished(batch.state)) return undefined;
+  const { id, state, pending, failed } = batch;
+  // The user may have no permission for the members' queues.
+  const blocked = await blockedJobs(core, id, options).catch(() => undefined);
+  const sentence =
+    `${id} waits for its batch, which is ${state}: ${pending} pending, ${failed} failed`;
+  return blocked === undefined
+    ? { reason: "delayed", sentence, id }
+    : { reason: "keyDeadLetter", sentence: `${sentence}. ${blocked.sentence}`, id };
 }
 
 function corruptRangesOf(partition: PartitionActivity | undefined): CorruptData["messages"] {
@@ -208,7 +234,8 @@ function explainNextMessages(
     // Its next message may be unreadable.
     if (corruptRangesOf(partition).length > 0) return undefined;
     const message = await nextOf(core, name, partition, options);
-    return message && explainMessage(
+    if (message === undefined) return undefined;
+    return await explainBatch(core, message, options) ?? explainMessage(
       {
         id: formatMessageId(message),
         queue: name,

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { batchMembers, coreOf } from "../../../../client/internal.ts";
+import { batchMembers, coreOf, waitForBatch } from "../../../../client/internal.ts";
 import { BATCH_FAILURE_RULES } from "../../../../format/job_batch.ts";
 import { JOB_STATES } from "../../../../format/job_status.ts";
 import { parseLossless } from "../../../../lib/text/lossless_json.ts";
@@ -141,7 +141,10 @@ export const batchOperations = [
     async handle({ client, path, query: { wait: timeoutMs }, wait }) {
       let status: BatchStatus | undefined;
       try {
-        if (timeoutMs) status = await client.batches.wait(idOf(path), { ...wait, timeoutMs });
+        // A long poll that ended early for a blocked batch would be repeated without a pause.
+        if (timeoutMs) {
+          status = await waitForBatch(coreOf(client), idOf(path), { ...wait, timeoutMs });
+        }
       } catch (error) {
         if (error instanceof BatchFailedError) status = error.batch;
         else if (!(error instanceof RequestTimeoutError)) throw error;
