@@ -10,8 +10,8 @@ import { untilAborted } from "../lib/runtime/waiting.ts";
 import { argumentRangeError, ErrorCode } from "../lib/wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
-import { checkOptionNames, extraArgumentsError } from "./common/option_names.ts";
-import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
+import { extraArgumentsError } from "./common/option_names.ts";
+import { checkOptions, type WaitOptions } from "./common/options.ts";
 import {
   type BatchStatus,
   type CreatedBatch,
@@ -142,7 +142,7 @@ export class JobBatch {
    *   when a newer batch has replaced it.
    */
   async seal(options: SealOptions = {}): Promise<BatchStatus> {
-    checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames]);
+    const wait = checkOptions("seal a batch", options, ["count"]);
     const { count, signal } = options;
     if (count === undefined ? !this.#isCreator : !Number.isSafeInteger(count) || count < 0) {
       throw argumentRangeError(
@@ -150,7 +150,7 @@ export class JobBatch {
           `have published: current value is ${showValue(count)}`,
       );
     }
-    if (this.duplicate) return await findBatch(this.#core, this.id, waitOf(options));
+    if (this.duplicate) return await findBatch(this.#core, this.id, wait);
     // A count accounts only for the failures that its caller has seen.
     const acceptedFailures = count === undefined ? 0 : this.#failed;
     const wasSealing = this.#isSealing;
@@ -171,7 +171,7 @@ export class JobBatch {
         cause: this.#firstError,
       });
     }
-    return await sealBatch(this.#core, this.#ticket, count ?? this.#added, waitOf(options));
+    return await sealBatch(this.#core, this.#ticket, count ?? this.#added, wait);
   }
 
   #duplicateError(): FlowMQError {

@@ -10,7 +10,6 @@ import { argumentTypeError, ErrorCode, type QueueInfo } from "../lib/wire/mod.ts
 import type { ClientCore } from "./cluster/core.ts";
 import type { SettingsOptions } from "./cluster/queue_cache.ts";
 import {
-  checkDeleteQueueOptions,
   deleteQueue as deleteUnconditionally,
   deleteQueueIf,
   type DeleteQueueOptions,
@@ -18,7 +17,7 @@ import {
 import { createTemporaryQueue } from "./cluster/temporary_queues.ts";
 import { hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { checkOptionNames } from "./common/option_names.ts";
-import { waitOf, type WaitOptions } from "./common/options.ts";
+import { checkOptions, waitOf, type WaitOptions } from "./common/options.ts";
 import { awaitIncomingDropped } from "./manage/incoming.ts";
 import type { QueueHost } from "./queue_host.ts";
 import { checkBareTopicName } from "./topics/topic_requests.ts";
@@ -147,9 +146,9 @@ export async function deleteQueue(
   options: DeleteQueueOptions,
 ): Promise<number | void> {
   const { core } = host;
-  checkDeleteQueueOptions(options);
+  // A misspelled condition must not delete the queue unconditionally.
+  const wait = checkOptions("delete a queue", options, ["ifEmpty", "ifUnused"]);
   const { ifEmpty, ifUnused } = options;
-  const wait = waitOf(options);
   let isKept = false;
   try {
     const count = ifEmpty === undefined && ifUnused === undefined

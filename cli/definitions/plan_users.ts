@@ -14,6 +14,7 @@ import {
   type TokenRecord,
   type UserLimits,
 } from "../../format/users.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { hashPassword, matchesPassword } from "../../lib/wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
@@ -152,12 +153,7 @@ function limitsStep(user: UserDefinition, current: UserLimits): Step | undefined
 
 function tokenStep(planner: Planner, name: string, token: TokenDefinition): Step | undefined {
   const { hash, label, endsAtMs, sqs, secret, secretProblem, path = [] } = token;
-  const addToken = {
-    hash,
-    createdAtMs: 0,
-    ...(label !== undefined && { label }),
-    ...(endsAtMs !== undefined && { endsAtMs }),
-  };
+  const addToken = { hash, createdAtMs: 0, ...omitUndefined({ label, endsAtMs }) };
   const fields = fieldChanges({}, { label, ...fixedFieldsOf(endsAtMs, sqs) });
   const change: Change = { action: "create", kind: "token", name: idOf(token), of: name, fields };
   const user = { name, create: false };

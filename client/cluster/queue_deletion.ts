@@ -6,7 +6,7 @@
 
 import { ErrorCode, type QueueInfo } from "../../lib/wire/mod.ts";
 import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
-import { checkOptions, waitOf, type WaitOptions } from "../common/options.ts";
+import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
 
@@ -23,11 +23,6 @@ export interface DeleteQueueOptions extends WaitOptions {
   readonly ifEmpty?: boolean | undefined;
   /** Fails with code `queueInUse` if the queue has consumers. @default {false} */
   readonly ifUnused?: boolean | undefined;
-}
-
-/** Rejects an unknown condition, without which the queue would be deleted unconditionally. */
-export function checkDeleteQueueOptions(options: DeleteQueueOptions): void {
-  checkOptions("delete a queue", options, ["ifEmpty", "ifUnused"]);
 }
 
 export async function deleteQueue(

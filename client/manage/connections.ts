@@ -5,6 +5,7 @@
  * @module
  */
 
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import {
   CONNECTION_PROTOCOLS,
@@ -113,14 +114,7 @@ export async function listConnections(
 function checkedQuery(options: ListConnectionsOptions): Query {
   checkOptions("list connections", options, listOptionNames);
   const { user, nodeId = 0, protocol, search, after, limit = Number.MAX_SAFE_INTEGER } = options;
-  const query = {
-    nodeId,
-    limit,
-    ...(user !== undefined && { user }),
-    ...(protocol !== undefined && { protocol }),
-    ...(search !== undefined && { search }),
-    ...(after !== undefined && { after }),
-  };
+  const query = { nodeId, limit, ...omitUndefined({ user, protocol, search, after }) };
   checkRequest("list connections", { kind: "listConnections", ...query });
   if (limit === 0) throw argumentTypeError("Cannot list connections: limit must be at least 1");
   if (protocol !== undefined && !CONNECTION_PROTOCOLS.includes(protocol)) {

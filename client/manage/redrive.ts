@@ -8,6 +8,7 @@
 import { COMMAND_BOUNDS } from "../../format/limits.ts";
 import type { RedriveDetails, RedriveInfo, RedriveState } from "../../format/redrive.ts";
 import type { DeathReason } from "../../format/transfer.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import {
   argumentTypeError,
   belongsTo,
@@ -28,8 +29,8 @@ import {
 } from "../common/errors.ts";
 import { type CustomJob, parseJobId } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import type { OptionNames } from "../common/option_names.ts";
+import { checkOptions, positive, waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/secure_random.ts";
 import { locateJob, notFound as jobNotFound } from "../jobs/job_lookup.ts";
 import {
@@ -80,13 +81,7 @@ export interface StartRedriveOptions extends RedriveOptions {
   readonly redriveId?: string | undefined;
 }
 
-const optionNames: OptionNames<RedriveOptions> = [
-  "limit",
-  "to",
-  "ids",
-  "reason",
-  ...waitOptionNames,
-];
+const optionNames: OptionNames<RedriveOptions> = ["limit", "to", "ids", "reason"];
 const startOptionNames: OptionNames<StartRedriveOptions> = [
   ...optionNames,
   "ratePerSecond",
@@ -111,18 +106,18 @@ export async function redriveDeadLetters(
   { queueId }: MessagePrecondition = {},
 ): Promise<RedriveReport> {
   checkSelection(options);
-  checkOptionNames("redrive", options, optionNames);
+  const wait = checkOptions("redrive", options, optionNames);
   const source = await locateSource(core, queue, options);
   const resolved = options.ids &&
-    await resolveCustomIds(core, source, options.ids, waitOf(options));
+    await resolveCustomIds(core, source, options.ids, wait);
   const tally = new RedriveTally(resolved, options.limit);
   await inEachLocation(source, async (location) => {
     const dead = await ifQueueExists(
-      queueReport(core, location.queue, waitOf(options), "consume"),
+      queueReport(core, location.queue, wait, "consume"),
       undefined,
     );
     if (dead === undefined) return;
-    const { id, partitions } = await core.queues.find(location.queue, waitOf(options));
+    const { id, partitions } = await core.queues.find(location.queue, wait);
     if (queueId !== undefined && queueId !== id) return;
     for (const { partition, ready, delayed, leased } of dead.partitions) {
       if (ready + delayed + leased === 0) continue;
@@ -325,16 +320,16 @@ export async function startQueueRedrive(
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
   checkSelection(options);
-  checkOptionNames("start a redrive", options, startOptionNames);
+  const wait = checkOptions("start a redrive", options, startOptionNames);
   const location = await locateSource(core, queue, options);
   const hasDeadLetters = async (one: DeadLetterLocation): Promise<boolean> =>
-    !(await peekDeadLetters(core, one, waitOf(options)).next()).done;
+    !(await peekDeadLetters(core, one, wait).next()).done;
   const { former, ...current } = location;
   const isFormer = former !== undefined && !await hasDeadLetters(current) &&
     await hasDeadLetters(location);
   const source = isFormer ? former : current;
   if (options.ids === undefined) return await startRedrive(core, source, options);
-  const { ids } = await resolveCustomIds(core, source, options.ids, waitOf(options));
+  const { ids } = await resolveCustomIds(core, source, options.ids, wait);
   return await startRedrive(core, source, { ...options, ids: [...ids.keys()] });
 }
 
@@ -344,8 +339,8 @@ export async function listQueueRedrives(
   queue: string,
   options: WaitOptions,
 ): Promise<readonly RedriveInfo[]> {
-  checkOptionNames("list redrives", options, waitOptionNames);
-  const location = await locateDeadLetters(core, queue, waitOf(options));
+  const wait = checkOptions("list redrives", options);
+  const location = await locateDeadLetters(core, queue, wait);
   const lists = await inEachLocation(location, (one) => listRedrives(core, one, options));
   return lists.flat().sort((a, b) => a.startedAtMs - b.startedAtMs);
 }
@@ -357,8 +352,8 @@ export async function cancelQueueRedrive(
   id: string,
   options: WaitOptions,
 ): Promise<RedriveInfo> {
-  checkOptionNames("cancel a redrive", options, waitOptionNames);
-  const location = await locateDeadLetters(core, queue, waitOf(options));
+  const wait = checkOptions("cancel a redrive", options);
+  const location = await locateDeadLetters(core, queue, wait);
   try {
     return await cancelRedrive(core, location, id, options);
   } catch (error) {
@@ -385,10 +380,9 @@ export async function startRedrive(
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
   checkSelection(options);
-  checkOptionNames("start a redrive", options, startOptionNames);
+  const wait = checkOptions("start a redrive", options, startOptionNames);
   const { to, ratePerSecond, ids, reason, limit = Infinity } = options;
   if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
-  const wait = waitOf(options);
   // Check that the target exists, or the redrive would start and fail immediately.
   if (to !== undefined) await core.queues.refresh(to, wait, "publish");
   // `startRedrive` has no fields for a selection, and the audit log distinguishes the two requests.
@@ -586,10 +580,7 @@ function selectionOf(
   { to, ids, reason: deathReason, limit = Infinity }: RedriveOptions,
 ): Pick<RedriveInfo, "to" | "diedIn" | "deathReason" | "limit"> & { ids?: readonly string[] } {
   return {
-    ...(to === undefined ? {} : { to }),
-    ...(diedIn === undefined ? {} : { diedIn }),
-    ...(ids === undefined ? {} : { ids }),
-    ...(deathReason === undefined ? {} : { deathReason }),
+    ...omitUndefined({ to, diedIn, ids, deathReason }),
     ...(limit === Infinity ? {} : { limit }),
   };
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import {
   argumentTypeError,
   checkHeaders,
@@ -149,11 +150,8 @@ export function checkSchedule(
     ...(key === undefined ? {} : { key }),
     headers: checkHeaders(withJobId(withoutRequestHeaders(headers), options.jobId)!),
     body: typeof body === "string" ? encoder.encode(body) : body,
-    ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),
-    ...(delayMs === undefined ? {} : { delayMs }),
-    ...(unique === undefined ? {} : { unique }),
-    ...(uniqueUntil === undefined ? {} : { uniqueUntil }),
+    ...omitUndefined({ ttlMs, delayMs, unique, uniqueUntil }),
   };
   const timing = cron === undefined ? { everyMs: wholeMs(everyMs)! } : { cron, timeZone };
   return { timing, message };

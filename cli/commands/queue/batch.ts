@@ -38,7 +38,7 @@ import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { type CommandOutput, listOutput } from "../../terminal/command_output.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
-import { formatBytes, formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { formatBytes, formatCount, formatRows, oneLine } from "../../terminal/format.ts";
 
 const COUNTS = ["total", "pending", "succeeded", "failed", "canceled", "skipped"] as const;
 
@@ -218,18 +218,14 @@ const batchLs = clusterCommand({
 
   async answer({ flags: { unfinished }, positionals: [queue] }, withCluster, { stdout }) {
     const batches = await withCluster((client) => client.batches.list(queue!, { unfinished }));
-    const table = formatTable(
-      ["id", "state", ...right(...COUNTS), "created"],
-      batches.map((batch) => [
-        oneLine(batch.id, 300),
-        batch.state,
-        ...COUNTS.map((name) => formatCount(batch[name])),
-        formatTimestamp(batch.createdAtMs),
-      ]),
-      stdout.paint.dim,
-    );
+    const rows = batches.map((batch) => ({
+      id: oneLine(batch.id, 300),
+      state: batch.state,
+      ...Object.fromEntries(COUNTS.map((name) => [name, batch[name]])),
+      created: formatTimestamp(batch.createdAtMs),
+    }));
     const none = `queue ${queue} has no ${unfinished ? "unfinished " : ""}batches`;
-    return listOutput(withTimestamps(batches), table, none);
+    return listOutput(withTimestamps(batches), formatRows(rows, stdout.paint), none);
   },
 });
 
