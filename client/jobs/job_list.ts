@@ -23,14 +23,8 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, ifQueueExists } from "../common/errors.ts";
 import { jobTarget } from "../common/job_id.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import {
-  epochMsOf,
-  positive,
-  waitOf,
-  waitOptionNames,
-  type WaitOptions,
-} from "../common/options.ts";
+import type { OptionNames } from "../common/option_names.ts";
+import { checkOptions, epochMsOf, positive, waitOf, type WaitOptions } from "../common/options.ts";
 import { inEachLocation, locateDeadLetters } from "./dead_letter_location.ts";
 import { placeOfJob } from "./job_lookup.ts";
 import { parseJson } from "../typed/parse_json.ts";
@@ -79,7 +73,6 @@ const optionNames: OptionNames<ListJobsOptions> = [
   "to",
   "pageSize",
   "cursor",
-  ...waitOptionNames,
 ];
 
 const PAGE_SIZE_MAX = 1_000;
@@ -206,7 +199,7 @@ async function queryOf(
   queue: string,
   options: ListJobsOptions,
 ): Promise<Omit<ListJobsQuery, "partitionId">> {
-  checkOptionNames("list jobs", options ?? {}, optionNames);
+  checkOptions("list jobs", options ?? {}, optionNames);
   const { state, order = "newest", key, jobId, batchId, from, to } = options ?? {};
   checkChoice("state", state, JOB_LIST_STATES);
   checkChoice("order", order, ["newest", "oldest"]);
