@@ -298,7 +298,7 @@ const batchWait = clusterCommand({
       try {
         return await client.batches.wait(id, { signal, timeoutMs: maxWait });
       } catch (error) {
-        if (error instanceof BatchFailedError) return error.batch;
+        if (error instanceof BatchFailedError && isFinished(error.batch.state)) return error.batch;
         if (!(error instanceof RequestTimeoutError)) throw error;
         // In an outage this fails too, which has another exit code.
         const last = await client.batches.status(id, { signal, timeoutMs: EXTRA_READ_MS });
