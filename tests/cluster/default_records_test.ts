@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { type LogFields, silentLogger } from "../../server/broker/common/logger.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Leaves 768 KiB for the state, which 12,000 records would fill. */
@@ -47,4 +48,53 @@ Deno.test("a purge of more jobs than the queue has records keeps the older recor
   await client.queue("jobs").purge();
   await cluster.advance(3_000);
   assertEquals((await client.job(id)).state, "completed");
+});
+
+/** Messages that admission charges 300 bytes each, for their options. */
+function delayed(count: number) {
+  return Array(count).fill({ body: "", delayMs: 3_600_000 });
+}
+
+Deno.test("future records do not make a small node refuse a large batch", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await client.queue("jobs").publishBatch(Array(10_000).fill({ body: "" }), { timeoutMs: 1_000 });
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  assert(stateBytes! < stateBytesMax! / 4, `${stateBytes}`);
+});
+
+Deno.test("the oldest records give way to a waiting batch of another queue, with a log line", async () => {
+  const logged: unknown[] = [];
+  const info = (message: string, fields: LogFields = {}) => {
+    if (message.startsWith("Dropping finished jobs")) logged.push(fields.queue);
+  };
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, log: { ...silentLogger, info } });
+  await using client = await cluster.connect();
+  const newest = await runJobs(client, "done", 2_000);
+  await cluster.advance(10_000);
+  assertEquals([(await client.job("done/0/0")).state, logged], ["completed", []]);
+  await client.queue("large").publishBatch(delayed(1_150), { timeoutMs: 5_000 });
+  assertEquals(await codeOf(client.job("done/0/0")), ErrorCode.jobRecordExpired);
+  assertEquals([(await client.job(newest)).state, logged], ["completed", ["done"]]);
+});
+
+Deno.test("records stay if a batch would not fit without them either", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await runJobs(client, "jobs", 200);
+  await cluster.advance(10_000);
+  const refused = client.queue("jobs").publishBatch(delayed(3_000), { timeoutMs: 3_000 });
+  assertEquals(await codeOf(refused), ErrorCode.diskFull);
+  assertEquals((await client.job("jobs/0/0")).state, "completed");
+});
+
+Deno.test("records stay once a refused publisher has given up", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await runJobs(client, "jobs", 2_000);
+  // The records are too new to be dropped while this batch waits.
+  const refused = client.queue("jobs").publishBatch(delayed(1_150), { timeoutMs: 500 });
+  assertEquals(await codeOf(refused), ErrorCode.diskFull);
+  await cluster.advance(20_000);
+  assertEquals((await client.job("jobs/0/0")).state, "completed");
 });

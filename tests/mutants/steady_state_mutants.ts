@@ -37,8 +37,8 @@ export const STEADY_STATE_MUTANTS: readonly Mutant[] = [
     breaks: "the records of finished batches give way to new work",
     edits: [{
       file: "server/broker/reconcilers/eviction_reconciler.ts",
-      find: "      yield drop;\n      if ((leftBytes",
-      replace: "      if ((leftBytes",
+      find: "      yield drop;\n      missingBytes",
+      replace: "      missingBytes",
     }],
     foundBy: { file: "server/broker/reconcilers/eviction_reconciler_test.ts" },
     why: WHY,

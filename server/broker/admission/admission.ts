@@ -37,6 +37,9 @@ const RANKED_PER_PERIOD = 2_000;
 const BLOCKED_MAX = 64;
 const BLOCKED_MS = 600_000;
 
+/** A client that still waits repeats a refused request within this time. */
+const WAITING_MS = 2_000;
+
 export class Admission implements Context {
   readonly pendingByUser: Counts<string> = new Counts();
   readonly waitsByTenant: Counts<number> = new Counts();
@@ -171,6 +174,25 @@ export class Admission implements Context {
       verdicts.set(keyOf(verdict), verdict);
     }
     return [...verdicts.values()];
+  }
+
+  /**
+   * About how much memory an owner must free for a request that waits now. It is 0 if `bytesMax`
+   * would not suffice, because the request then waits for something else, such as a backlog.
+   */
+  missingBytes(tenant: number | undefined, bytesMax: number): number {
+    const { clock, memory: { tenants } } = this.host;
+    for (const { demand, atMs } of this.#refused.values()) {
+      const isOwn = demand.user === undefined && tenants.of(queueOf(this, demand)) === tenant;
+      if (!isOwn || clock.monotonic() - atMs > WAITING_MS) continue;
+      const fitsAfter = (freedBytes: number): boolean =>
+        !this.preview({ ...demand, memoryBytes: pendingBytesOf(this, demand) - freedBytes });
+      if (fitsAfter(0) || !fitsAfter(bytesMax)) continue;
+      let bytes = bytesMax;
+      while (bytes > 1 && fitsAfter(bytes / 2)) bytes /= 2;
+      return bytes;
+    }
+    return 0;
   }
 
   /** What each tenant has on this node. Disk space is listed only while it is measured. */

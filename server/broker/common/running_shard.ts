@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { Verdict } from "../../../format/resources.ts";
 import type { CommandFrom, Reply, ShardMachine } from "../../queue/mod.ts";
 import type {
   ConfigChangeStep,
@@ -109,7 +108,7 @@ export interface RunningShard extends ReplicaName, LogDates {
   // Commands.
 
   readonly admission: Record<"admit" | "preview", (demand: Demand) => Refusal | undefined> & {
-    blocked(): Verdict[];
+    missingBytes(tenant: number | undefined, bytesMax: number): number;
   };
   /**
    * Proposes a command.

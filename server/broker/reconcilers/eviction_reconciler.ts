@@ -1,6 +1,6 @@
 /**
- * Drops the oldest finished job batches, and the oldest job records and errors of queues with
- * `maxResults`, before their memory or disk space makes new work wait
+ * Drops finished job batches, and the job records and errors of queues with `maxResults`, by one
+ * rule: while an owner is missing memory or disk space, its oldest records give way
  * (`docs/internals/design/jobs.md#eviction`).
  *
  * @module
@@ -10,6 +10,7 @@ import type { EvictableRecords } from "../../queue/machine/job_memory.ts";
 import type { CommandOf } from "../../queue/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { DISK_SHARES } from "../common/disk_shares.ts";
+import { LogThrottle } from "../common/log_throttle.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { headroom } from "../common/shares.ts";
 import type { DiskShareReconciler } from "./disk_share_reconciler.ts";
@@ -17,22 +18,25 @@ import { Reconciler } from "./reconciler.ts";
 
 type Drop = CommandOf<"dropFinishedBatches" | "dropJobRecords">;
 
-type Resource = "memory" | "disk";
-
 /** The finished batches or the job records of one partition. */
 type Candidate = EvictableRecords & Pick<Drop, "kind">;
+
+/** Memory takes disk space too, in snapshots. */
+const SIZE_OF = {
+  memory: ({ bytes }: Candidate): number => bytes,
+  disk: ({ bytes, logBytes }: Candidate): number => bytes + logBytes,
+};
+
+type Resource = keyof typeof SIZE_OF;
 
 /** A check visits every candidate, so a shard pauses between checks, and longer if it has many. */
 const PAUSE_MS = 250;
 const PAUSE_MS_PER_CANDIDATE = 0.1;
 
-/**
- * An owner keeps this much in each shard, so that a client can read what has just finished. Only
- * the records of a queue that is itself out of space go below it.
- */
+/** Records of this size need no reserve, so that a client can read what has just finished. */
 const KEPT_BYTES = 64 << 10;
 
-/** The part of an owner's candidates that one check drops. */
+/** The part of an owner's records that counts as missing while it has no reserve. */
 const DROPPED_FRACTION = 1 / 8;
 
 /** A larger drop would block the shard. */
@@ -45,6 +49,7 @@ const QUEUE_BYTES_MIN = 100 << 20;
 export class EvictionReconciler extends Reconciler<Drop> {
   protected override readonly failureMessage = "Failed to drop finished jobs or batches; retrying";
   protected override readonly tasksMax = 256;
+  readonly #logThrottle = new LogThrottle(this.host.clock);
   #pauseMs = PAUSE_MS;
   #checkedAtMs = -Infinity;
 
@@ -70,6 +75,10 @@ export class EvictionReconciler extends Reconciler<Drop> {
   }
 
   protected override execute(drop: Drop): Promise<void> {
+    if (this.#logThrottle.allows("drop")) {
+      const { queueName: queue } = this.shard.machine.identity(drop.partitionId)!;
+      this.host.log.info("Dropping finished jobs early to free memory or disk space", { queue });
+    }
     return this.proposeOwn(drop);
   }
 
@@ -82,88 +91,53 @@ export class EvictionReconciler extends Reconciler<Drop> {
   }
 
   *#drops(candidates: Candidate[]): Generator<Drop> {
-    if (candidates.length === 0) return;
-    yield* this.#unblock(candidates);
     const { tenants } = this.host.memory;
-    for (
-      const own of Map.groupBy(candidates, (one) => tenants.of(one.identity.queueName)).values()
-    ) {
-      yield* this.#giveWay(own, "memory", ({ bytes }) => bytes);
+    const byTenant = Map.groupBy(candidates, (one) => tenants.of(one.identity.queueName));
+    for (const [tenant, own] of byTenant) {
       const records = own.filter(({ kind }) => kind === "dropJobRecords");
-      yield* this.#giveWay(records, "disk", diskBytesOf);
+      yield* this.#giveWay(tenant, own, "memory");
+      yield* this.#giveWay(tenant, records, "disk");
       for (const one of records) {
         const { maxResults, partitions } = one.identity.settings;
         const bytesMax = Math.max(QUEUE_BYTES_MIN, maxResults * BYTES_PER_RESULT) / partitions;
-        const excess = 1 - bytesMax / diskBytesOf(one);
+        const excess = 1 - bytesMax / SIZE_OF.disk(one);
         const drop = excess > 0 && this.#dropOf(one, excess);
         if (drop) yield drop;
       }
     }
   }
 
-  /** A large publish can need more memory than the records otherwise leave free. */
-  *#unblock(candidates: readonly Candidate[]): Generator<Drop> {
-    const waiting = new Set(
-      this.shard.admission.blocked()
-        .filter(({ resource, owner }) => resource === "memory" && owner.kind === "queue")
-        .map(({ owner }) => owner.name),
+  /** Frees the bytes that an owner is missing, from the partitions that have the most. */
+  *#giveWay(tenant: number | undefined, own: Candidate[], resource: Resource): Generator<Drop> {
+    const sizeOf = SIZE_OF[resource];
+    const totalBytes = own.reduce((sum, one) => sum + sizeOf(one), 0);
+    own.sort((a, b) => sizeOf(b) - sizeOf(a));
+    const hasReserve = totalBytes <= KEPT_BYTES ||
+      this.#fits(tenant, own[0]!, resource, totalBytes);
+    let missingBytes = Math.max(
+      hasReserve ? 0 : DROPPED_FRACTION * totalBytes,
+      resource === "memory" ? this.shard.admission.missingBytes(tenant, totalBytes) : 0,
     );
-    for (const one of candidates) {
-      if (one.kind !== "dropJobRecords" || !waiting.has(one.identity.queueName)) continue;
-      const drop = this.#dropOf(one, 1);
-      if (drop !== undefined) yield drop;
-    }
-  }
-
-  /** Shrinks the largest candidates of one owner, unless it could add their size again. */
-  *#giveWay(
-    candidates: Candidate[],
-    resource: Resource,
-    sizeOf: (candidate: Candidate) => number,
-  ): Generator<Drop> {
-    const totalBytes = candidates.reduce((sum, one) => sum + sizeOf(one), 0);
-    if (totalBytes <= KEPT_BYTES) return yield* this.#freeMargins(candidates, resource, sizeOf);
-    candidates.sort((a, b) => sizeOf(b) - sizeOf(a));
-    // The other shards are assumed to have as much.
-    if (this.#fits(candidates[0]!, resource, totalBytes * this.host.shardCount())) return;
-    let leftBytes = DROPPED_FRACTION * totalBytes;
-    for (const one of candidates) {
-      const drop = this.#dropOf(one, leftBytes / sizeOf(one));
+    for (const one of own) {
+      if (missingBytes <= 0) break;
+      const drop = this.#dropOf(one, missingBytes / sizeOf(one));
       if (drop === undefined) continue;
       yield drop;
-      if ((leftBytes -= sizeOf(one) / 2) <= 0) break;
+      missingBytes -= sizeOf(one) / 2;
     }
   }
 
-  /** On a full node, a queue has only a small margin, which even a few records can fill. */
-  *#freeMargins(
-    candidates: readonly Candidate[],
-    resource: Resource,
-    sizeOf: (candidate: Candidate) => number,
-  ): Generator<Drop> {
-    for (const one of candidates) {
-      if (one.kind !== "dropJobRecords" || this.#fits(one, resource, sizeOf(one))) continue;
-      const drop = this.#dropOf(one, 1);
-      if (drop !== undefined) yield drop;
-    }
-  }
-
-  /** Whether a candidate's owner could add `bytes`, up to all that it has, without waiting. */
-  #fits(candidate: Candidate, resource: Resource, bytes: number): boolean {
+  /** Whether an owner could add `bytes` in every shard, up to all that it has, without waiting. */
+  #fits(tenant: number | undefined, to: Candidate, resource: Resource, bytes: number): boolean {
     const { memory } = this.host;
-    const { id: partitionId, queueName } = candidate.identity;
-    const tenant = memory.tenants.of(queueName);
+    const added = bytes * this.host.shardCount();
     if (resource === "disk") {
-      const usage = this.diskShares.usageOf(tenant, diskBytesOf(candidate));
-      return !usage || Math.min(bytes, (usage.owner ?? usage).used) <= headroom(usage, DISK_SHARES);
+      const usage = this.diskShares.usageOf(tenant, SIZE_OF.disk(to));
+      return !usage || Math.min(added, (usage.owner ?? usage).used) <= headroom(usage, DISK_SHARES);
     }
     const usedBytes = tenant === undefined ? memory.measureState() : memory.measureTenant(tenant);
-    const demand = {
-      source: "record",
-      partitionId,
-      memoryBytes: Math.min(bytes, usedBytes),
-    } as const;
-    return this.shard.admission.preview(demand)?.resource !== "memory";
+    const demand = { partitionId: to.identity.id, memoryBytes: Math.min(added, usedBytes) };
+    return this.shard.admission.preview({ source: "record", ...demand })?.resource !== "memory";
   }
 
   /** `undefined` if the candidate cannot shrink now. */
@@ -180,9 +154,4 @@ export class EvictionReconciler extends Reconciler<Drop> {
       ? drop
       : undefined;
   }
-}
-
-/** Memory takes disk space too, in snapshots. */
-function diskBytesOf({ bytes, logBytes }: Candidate): number {
-  return bytes + logBytes;
 }

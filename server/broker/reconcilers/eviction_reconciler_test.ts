@@ -23,7 +23,7 @@ class Rig {
   diskUsage: Usage | undefined;
   readonly admission = {
     preview: () => this.isMemoryFull ? NO_MEMORY : undefined,
-    blocked: () => [],
+    missingBytes: () => 0,
   };
   readonly machine = new ShardMachine({ shard: 0 });
   readonly clock = new ManualClock();
@@ -160,12 +160,10 @@ for (const resource of ["memory", "disk"]) {
     rig.lead();
     await rig.clock.advance(4_000);
     assertEquals(rig.records(1), 2_000);
-    await rig.clock.advance(2_000);
+    await rig.clock.advance(10_000);
+    assertEquals([rig.records(1) < 1_000, rig.records(2), rig.clock.timerCount], [true, 2_000, 0]);
     const states = [0, 1_999].map((offset) => rig.machine.partition(1)!.job(offset).state);
     assertEquals(states, ["unrecorded", "completed"]);
-    // The queue still has no space, so not even its last records stay.
-    await rig.clock.advance(10_000);
-    assertEquals([rig.records(1), rig.records(2), rig.clock.timerCount], [0, 2_000, 0]);
   });
 }
 

@@ -32,7 +32,9 @@ export function batchBytes(
   hasOptions: boolean,
   hasKeys: boolean,
 ): number {
-  const hasRows = hasOptions || settings.delayMs > 0 || settings.resultTtlMs > 0 ||
+  // With `maxResults`, records give way to new work, so they must not make it wait.
+  const keepsRecords = settings.resultTtlMs > 0 && settings.maxResults === 0;
+  const hasRows = hasOptions || settings.delayMs > 0 || keepsRecords ||
     settings.historyMs > 0 || hasKeys && keyLimits(settings, FEATURE_LEVEL) !== undefined;
   return BATCH_BYTES + (hasRows ? count * MESSAGE_BYTES : 0);
 }
