@@ -32,7 +32,7 @@ import {
 } from "./catalog_queue.ts";
 import type { CommandOf, PartitionAction } from "../../../format/commands.ts";
 import { protectionProblem, protectionRejection } from "./deletion_protection.ts";
-import { withDeclaration } from "./declared_settings.ts";
+import { FINGERPRINT_BYTES, withDeclaration } from "./declared_settings.ts";
 import type { ChangedSettings } from "./edit_risks.ts";
 import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -89,7 +89,7 @@ export class Catalog {
   readonly topics: Topics;
   readonly floors = new OffsetFloors();
   readonly policies = new Policies(() => this.#queues.values().map(({ info }) => info));
-  /** By queue: the memory of its tags and port settings. */
+  /** By queue: the memory of its tags, port settings and declarations. */
   readonly charges = new Counts<string>();
   readonly #limits: MachineLimits;
   /** By name. */
@@ -315,6 +315,7 @@ export class Catalog {
       .find((one) => one?.info.id === id);
     if (queue !== undefined && hasFeature(this.#shard.level, "declaredSettings")) {
       queue.declared = withDeclaration(queue.declared ?? NONE, declared);
+      this.#recharge(name);
     }
     return reply;
   }
@@ -1034,7 +1035,9 @@ export class Catalog {
 
   #recharge(name: string): void {
     const settings = this.#queues.get(name)?.info.settings;
-    this.charges.add(name, (settings ? textSettingsBytes(settings) : 0) - this.charges.of(name));
+    const declaredBytes = this.declaredFor(name).length * FINGERPRINT_BYTES;
+    const bytes = settings ? textSettingsBytes(settings) + declaredBytes : 0;
+    this.charges.add(name, bytes - this.charges.of(name));
   }
 
   /** Adds a task, replacing any earlier one for the same partition. */

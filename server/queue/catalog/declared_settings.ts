@@ -14,6 +14,9 @@ import { hashKey } from "../structures/key_hash.ts";
 /** Enough for every setting of a queue, and for some earlier values. */
 const FINGERPRINTS_MAX = 64;
 
+/** The estimated memory of one fingerprint. */
+export const FINGERPRINT_BYTES = 56;
+
 /** A topic omits the options that are off, so all such values have one fingerprint. */
 function fingerprintOf([name, value]: readonly [string, unknown]): string {
   return `${name}=${hashKey(JSON.stringify(value || null)).toString(36)}`;

@@ -4,6 +4,8 @@ import { BatchShard } from "../_model/batch_shard.ts";
 import type { Command } from "../../../format/commands.ts";
 import type { RetainedBytes } from "../../../format/queue_info.ts";
 import { type GivenSettings, queueSettings } from "../../../format/settings.ts";
+import { FEATURE_LEVEL, ShardMachine } from "../mod.ts";
+import { FINGERPRINT_BYTES } from "../catalog/declared_settings.ts";
 
 const COUNT = 10_000;
 const RECORDS = { resultTtlMs: 3_600_000 };
@@ -128,4 +130,16 @@ Deno.test("every part that a purge keeps has advice", () => {
 Deno.test("an unused queue with a history is charged from its creation", () => {
   const bytesWith = (settings: GivenSettings) => new BatchShard(settings).machine.memory.bytes;
   assert(bytesWith({ historyMs: 1_000 }) > bytesWith({}) + 2_000);
+});
+
+Deno.test("the fingerprints of declarations are charged to their queue", () => {
+  const machine = new ShardMachine({ shard: 0 });
+  const apply = (command: Command) =>
+    machine.apply({ index: machine.appliedIndex + 1, term: 1, timestampMs: 0 }, command);
+  const queue = { name: "jobs", settings: queueSettings(), shardCount: 1, acceptExisting: false };
+  apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  apply({ kind: "createQueue", ...queue });
+  const before = machine.memory.bytes;
+  apply({ kind: "createQueue", ...queue, declared: ["leaseMs=a", "ttlMs=b"] });
+  assertEquals(machine.memory.bytes - before, 2 * FINGERPRINT_BYTES);
 });

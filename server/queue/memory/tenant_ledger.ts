@@ -5,7 +5,6 @@
  * @module
  */
 
-import { textSettingsBytes } from "../../../format/settings.ts";
 import type { Tenants } from "../policies/tenants.ts";
 import { ROW_BYTES } from "./memory_costs.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
@@ -126,7 +125,7 @@ export class TenantLedger {
     const table = catalog.topics.subscriptions;
     const subscriptions = table.ofTarget(name).size;
     const bytes = ROW_BYTES.queue + settings.partitions * ROW_BYTES.idlePartition +
-      textSettingsBytes(settings) + subscriptions * ROW_BYTES.subscription +
+      catalog.charges.of(name) + subscriptions * ROW_BYTES.subscription +
       2 * table.charactersByTarget.of(name);
     const { partitions } = settings;
     return { ...NOTHING, bytes, definitionBytes: bytes, queues: 1, partitions, subscriptions };
