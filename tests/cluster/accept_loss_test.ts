@@ -51,10 +51,21 @@ Deno.test("a change of settings deletes data only with acceptLoss", async (t) =>
     await fill(client, "reports", 3);
     await client.queue("reports").work(() => {}, { maxJobs: 1 });
     await client.queue("reports").work(() => 5, { maxJobs: 2 });
-    await client.editQueue("reports", { resultTtlMs: 600_000, maxResults: 2 });
+    await client.editQueue("reports", { maxResults: 2 });
     await assertRefused(() => client.editQueue("reports", { maxResults: 1 }), /delete 1 result /);
     await assertRefused(() => client.editQueue("reports", { resultTtlMs: 0 }), /delete 2 results/);
     await client.editQueue("reports", { resultTtlMs: 0, acceptLoss: true });
+  });
+
+  await t.step("a shorter resultTtlMs, although no result is older than it yet", async () => {
+    await fill(client, "totals", 2);
+    await client.queue("totals").work(() => {}, { maxJobs: 1 });
+    await client.ensureQueue("totals", { resultTtlMs: 3_600_000 });
+    await client.queue("totals").work(() => 5, { maxJobs: 1 });
+    const shorter = { resultTtlMs: 600_000 };
+    await assertRefused(() => client.ensureQueue("totals", shorter), /delete 1 result /);
+    await client.ensureQueue("totals", { resultTtlMs: 7_200_000 });
+    await client.ensureQueue("totals", { ...shorter, acceptLoss: true });
   });
 
   await t.step("a TTL for a dead-letter queue needs none while jobs run", async () => {
@@ -134,6 +145,16 @@ Deno.test("an unchanged declaration undoes no edit", async (t) => {
     }
     await client.editQueue("c", { leaseMs: 9_000 });
     assertEquals(await declareUnmarked(1_000), 9_000);
+  });
+
+  await t.step("that is still being committed, also with acceptLoss", async () => {
+    await declare("raced", 1_000);
+    const change = { name: "raced", settings: { leaseMs: 1_000 }, acceptLoss: true };
+    await Promise.all([
+      client.editQueue("raced", { leaseMs: 9_000 }),
+      coreOf(client).shards.request("edit", { kind: "editQueue", ...change, isDeclaration: true }),
+    ]);
+    assertEquals((await client.queue("raced").info()).settings.leaseMs, 9_000);
   });
 
   await t.step("of a topic", async () => {

@@ -11,10 +11,10 @@ import { forEachConcurrently } from "../../../lib/runtime/waiting.ts";
 import { ResultType } from "../../../lib/wire/mod.ts";
 import {
   type ChangedSettings,
+  keptRecords,
   lossCounters,
   type RecordLimits,
   relatedQueues,
-  tighterRecordLimits,
 } from "../../queue/catalog/edit_risks.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardCall } from "./shard_call.ts";
@@ -36,10 +36,12 @@ export function withLosses(
   const catalog = call.shard.machine.catalog!;
   const counters = lossCounters(catalog, changes);
   const risks = [...new Set([...changes.keys(), ...counters.keys()])].flatMap((name) => {
-    const [queue, after] = [catalog.find(name), changes.get(name)];
+    const queue = catalog.find(name);
     if (queue?.state !== "ready" || !call.canSee(name)) return [];
-    const limits = after && tighterRecordLimits(queue.settings, after);
-    return limits || counters.has(name) ? { queue, limits } : [];
+    const { resultTtlMs, maxResults } = changes.get(name) ?? queue.settings;
+    const limits = { resultTtlMs, maxResults };
+    const dropsRecords = keptRecords(queue.settings, limits) < Infinity;
+    return dropsRecords || counters.has(name) ? { queue, limits: dropsRecords && limits } : [];
   });
   if (risks.length === 0) return next([]);
   const { client } = call.host;
@@ -64,30 +66,21 @@ export function withLosses(
   );
 }
 
-/** The stored results of a partition that these limits would delete now. */
+/** The stored results of a partition that these limits would delete earlier than promised. */
 export function resultsBeyond(shard: Shard, partitionId: number, limits: RecordLimits): number {
   const partition = shard.machine.partition(partitionId);
   const jobs = partition?.results;
   const end = jobs?.records.range?.copiedTo;
   if (jobs === undefined || !end) return 0;
-  const share = Math.ceil(limits.maxResults / partition!.identity.settings.partitions) || Infinity;
-  const query = {
-    isNewestFirst: false,
-    last: end - 1,
-    after: undefined,
-    fromMs: 0,
-    toMs: Infinity,
-  };
-  let [read, results] = [0, 0];
-  for (const offset of jobs.records.select({ ...query, state: "completed" })) {
-    if (read === RECORDS_READ_MAX) return results + jobs.records.countOf("completed") - read;
-    const { endedMs, result } = jobs.recordOf(offset)!;
-    const isExcess = read++ < jobs.recordCount - share;
-    if (!isExcess && endedMs + limits.resultTtlMs > shard.nowMs) break;
-    const isInline = result instanceof Uint8Array;
-    if (!isInline || result.length > 0 && result[0] !== ResultType.none) results++;
-  }
-  return results;
+  const all = { last: end - 1, after: undefined, fromMs: 0, toMs: Infinity };
+  const kept = keptRecords(partition!.identity.settings, limits);
+  const count = Math.max(0, Math.min(jobs.recordCount - kept, jobs.records.countOf("completed")));
+  const offsets = jobs.records.select({ ...all, state: "completed", isNewestFirst: false });
+  const empty = offsets.take(Math.min(count, RECORDS_READ_MAX)).filter((offset) => {
+    const { result } = jobs.recordOf(offset)!;
+    return result instanceof Uint8Array && (result.length === 0 || result[0] === ResultType.none);
+  });
+  return count - empty.toArray().length;
 }
 
 interface GuardedChange {
@@ -125,7 +118,16 @@ export function proposeUnlessLoss(call: ShardCall, change: GuardedChange): void 
     }),
   );
   const related = relatedQueues(catalog, changes);
-  const propose = (): void => {
+  const checked = new Map(related.values().map((name) => [name, catalog.find(name)?.settings]));
+  const decide = (losses: readonly Loss[]): void => {
+    const earlier = pending.values().find((other) =>
+      !other.changed.isDisjointFrom(related) || !other.related.isDisjointFrom(changed)
+    );
+    if (earlier !== undefined) return void earlier.ended.then(() => call.read(change.restart));
+    const isOutdated = relatedQueues(catalog, changes).values()
+      .some((name) => catalog.find(name)?.settings !== checked.get(name));
+    if (isOutdated) return change.restart();
+    if (losses.length > 0) return call.reject("dataLoss", lossMessage(losses, change.remedy));
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     const proposal = { changed, related, ended };
     pending.add(proposal);
@@ -134,22 +136,13 @@ export function proposeUnlessLoss(call: ShardCall, change: GuardedChange): void 
       resolve();
     });
   };
-  if (change.acceptLoss) return propose();
-  const checked = new Map(related.values().map((name) => [name, catalog.find(name)?.settings]));
-  withLosses(call, changes, (losses) => {
-    const earlier = pending.values().find((other) =>
-      !other.changed.isDisjointFrom(related) || !other.related.isDisjointFrom(changed)
-    );
-    if (earlier !== undefined) return void earlier.ended.then(() => call.read(change.restart));
-    const isOutdated = relatedQueues(catalog, changes).values()
-      .some((name) => catalog.find(name)?.settings !== checked.get(name));
-    if (isOutdated) return change.restart();
-    if (losses.length === 0) return propose();
-    const lost = losses.map((one) => `${describeLoss(one)} of queue ${JSON.stringify(one.queue)}`);
-    call.reject(
-      "dataLoss",
-      `The new settings can delete ${lost.join(", ")}. Keep the current settings until that data ` +
-        `is no longer needed, or ${change.remedy}`,
-    );
-  });
+  // With `acceptLoss` a declaration still waits for an earlier edit, which it must not undo.
+  if (change.acceptLoss) decide([]);
+  else withLosses(call, changes, decide);
+}
+
+function lossMessage(losses: readonly Loss[], remedy: string): string {
+  const lost = losses.map((one) => `${describeLoss(one)} of queue ${JSON.stringify(one.queue)}`);
+  return `The new settings can delete ${lost.join(", ")}. Keep the current settings until that ` +
+    `data is no longer needed, or ${remedy}`;
 }

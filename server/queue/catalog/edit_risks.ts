@@ -26,7 +26,6 @@ type CatalogView = Pick<Catalog, "find" | "list" | "topics" | "policies">;
 /** By queue: its complete settings after a change. */
 export type ChangedSettings = ReadonlyMap<string, QueueSettings>;
 
-/** The tighter limits on a queue's job records. `maxResults` is 0 if it is not tighter. */
 export type RecordLimits = Pick<QueueSettings, "resultTtlMs" | "maxResults">;
 
 const UNCHANGED: ChangedSettings = new Map();
@@ -64,16 +63,15 @@ export function relatedQueues(catalog: CatalogView, changes: ChangedSettings): S
   return new Set([...changes.keys(), ...receivers, ...lossCounters(catalog, changes).keys()]);
 }
 
-/** `undefined` if a change keeps every job record. */
-export function tighterRecordLimits(
-  before: QueueSettings,
-  { resultTtlMs, maxResults }: QueueSettings,
-): RecordLimits | undefined {
-  const keepsFewer = (maxResults || Infinity) < (before.maxResults || Infinity);
-  if (before.resultTtlMs === 0 || resultTtlMs >= before.resultTtlMs && !keepsFewer) {
-    return undefined;
-  }
-  return { resultTtlMs, maxResults: keepsFewer ? maxResults : 0 };
+/**
+ * How many of a partition's newest job records a change leaves as they are; `Infinity` for all. A
+ * shorter TTL deletes every stored record earlier than promised.
+ */
+export function keptRecords(before: QueueSettings, after: RecordLimits): number {
+  if (after.resultTtlMs < before.resultTtlMs) return 0;
+  const keepsFewer = before.resultTtlMs > 0 &&
+    (after.maxResults || Infinity) < (before.maxResults || Infinity);
+  return keepsFewer ? Math.ceil(after.maxResults / before.partitions) : Infinity;
 }
 
 function queueIn(
