@@ -75,12 +75,11 @@ async function send(client: Client, step: Step): Promise<unknown> {
   if (step.ifEmpty) return await deleteIfEmpty(client, name);
   // Authentication is required as soon as the first user exists, which may be before the response.
   if (step.token !== undefined) core.settings.token = step.token;
-  if (request.kind === "editQueue") {
+  if (request.kind === "editQueue" || request.kind === "createQueue") {
     // The cluster has checked the whole plan. It must not refuse one step of it halfway.
-    return await core.shards.request(what, { ...request, isDeclaration: false, acceptLoss: true });
-  }
-  if (request.kind === "createQueue") {
-    return await core.shards.request(what, { ...request, acceptLoss: true });
+    const checked = { ...request, acceptLoss: true, isImport: true };
+    const edit = request.kind === "editQueue" && { isDeclaration: false };
+    return await core.shards.request(what, { ...checked, ...edit });
   }
   if (!("partitionId" in request)) return await core.shards.request(what, request);
   const first = { queue: of!, partition: 0 };

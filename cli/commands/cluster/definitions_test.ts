@@ -813,3 +813,14 @@ async function makePlanFor(client: Client, file: Definitions): Promise<Plan> {
   const state = await readState(client, { names: [], withSchedules: true }, {});
   return makePlan(state, file, { usage: new Map(), deleteMessages: false });
 }
+
+Deno.test("an export applies although its messageBytesMax exceeds the node's limit", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("existing");
+    const queues = ["existing", "new"].map((name) => ({ name, messageBytesMax: 8 << 20 }));
+    await apply(call, JSON.stringify({ queues, topics: [], subscriptions: [], schedules: [] }));
+    for (const { name } of queues) {
+      assertEquals((await client.queue(name).info()).settings.messageBytesMax, 8 << 20);
+    }
+  }));

@@ -204,6 +204,9 @@ const portTags = { "portTags?": boolean } as const;
 /** The names of the settings that a port has filled in, and that a policy may replace. */
 const implied = { "implied?": [text] } as const;
 
+/** Set for the settings of a definitions file, whose `messageBytesMax` may exceed the node's. */
+const isImport = { "isImport?": boolean } as const;
+
 export const queueRequests = {
   /** Settings that are missing get their defaults. */
   createQueue: [
@@ -214,6 +217,7 @@ export const queueRequests = {
       acceptExisting: boolean,
       ...portTags,
       ...implied,
+      ...isImport,
       /** With `false`, an existing queue must also match in the settings that were edited. */
       "isDeclaration?": boolean,
       /** Creates the queue even if that deletes messages of its `deadLetterQueue`. */
@@ -282,6 +286,7 @@ export const queueRequests = {
       settings: requestedSettings,
       "paused?": boolean,
       ...portTags,
+      ...isImport,
       /** With `true`, it undoes no edit. With `false`, unchanged declarations do not undo it. */
       "isDeclaration?": boolean,
       /** Applies the settings even if they delete messages or results. */

@@ -19,14 +19,12 @@ import { editedSettings, fingerprintsOf } from "../../queue/catalog/declared_set
 import { isReplyQueue } from "../../queue/mod.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-interface Comparison {
-  /** The settings that keep their edited values. */
-  readonly edited: readonly string[];
+interface Comparison<Given> {
+  /** The given values, without those that would undo an edit. */
+  readonly unedited: Given;
   /** The field of the command that stores the declaration. */
   readonly stored: { readonly declared?: readonly string[] };
 }
-
-const NO_DECLARATION: Comparison = { edited: [], stored: {} };
 
 /**
  * A creation is a declaration unless it must match an existing queue exactly. An edit yields to
@@ -36,45 +34,45 @@ const NO_DECLARATION: Comparison = { edited: [], stored: {} };
 export function compareQueueDeclaration(
   call: ShardCall,
   request: RequestOf<"createQueue" | "editQueue">,
-): Comparison {
+): Comparison<typeof request.settings> {
   const { name, settings, isDeclaration } = request;
   const current = call.shard.machine.catalog?.find(name)?.settings;
   const isCreation = request.kind === "createQueue";
   // The ports compare declarations by the rules of their protocols.
-  if (request.portTags || isCreation && request.implied || isReplyQueue(name)) {
-    return NO_DECLARATION;
-  }
+  const isExempt = request.portTags || isCreation && request.implied || isReplyQueue(name);
   const isExact = isDeclaration === false || isCreation && request.acceptExisting;
-  if (isExact && current !== undefined) return NO_DECLARATION;
+  if (isExempt || isExact && current !== undefined) return { unedited: settings, stored: {} };
   const names = Object.keys(settings).map(settingOf);
   const values = pickSettings(queueSettings({ ...current, ...settings }), names);
-  return compare(call, name, values, isCreation || isDeclaration ? current : undefined);
+  return compare(call, name, settings, values, isCreation || isDeclaration ? current : undefined);
 }
 
 export function compareTopicDeclaration(
   call: ShardCall,
   { topic, options, ifExists, mustExist, portTags }: RequestOf<"createTopic">,
-): Comparison {
+): Comparison<typeof options> {
   const info = call.shard.machine.catalog!.topics.find(topic);
-  if (mustExist || portTags || info !== undefined && ifExists !== "update") return NO_DECLARATION;
+  const isExempt = mustExist || portTags || info !== undefined && ifExists !== "update";
+  if (isExempt) return { unedited: options, stored: {} };
   const current = info && { ...info.topic, tags: info.settings.tags };
   const { changeTags, ...values } = options;
   const tags = changeTags && changedTags(values.tags ?? current?.tags ?? {}, changeTags);
-  return compare(call, topicTarget(topic), { ...values, ...tags && { tags } }, current);
+  return compare(call, topicTarget(topic), options, { ...values, ...tags && { tags } }, current);
 }
 
-function compare(call: ShardCall, name: string, values: object, current?: object): Comparison {
-  const { catalog, level } = call.shard.machine;
-  const declared = fingerprintsOf(values);
-  if (declared.length === 0 || !hasFeature(level, "declaredSettings")) return NO_DECLARATION;
+/** @param values What the settings in `given` would become. */
+function compare<Given extends object>(
+  { shard: { machine: { catalog, level } } }: ShardCall,
+  name: string,
+  given: Given,
+  values: object,
+  current?: object,
+): Comparison<Given> {
+  const declared = hasFeature(level, "declaredSettings") ? fingerprintsOf(values) : [];
+  if (declared.length === 0) return { unedited: given, stored: {} };
   const edited = current ? editedSettings(catalog!.declaredFor(name), current, values) : [];
-  return { edited, stored: { declared } };
-}
-
-/** Omits the settings that keep their edited values. */
-export function withoutEdited<Given extends object>(given: Given, { edited }: Comparison): Given {
-  const entries = Object.entries(given).filter(([name]) => !edited.includes(settingOf(name)));
-  return Object.fromEntries(entries) as Given;
+  const entries = Object.entries(given).filter(([field]) => !edited.includes(settingOf(field)));
+  return { unedited: Object.fromEntries(entries) as Given, stored: { declared } };
 }
 
 /**

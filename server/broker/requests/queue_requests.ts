@@ -19,14 +19,13 @@ import type { RequestOf } from "../../../lib/wire/mod.ts";
 import type { queueRequests } from "../../../lib/wire/messages/queue_messages.ts";
 import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
-import { compareQueueDeclaration, withFirstDefaults, withoutEdited } from "./declared_values.ts";
+import { compareQueueDeclaration, withFirstDefaults } from "./declared_values.ts";
 import { proposeUnlessLoss, withLosses } from "./edit_losses.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { placementOf, type ShardCall } from "./shard_call.ts";
 import { inCatalog } from "./topic_requests.ts";
 import {
   chosenSettings,
-  messageSizeProblem,
   recordUse,
   settingsProblem,
   type SettingsRequest,
@@ -67,10 +66,10 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request)) return;
-  const { implied: _, settings, isDeclaration: _flag, acceptLoss: _loss, ...command } = request;
-  const comparison = compareQueueDeclaration(call, request);
-  const chosen = chosenSettings({ ...request, settings: withoutEdited(settings, comparison) });
-  proposeCreation(call, { ...command, ...comparison.stored }, request, chosen);
+  const { kind, portTags } = request;
+  const { unedited: settings, stored } = compareQueueDeclaration(call, request);
+  const command = { kind, name, acceptExisting, ...portTags && { portTags }, ...stored };
+  proposeCreation(call, command, request, chosenSettings({ ...request, settings }));
 }
 
 function createTemporaryQueue(
@@ -141,13 +140,11 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
 
 /** Proposes an edit unless it would delete data unasked. SQS applies its edits regardless. */
 function checkEdit(call: ShardCall, request: RequestOf<"editQueue">): void {
-  const { isDeclaration: _, acceptLoss = request.portTags, ...given } = request;
+  const { isDeclaration: _, isImport: _import, acceptLoss = request.portTags, ...given } = request;
   const { catalog } = call.shard.machine;
-  const comparison = compareQueueDeclaration(call, request);
-  const settings = comparison.stored.declared === undefined
-    ? request.settings
-    : withFirstDefaults(call, request.name, withoutEdited(request.settings, comparison));
-  const command = { ...given, settings, ...comparison.stored };
+  const { unedited, stored } = compareQueueDeclaration(call, request);
+  const settings = stored.declared ? withFirstDefaults(call, request.name, unedited) : unedited;
+  const command = { ...given, settings, ...stored };
   const queue = catalog?.find(request.name);
   if (queue !== undefined && rejectUnusedMaxResults(call, queue.settings, settings)) return;
   if (queue === undefined) return proposeEdit(call, command);
@@ -162,8 +159,8 @@ function checkEdit(call: ShardCall, request: RequestOf<"editQueue">): void {
 
 function checkSettings(call: ShardCall, { queues }: RequestOf<"checkSettings">): void {
   const visible = queues.filter(({ name }) => call.canSee(name));
-  for (const { name, settings } of visible) {
-    const problem = queueSettingsProblem(settings) ?? messageSizeProblem(call, name, settings);
+  for (const { settings } of visible) {
+    const problem = queueSettingsProblem(settings);
     if (problem !== undefined) return call.reject("settingsInvalid", problem);
   }
   const changes = new Map(visible.map(({ name, settings }) => [name, settings]));

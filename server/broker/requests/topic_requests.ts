@@ -26,7 +26,7 @@ import type { topicRequests } from "../../../lib/wire/messages/topic_messages.ts
 import type { Denial } from "../clients/permissions.ts";
 import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
-import { compareTopicDeclaration, withoutEdited } from "./declared_values.ts";
+import { compareTopicDeclaration } from "./declared_values.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
@@ -101,9 +101,8 @@ function tagNameProblem(
 
 function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const before = call.shard.machine.catalog!.topics.find(request.topic);
-  const comparison = compareTopicDeclaration(call, request);
-  const options = withoutEdited(request.options, comparison);
-  call.proposeFor("queue", { ...request, options, ...comparison.stored }, (reply) => {
+  const { unedited: options, stored } = compareTopicDeclaration(call, request);
+  call.proposeFor("queue", { ...request, options, ...stored }, (reply) => {
     const { queue, created } = reply;
     // A concurrent update also sets this, which costs only a line in the audit log.
     const changed = !created && request.ifExists === "update" && queue.revision > 0 &&
@@ -131,7 +130,7 @@ export function serveUnchangedTopic(
     if (info === undefined || request.portTags && isDeletedExchange(info)) {
       return call.reject(denial.name, denial.message);
     }
-    const options = withoutEdited(request.options, compareTopicDeclaration(call, request));
+    const { unedited: options } = compareTopicDeclaration(call, request);
     const differences = topicDifferences(info, { ...request, options }, call.shard.machine.level);
     const rejection = restoreRejection(info);
     if (rejection !== undefined) call.rejectWithReply(rejection);

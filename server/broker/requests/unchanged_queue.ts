@@ -8,7 +8,6 @@
  * @module
  */
 
-import type { GivenSettings } from "../../../format/settings.ts";
 import { requestedSettings, reservedTagProblem } from "../../../format/rules/reserved_tags.ts";
 import {
   isReplyQueue,
@@ -18,7 +17,7 @@ import {
 } from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../../lib/wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
-import { compareQueueDeclaration, withoutEdited } from "./declared_values.ts";
+import { compareQueueDeclaration } from "./declared_values.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** A request that declares a queue's settings. */
@@ -28,30 +27,20 @@ export type QueueRequest = RequestOf<"createQueue" | "editQueue">;
 export type SettingsRequest = QueueRequest | RequestOf<"createTemporaryQueue">;
 
 /** Returns the error message for the settings of a request, or `undefined` if they are valid. */
-export function settingsProblem(
-  call: ShardCall,
-  { name, settings, portTags }: SettingsRequest,
-): string | undefined {
+export function settingsProblem(call: ShardCall, request: SettingsRequest): string | undefined {
+  const { name, settings, portTags } = request;
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined || portTags) return problem;
   const current = call.shard.machine.catalog?.find(name)?.settings;
-  return reservedTagProblem("queue", settings, current) ?? messageSizeProblem(call, name, settings);
-}
-
-/** Rejects a new `messageBytesMax` that the node would not allow. SQS accepts every valid size. */
-export function messageSizeProblem(
-  { shard, host: { limits } }: ShardCall,
-  name: string,
-  { messageBytesMax = 0, sqsAttributes = {} }: GivenSettings,
-): string | undefined {
-  const isKept = messageBytesMax === shard.machine.catalog?.find(name)?.settings.messageBytesMax;
-  const isSqs = Object.keys(sqsAttributes).length > 0;
-  if (messageBytesMax <= limits.messageBytesMax || isKept || isSqs) return undefined;
-  return `Setting messageBytesMax of ${messageBytesMax} for queue ${
-    JSON.stringify(name)
-  } exceeds ` +
-    `the node's limit of ${limits.messageBytesMax} bytes. Raise that limit first with: flowmq ` +
-    "serve --message-bytes-max";
+  const { messageBytesMax: bytes = 0, sqsAttributes = {} } = settings;
+  const { messageBytesMax: limit } = call.host.limits;
+  // A stored or exported size stays valid under a lower limit, and SQS accepts every valid size.
+  const isExempt = bytes === current?.messageBytesMax ||
+    "isImport" in request && request.isImport ||
+    Object.keys(sqsAttributes).length > 0;
+  if (bytes <= limit || isExempt) return reservedTagProblem("queue", settings, current);
+  return `Setting messageBytesMax of ${bytes} for queue "${name}" exceeds the node's limit of ` +
+    `${limit} bytes. Raise that limit first with: flowmq serve --message-bytes-max`;
 }
 
 export function isForQueue(request: ClientRequest): request is QueueRequest {
@@ -107,7 +96,7 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
       if (isCreation) return deny();
       return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
     }
-    const settings = withoutEdited(request.settings, compareQueueDeclaration(call, request));
+    const { unedited: settings } = compareQueueDeclaration(call, request);
     const changes = { ...request, settings };
     const given = requestedSettings(level, changes, isCreation ? undefined : queue.settings);
     const difference = changes.kind === "editQueue"
