@@ -28,6 +28,7 @@ import { RequestChecker } from "../checkers/request_checker.ts";
 import type { Random } from "../world/random.ts";
 import { takeBackups } from "./backup_operator.ts";
 import { runBatches } from "./batcher.ts";
+import { declareAndEdit } from "./declarer.ts";
 import { runWorkers } from "./job_handler.ts";
 import { cancelJobs, watchJobs } from "./job_watcher.ts";
 import { runLongJobs } from "./long_jobs.ts";
@@ -112,6 +113,7 @@ export class Workload {
     if (settings.usesQueueOptions) add("tenant", useTemporaryQueues);
     if (settings.takesBackups) add(BACKUP_OPERATOR, takeBackups);
     if (settings.freezesClients) { for (const i of [0, 1]) add(`long-jobs-${i}`, runLongJobs); }
+    if (settings.managed) { for (const i of [0, 1]) add(`declarer-${i}`, declareAndEdit); }
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);

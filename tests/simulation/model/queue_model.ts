@@ -19,6 +19,7 @@
  * | `job_batch_model.ts`             | job batches                           |
  * | `topic_model.ts`                 | subscriptions and routing             |
  * | `temporary_queue_model.ts`       | queues that end with a session        |
+ * | `declaration_model.ts`           | declarations and edits of settings    |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
  * | `../checkers/delivery_checker.ts` | delivery order and credit             |
@@ -27,6 +28,7 @@
  */
 
 import { FINGERPRINT_CHARACTERS } from "../../../server/queue/dedup/fingerprint.ts";
+import { DeclarationModel } from "./declaration_model.ts";
 import { hashed } from "./dedup_model.ts";
 import { failsWhenFull } from "../../../lib/wire/commands/publish_batch.ts";
 import { BACKUP_HOME } from "../../../format/rules/foreign_ids.ts";
@@ -148,6 +150,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #access = new AccessModel(this);
   readonly #topics = new TopicModel();
   readonly #temporaryQueues = new TemporaryQueueModel(this, this.#sessions);
+  readonly #declarations = new DeclarationModel(this);
   readonly #settles: SettleModel;
   readonly #deliveries: DeliveryChecker;
   readonly #moves: MovingModel;
@@ -236,6 +239,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.#deliveries.check(entry, effects);
     for (const partition of this.partitions.values()) partition.dropExcessReady();
     this.#temporaryQueues.applied(entry, command, reply, catalog);
+    this.#declarations.applied(entry, command, reply, catalog);
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
       for (const { copies } of this.partitions.values()) {
         const message = copies.take(target, entryIndex);
