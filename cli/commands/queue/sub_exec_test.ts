@@ -313,7 +313,7 @@ Deno.test("stdout is printed, and becomes the result if the queue keeps results"
     assertEquals((await run("head -c 2000000 /dev/zero")).stderr, []);
 
     await call(
-      "queue edit jobs --result-ttl 1m --max-result-bytes 5 --max-deliveries 2 --backoff 0ms",
+      "queue edit jobs --max-result-bytes 5 --max-deliveries 2 --backoff 0ms",
     );
     const retried = await run("echo $MESSAGE_LAST_ATTEMPT; $MESSAGE_LAST_ATTEMPT", 2);
     assertEquals(
