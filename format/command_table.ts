@@ -192,6 +192,19 @@ export const COMMANDS = {
     level: FEATURES.blockedKeys,
     fields: { partitionId: "uint", tokens: "texts" },
   },
+  /** Give keys to the next messages of a backlog. An outdated `fromOffset` has no effect. */
+  indexKeys: {
+    code: 226,
+    from: ["leader"],
+    level: FEATURES.indexedKeys,
+    fields: {
+      partitionId: "uint",
+      fromOffset: "uint",
+      nextOffset: "uint",
+      offsets: "uints",
+      hashes: "uints",
+    },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,

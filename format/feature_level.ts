@@ -345,8 +345,8 @@ export const FEATURES = {
   mergedKeys: 7,
   /** Key order includes debouncing, and a debounced value is its own key (`debounce_order.ts`). */
   debounceKeys: 7,
-  /** A cooldown whose key a partition cannot tell apart pauses the partition (`cooldowns.ts`). */
-  widenedCooldowns: 7,
+  /** An edit to key order also applies to the waiting messages (`key_index_reconciler.ts`). */
+  indexedKeys: 7,
   /** An ordered message that runs out of attempts blocks its key (`blocked_keys.ts`). */
   blockedKeys: 7,
   /** A completion job runs only if its batch has completed (`BatchRules`). */

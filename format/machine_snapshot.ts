@@ -554,6 +554,8 @@ export interface PartitionPart extends PartitionIdentity {
   /** The most recently expired range of messages: its expiry time and first offset. */
   readonly expiredToMs?: number;
   readonly expiredToOffset?: number;
+  /** After an edit to key order: the offsets whose keys have yet to be read from the log. */
+  readonly unindexed?: { readonly from: number; readonly end: number };
   /** Set while a bulk change is in progress. */
   readonly bulk?: BulkChangeSnapshot;
   /** Bytes of waiting and leased messages. Only for queues with a byte limit. */

@@ -286,6 +286,7 @@ export class FastForward {
       backlog += `blocked ${id}`;
       for (const one of machine.partition(id)!.keyBlockers()) targets.add(one.deadLetterQueue);
     }
+    for (const [id, { from }] of machine.unindexed) backlog += `index ${id} ${from}`;
     if (machine.drainingCount > 0) {
       backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
     }

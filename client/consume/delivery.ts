@@ -567,7 +567,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * Pauses the job's key, or the whole queue, for all workers, and releases the job without
    * counting a failure. Use it when an API responds with 429. It never shortens a longer cooldown.
    *
-   * A queue that ignores keys is paused as a whole. If the request fails, only this job is delayed.
+   * If the request fails, or the queue ignores keys, only this job is delayed, and the error is
+   * logged.
    *
    * @param options How long, and what to pause.
    * @returns The end of the cooldown, and the result of the release.

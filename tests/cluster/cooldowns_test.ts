@@ -1,7 +1,7 @@
-import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { withNode } from "../../cli/_testing.ts";
 import { captureWarnings } from "../../client/_testing.ts";
-import type { Queue } from "../../mod.ts";
+import { FlowMQError, type Queue } from "../../mod.ts";
 import { startTestBroker } from "../../testing/mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -55,12 +55,13 @@ Deno.test("the cooldown of a queue pauses every partition of the test broker", a
   assert(runs.every(([atMs, failures]) => atMs >= until && failures === 0), String(runs));
 });
 
-Deno.test("a cooldown pauses a queue that ignores keys as a whole", async () => {
+Deno.test("a key's cooldown delays only the job in a queue that ignores keys", async () => {
   await using cluster = await TestCluster.start();
   await using client = await cluster.connect();
   await client.createQueue("plain", { order: "fifo" });
   const queue = client.queue("plain");
   const { id } = await queue.publish("x", { key: "a" });
+  await assertRejects(() => queue.cooldown({ key: "a", forMs: 1 }), FlowMQError, "--fair-keys");
   const warnings = await captureWarnings(async () => {
     await using consumer = queue.consume();
     const job = (await consumer.next()).value!;
@@ -68,12 +69,11 @@ Deno.test("a cooldown pauses a queue that ignores keys as a whole", async () => 
       assertThrows(() => job.cooldown(options as never), TypeError);
     }
     const { untilMs, failure } = await job.cooldown({ forMs: HOUR_MS });
-    assertEquals(
-      [(await queue.cooldowns()).cooldowns, failure],
-      [[{ untilMs: untilMs! }], undefined],
-    );
+    assertEquals([untilMs, failure], [undefined, undefined]);
   });
-  assertEquals([warnings, (await client.message(id)).state], [[], "ready"]);
+  assertMatch(String(warnings), /failed to start a cooldown.*--fair-keys/);
+  assertEquals((await client.message(id)).state, "delayed");
+  assertEquals((await queue.cooldowns()).cooldowns, []);
 });
 
 Deno.test("flowmq queue cooldown starts, lists and lifts cooldowns", () =>

@@ -32,6 +32,7 @@ const FEATURES = {
   ttl: ({ workload }) => workload.asks.ttl > 0,
   keyOrder: ({ workload: { asks, queues } }) =>
     asks.key > 0 && queues.some(({ order }) => order === "key"),
+  blockedKeys: ({ workload }) => workload.deletesDeadLetters === true,
   queueDelay: ({ workload }) => workload.queues.some(({ delayMs }) => delayMs > 0),
   deliveryLimit: ({ workload }) => workload.queues.some(({ maxDeliveries }) => maxDeliveries > 0),
   history: ({ workload }) => workload.queues.some(({ historyMs }) => historyMs > 0),

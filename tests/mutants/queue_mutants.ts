@@ -8,6 +8,28 @@ import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
+    name: "a-dead-letter-blocks-no-key",
+    breaks: "a key waits for its dead letter",
+    edits: [{
+      file: "server/queue/keys/key_line.ts",
+      find: " && !this.blockers?.has(hash);",
+      replace: ";",
+    }],
+    foundBy: "cluster",
+    needs: ["blockedKeys"],
+  },
+  {
+    name: "frees-a-key-whose-dead-letter-exists",
+    breaks: "a key is freed only after its dead letter has ended",
+    edits: [{
+      file: "server/broker/reconcilers/keys/blocked_key_reconciler.ts",
+      find: "return [...suspects.difference(found)];",
+      replace: "return [...suspects.union(found)];",
+    }],
+    foundBy: "cluster",
+    needs: ["blockedKeys"],
+  },
+  {
     name: "starts-leases-without-a-session-again",
     breaks: "a sessionless lease keeps its expiry across failovers",
     edits: [{

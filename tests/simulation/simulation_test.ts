@@ -91,14 +91,18 @@ sampledTest("frozen clients never act on leases that they have lost", async () =
   }
 });
 
-sampledTest("blocked keys keep their order through redrives", async () => {
-  let redriven = 0;
-  for (let seed = 1; seed <= 10 && redriven === 0; seed++) {
+sampledTest("blocked keys keep their order through redrives and deletions", async () => {
+  const unseen = new Set([
+    "queue: keys freed by a redrive",
+    "client: dead letters purged",
+    "queue: keys freed because their dead letter is gone",
+  ]);
+  for (let seed = 1; seed <= 10 && unseen.size > 0; seed++) {
     const { violation, counters } = await runSeed(seed, { faultsMs, blocksKeys: true });
     assertEquals(violation, undefined);
-    redriven = counters.get("queue: keys freed by a redrive");
+    for (const name of unseen) if (counters.get(name) > 0) unseen.delete(name);
   }
-  assert(redriven > 0, "no blocked key was redriven");
+  assertEquals([...unseen], []);
 });
 
 sampledTest("worker threads produce the same runs, in seed order", async () => {

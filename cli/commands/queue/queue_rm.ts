@@ -5,6 +5,7 @@
  */
 
 import { ifQueueExists } from "../../../client/internal.ts";
+import { isDeadLetterQueue } from "../../../format/queue_name.ts";
 import type { Client } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
@@ -49,7 +50,11 @@ async function effectsOf(
         "you create it again with flowmq queue add",
     );
   }
-  return { messages: info && info.ready + info.delayed + info.leased, notes };
+  const messages = info && info.ready + info.delayed + info.leased;
+  if (messages && isDeadLetterQueue(name, info.settings)) {
+    notes.push("keys that waited for these dead letters now continue without them");
+  }
+  return { messages, notes };
 }
 
 export const queueRm = clusterCommand({
@@ -61,6 +66,7 @@ export const queueRm = clusterCommand({
     "not exist is not an error. A queue with --deletion-protection cannot be deleted.",
     "The output has the number of messages just before the deletion, the subscriptions that " +
     "were removed with the queue, and the topics that used it as their fallback.",
+    "Deleting a dead-letter queue frees the keys that wait for its dead letters.",
   ],
   positionals: [queueArgument],
   flags: {

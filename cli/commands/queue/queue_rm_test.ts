@@ -17,6 +17,12 @@ Deno.test("flowmq queue rm reports the messages, subscriptions and fallbacks tha
     }
   }));
 
+Deno.test("flowmq queue rm reports that deleting dead letters frees their keys", () =>
+  withNode(async (call) => {
+    await call("pub jobs.dead x");
+    assertMatch((await call("queue rm jobs.dead")).stderr.join(), /keys that waited/);
+  }));
+
 Deno.test("a missing topic:NAME is reported as a topic, not as a queue", () =>
   withNode(async (call) => {
     for (const command of ["explain", "queue info", "export"]) {

@@ -189,6 +189,14 @@ const commands: EncodableCommand[] = [
   { kind: "liftCooldowns", partitionId: 6, key: "acme" },
   { kind: "unblockKeys", partitionId: 6, tokens: ["a"] },
   {
+    kind: "indexKeys",
+    partitionId: 6,
+    fromOffset: 0,
+    nextOffset: 2,
+    offsets: [1],
+    hashes: [2 ** 52],
+  },
+  {
     kind: "reportProgress",
     partitionId: 6,
     sessionId: 5,

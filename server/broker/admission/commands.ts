@@ -54,7 +54,7 @@ const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<Comman
   ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
   ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
   ...all(ADMIN, "followMembers", "beginMembers", "beginTerm", "setCalendar", "liftQuarantine"),
-  ...all(PACKED, "publish", "settleAndPublish", "createBatch", "fireSchedule"),
+  ...all(PACKED, "publish", "settleAndPublish", "createBatch", "fireSchedule", "indexKeys"),
   // With the last id 0, it only reads the partition's mark.
   transfer: ({ lastId, partitionId, count, bytes, details }) =>
     lastId === 0 ? undefined : {

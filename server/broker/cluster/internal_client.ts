@@ -57,16 +57,19 @@ export function isInternal({ type }: Frame): boolean {
   return type === command || type === lastUses || type === findBlockers;
 }
 
-/** A search of one shard for the dead letters that block keys of `queue`. */
+/** A search of one shard for the tokens of blocked keys. */
 export interface BlockerQuery {
-  readonly queue: string;
-  readonly deadLetterQueue: string;
-  /** The partitions of the dead-letter queue in that shard. */
+  /** An exact search includes the messages in transit between these queues. */
+  readonly queue?: string;
+  readonly deadLetterQueue?: string;
   readonly partitionIds: readonly number[];
   readonly tokens: readonly string[];
   /** Without it, only those partitions are searched, and their state may be stale. */
   readonly isExact: boolean;
 }
+
+/** The tokens of the query that the shard may have, and others whose dead letters ended there. */
+export type BlockerReply = Readonly<Record<"tokens" | "ended", readonly string[]>>;
 
 /**
  * When clients last consumed from a partition, in log time; `null` if it is in use or not in the
@@ -237,14 +240,13 @@ export class InternalClient implements ClientLink {
     return decodeCborMap(frame.payload).lastUses as readonly LastUse[];
   }
 
-  /** Returns the tokens whose dead letters a shard may have. */
-  async findBlockers(shardId: number, query: BlockerQuery): Promise<readonly string[]> {
+  async findBlockers(shardId: number, query: BlockerQuery): Promise<BlockerReply> {
     const { findBlockers, blockersReply } = InternalFrameType;
     const payload = encodeCbor({ ...query });
     const encode = (id: number) => encodeFrame(findBlockers, shardId, id, payload);
     const frame = await this.#request(shardId, encode);
     if (frame.type !== blockersReply) throw new Error(`Shard ${shardId} is not available`);
-    return decodeCborMap(frame.payload).tokens as readonly string[];
+    return decodeCborMap(frame.payload) as BlockerReply;
   }
 
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */

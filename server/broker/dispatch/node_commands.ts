@@ -26,7 +26,7 @@ import {
   InternalFrameType,
 } from "../cluster/internal_client.ts";
 import { type Demand, refusalMessage } from "../common/demand.ts";
-import { findBlockers } from "../reconcilers/blocked_key_reconciler.ts";
+import { findBlockers } from "../reconcilers/keys/blocked_key_reconciler.ts";
 import { placementOf, type ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 
@@ -143,7 +143,7 @@ export function serveBlockers(link: ClientLink, frame: Frame, shard: Shard): voi
   const query = decodeCborMap(frame.payload) as unknown as BlockerQuery;
   const reply = (isCurrent: boolean): void => {
     if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
-    const payload = encodeCbor({ tokens: findBlockers(shard.machine, query) });
+    const payload = encodeCbor(findBlockers(shard.machine, query));
     link.send(encodeFrame(InternalFrameType.blockersReply, 0, frame.correlationId, payload));
   };
   if (query.isExact) shard.read(reply);

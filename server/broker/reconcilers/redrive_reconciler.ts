@@ -57,7 +57,8 @@ interface SelectedDeadLetter {
   readonly offset: number;
   readonly key: string | undefined;
   /** The partition of its target in which its key waits for it, if any. */
-  readonly home: number | undefined;
+  home: number | undefined;
+  readonly token: string | undefined;
   /** Its size without the dead-letter headers. */
   readonly bytes: number;
   /** Its target queue, or why it has none. */
@@ -105,6 +106,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     // compacted.
     const { letters, endOffset } = this.#select(redrive);
     const targets = await this.#findTargets(redrive, letters);
+    await this.#clearStaleHomes(letters, targets);
     if (term.aborted) return;
     if (to !== undefined && !awaited && !targets.has(to)) {
       const reason = `Queue ${JSON.stringify(to)} no longer exists`;
@@ -236,7 +238,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
         : this.#targetOf(redrive, death?.queue);
       const isAwaited = isBlockToken(options.unique) && target === death?.queue;
       const home = isAwaited ? death.partition : undefined;
-      letters.push({ offset, key, home, bytes, target, ids });
+      letters.push({ offset, key, home, token: options.unique, bytes, target, ids });
     }
     return { letters, endOffset: Math.min(seen.nextOffset ?? endOffset, endOffset) };
   }
@@ -273,6 +275,22 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       targets.set(info.name, { info, isBlocked: refusal !== undefined, ...capacity });
     }));
     return targets;
+  }
+
+  /** A dead letter follows its key to another partition, unless the old one still waits for it. */
+  async #clearStaleHomes(
+    letters: readonly SelectedDeadLetter[],
+    targets: ReadonlyMap<string, Target>,
+  ): Promise<void> {
+    await Promise.all(letters.map(async (letter) => {
+      const { key, home = -1, token, target } = letter;
+      const partitions = typeof target === "string" && targets.get(target)?.info.partitions || [];
+      const old = partitions[home];
+      if (!old || key === undefined || partitionOfKey(key, partitions.length) === home) return;
+      const query = { partitionIds: [old.id], tokens: [token!], isExact: true };
+      const { tokens } = await this.host.client.findBlockers(old.shard, query);
+      if (tokens.length === 0) letter.home = undefined;
+    }));
   }
 
   async #capacityOf(info: QueueInfo): Promise<{ messages: number; bytes: number }> {

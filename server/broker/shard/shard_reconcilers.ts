@@ -6,7 +6,8 @@
  */
 
 import { AccessReconciler } from "../reconcilers/access_reconciler.ts";
-import { BlockedKeyReconciler } from "../reconcilers/blocked_key_reconciler.ts";
+import { BlockedKeyReconciler } from "../reconcilers/keys/blocked_key_reconciler.ts";
+import { KeyIndexReconciler } from "../reconcilers/keys/key_index_reconciler.ts";
 import { CatalogReconciler } from "../reconcilers/catalog_reconciler.ts";
 import { EvictionReconciler } from "../reconcilers/eviction_reconciler.ts";
 import { GrowthReconciler } from "../reconcilers/growth_reconciler.ts";
@@ -84,6 +85,7 @@ export class ShardReconcilers {
       this.evictions,
       new GrowthReconciler(shard, host),
       new BlockedKeyReconciler(shard, host),
+      new KeyIndexReconciler(shard, host),
       this.retirements,
       this.moves,
       this.members,

@@ -97,6 +97,7 @@ export class DispatcherModel {
     if (bulk !== undefined || this.allowance <= 0 || keys.cooldowns.has(undefined)) {
       return undefined;
     }
+    if (keys.unindexed !== undefined) return undefined;
     const ready = messages.filter(({ state }) => state === "ready");
     // The round-robin skips awaited keys by itself.
     const holdsAllKeys = isHolding && keys.awaited === undefined;

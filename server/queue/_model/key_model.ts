@@ -48,6 +48,8 @@ export class KeyModel {
   awaited: readonly string[] | undefined;
   /** The dead letters that block their keys, oldest first. */
   blockers: { readonly token: string; readonly key: string; readonly offset: number }[] = [];
+  /** The offsets whose keys have yet to be read from the log, after an edit to key order. */
+  unindexed: { readonly from: number; readonly end: number } | undefined;
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
   /** The delivered messages that belong to their key's run. */

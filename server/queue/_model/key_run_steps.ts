@@ -8,6 +8,7 @@
 import * as fc from "fast-check";
 import type { Command, MessageDetails } from "../../../format/commands.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
+import { indexKeysStep } from "./random_steps.ts";
 import type { Step } from "./step_commands.ts";
 
 /** This partition starts without consumers. */
@@ -90,6 +91,7 @@ export const endBlockStep: fc.Arbitrary<Step> = fc.record({
 });
 
 export const keyRunStep: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 3, arbitrary: indexKeysStep },
   {
     weight: 5,
     arbitrary: fc.record({

@@ -15,6 +15,8 @@ export interface ModelMessage {
   state: "ready" | "delayed" | "leased" | "out" | Outcome;
   /** Set only if keys affected delivery when it was published. */
   key: string | undefined;
+  /** The key in the log, even if the queue ignored it. */
+  givenKey?: string | undefined;
   /** It has a key, and no delay or priority that would reorder it. */
   isInOrder: boolean;
   deliveryCount: number;

@@ -382,6 +382,20 @@ export class Model implements ModelShard {
         partition.inherit(command);
         return { kind: "ok" };
       }
+      case "indexKeys": {
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        const { keys, messages } = partition;
+        if (keys.unindexed?.from !== command.fromOffset) return { kind: "ok" };
+        for (const message of command.offsets.map((offset) => messages[offset]!)) {
+          if (!isLive(message) || message.key !== undefined) continue;
+          message.key = message.givenKey;
+          keys.wake(messages, message.key);
+        }
+        const { end } = keys.unindexed;
+        keys.unindexed = command.nextOffset < end ? { from: command.nextOffset, end } : undefined;
+        return { kind: "ok" };
+      }
       case "unblockKeys": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
@@ -749,7 +763,14 @@ export class Model implements ModelShard {
     const onlyUnblocks = homes.every((_, at) =>
       partition.keys.blockers.some(({ token }) => token === command.details?.at(at).unique)
     );
-    if (partition.isFull && !onlyUnblocks) return refused("queueFull");
+    const { blockers } = partition.keys;
+    const isStuck = blockers.length > 0 &&
+      partition.messages.every(({ state, key }) =>
+        state !== "ready" || blockers.some((one) => one.key === key)
+      );
+    if (partition.isFull && !onlyUnblocks && !(isStuck && command.returning)) {
+      return refused("queueFull");
+    }
     const isExact = this.level >= 4 && !partition.isTopic &&
       partition.settings.overflow === "reject";
     if (isExact && count > 1 && !partition.fits(count, bytes)) {

@@ -413,6 +413,7 @@ export class PartitionModel {
         position,
         state: earlier !== undefined ? "repeated" : dueMs > nowMs ? "delayed" : "ready",
         key: this.keys.usesKeys ? key : undefined,
+        givenKey: asked.key,
         isInOrder: key !== undefined && dueMs <= nowMs && priority === 0,
         deliveryCount: 0,
         priority,
@@ -714,8 +715,7 @@ export class PartitionModel {
     const { cooldowns, usesKeys } = this.keys;
     const job = this.messages[offset];
     if (key !== undefined && (!usesKeys || job !== undefined && isLive(job) && job.key !== key)) {
-      if (this.#shard.level < 7) return refused("invalidArgument");
-      key = undefined;
+      return refused("invalidArgument");
     }
     const untilMs = Math.max(cooldowns.get(key) ?? 0, this.#shard.nowMs + forMs);
     cooldowns.set(key, untilMs);
@@ -723,7 +723,6 @@ export class PartitionModel {
   }
 
   liftCooldowns({ key }: CommandOf<"liftCooldowns">): ModelReply {
-    if (this.#shard.level >= 7 && !this.keys.usesKeys) key = undefined;
     const count = this.keys.endCooldowns(this.messages, (one) => key === undefined || one === key);
     return { kind: "cooldownsLifted", count };
   }
@@ -946,6 +945,11 @@ export class PartitionModel {
     Object.assign(this, { settings, paused, revision, growingFrom, feedPartitions });
     if (this.dispatcher.rate !== rate) this.dispatcher.resetRate();
     this.keys.update(this.messages, settings);
+    if (settings.order !== "key") this.keys.unindexed = undefined;
+    else if (before.order !== "key" && this.#shard.level >= 7) {
+      const hasUnkeyed = this.messages.some((one) => isLive(one) && one.key === undefined);
+      if (hasUnkeyed) this.keys.unindexed = { from: 0, end: this.messages.length };
+    }
     if (!this.keys.usesKeys) this.keys.endCooldowns(this.messages, (key) => key !== undefined);
     if (settings.order !== "key") this.keys.unblock(this.messages, () => true);
     for (const message of this.#ordersBursts ? [] : this.messages) {

@@ -243,7 +243,15 @@ const policyCommand: fc.Arbitrary<Command> = fc.oneof(
   policyName.map((name): Command => ({ kind: "deletePolicy", name })),
 );
 
+export const indexKeysStep: fc.Arbitrary<Step> = fc.record({
+  kind: fc.constant("indexKeys" as const),
+  count: fc.constantFrom(3, 1_000, 1_000),
+  isOutdated: fc.boolean(),
+  passMs,
+});
+
 export const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 10, arbitrary: indexKeysStep },
   {
     weight: 24,
     arbitrary: fc.record({

@@ -6,6 +6,7 @@
  */
 
 import type { Command, MessageDetails } from "../../../format/commands.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import { isWaiting, type ModelMessage } from "./message_model.ts";
 import type { Model } from "./model.ts";
 import { labelsOf, publishDetails } from "./publish_details.ts";
@@ -118,6 +119,8 @@ export type Step =
   }
   /** A dead letter that blocks its key is redriven, or found to be gone. */
   | { kind: "endBlock"; pickBlocker: number; isRedriven: boolean; passMs: number }
+  /** The reconciler reads the keys of a backlog, or repeats an outdated step. */
+  | { kind: "indexKeys"; count: number; isOutdated: boolean; passMs: number }
   /** The reconciler performs one catalog task. */
   | { kind: "reconciler"; pickItem: number }
   /** A partition reports that it drained, for the current or an earlier growth. */
@@ -244,6 +247,26 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
           ...publishDetails(step.details),
         }
         : { kind: "resumeSchedule", partitionId, id, number, nextMs };
+    }
+    case "indexKeys": {
+      const partition = model.partitions.find(({ keys }) => keys.unindexed !== undefined);
+      if (partition === undefined) return undefined;
+      const { from, end } = partition.keys.unindexed!;
+      const [fromOffset, nextOffset] = [
+        step.isOutdated ? 0 : from,
+        Math.min(from + step.count, end),
+      ];
+      const keyed = partition.messages.slice(fromOffset, nextOffset).filter((one) => one.givenKey);
+      const offsets = keyed.map(({ offset }) => offset);
+      const hashes = keyed.map(({ givenKey }) => hashKey(givenKey!));
+      return {
+        kind: "indexKeys",
+        partitionId: partition.id,
+        fromOffset,
+        nextOffset,
+        offsets,
+        hashes,
+      };
     }
     case "endBlock": {
       const all = model.partitions.flatMap((partition) =>

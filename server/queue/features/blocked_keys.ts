@@ -7,7 +7,7 @@
  *
  * The dead letter has a token as its deduplication key, and a redrive keeps it. The message that
  * returns with the token frees the key, and is delivered first. If the dead letter ends in any
- * other way, `server/broker/reconcilers/blocked_key_reconciler.ts` frees the key.
+ * other way, `server/broker/reconcilers/keys/blocked_key_reconciler.ts` frees the key.
  *
  * @module
  */

@@ -171,10 +171,24 @@ Deno.test("a debounce keeps its key's order, unless it only moves a due time", (
   assertEquals(shard.work(), [3]);
 });
 
-Deno.test("the cooldown of a key pauses a queue that ignores keys", () => {
-  const shard = new OrderedShard().create({ order: "fifo" }).add(A);
-  shard.apply({ kind: "setCooldown", partitionId: 1, key: "a", forMs: 100 });
-  assertEquals(shard.work(), []);
-  shard.apply({ kind: "liftCooldowns", partitionId: 1, key: "a" });
-  assertEquals(shard.work(), [0]);
+Deno.test("the cooldown of a key is refused in a queue that ignores keys, and pauses nothing", () => {
+  const shard = new OrderedShard().create({ order: "fifo" }).add(B);
+  const { kind } = shard.apply({ kind: "setCooldown", partitionId: 1, key: "a", forMs: 100 });
+  assertEquals([kind, shard.work()], ["refused", [0]]);
+});
+
+Deno.test("after an edit to key order, nothing is delivered until the backlog has its keys", () => {
+  const shard = new OrderedShard().create({ order: "fifo" }).add(A, A, B);
+  shard.update({ order: "key" });
+  const index = (fromOffset: number, ...keys: string[]): void => {
+    const step = { fromOffset, nextOffset: fromOffset + keys.length, hashes: keys.map(hashKey) };
+    const offsets = keys.map((_, at) => fromOffset + at);
+    shard.apply({ kind: "indexKeys", partitionId: 1, offsets, ...step });
+  };
+  shard.add(A);
+  index(0, "a", "a");
+  shard.restart();
+  assertEquals([shard.work(), [...shard.machine.unindexed]], [[], [[1, { from: 2, end: 3 }]]]);
+  index(2, "b");
+  assertEquals(shard.work(SettleOperation.nack), [0, 2]);
 });

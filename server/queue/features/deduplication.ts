@@ -25,7 +25,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
     for (const [offset, byOffset] of replacements) host.replace(offset, byOffset);
   },
   ending(dedup, { identity, shard }, offset, { counter }) {
-    dedup.shrinkLiveKeys();
+    dedup.noteEnd(offset);
     if (counter !== "acked" || !dedup.hasWindows || !hasFeature(shard.level, "memberKeys")) return;
     // A batch member has now run, so its window can apply to all messages.
     dedup.shareWindow(identity.number, offset, shard.nowMs);

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { PublishCommand, PublishDetails } from "../../../format/commands.ts";
+import type { PublishCommand, PublishDetails, TransferCommand } from "../../../format/commands.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import type { MessageKeys } from "../../../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
@@ -143,15 +143,18 @@ export function hasMovedKey(
 }
 
 /**
- * Whether a transfer has only messages that blocked keys wait for. They need no capacity, because
- * the messages behind them can fill the partition.
+ * Whether a transfer needs no capacity, because blocked keys may be what fills the partition. That
+ * holds for the messages that those keys wait for. If consumers can free no capacity, it holds for
+ * all returning messages, which may be ahead of those in the outbox.
  */
-export function onlyUnblocks(
-  { features }: Partition,
-  { count, details }: Pick<PendingPublish, "count" | "details">,
+export function mayUnblock(
+  { features, lifecycle: { messages } }: Partition,
+  { count, details, returning }: TransferCommand,
 ): boolean {
   const blocked = features.get(BLOCKED_KEYS);
-  if (blocked === undefined || details === undefined) return false;
+  if (blocked === undefined) return false;
+  if (returning !== undefined && messages.ready === messages.keyed?.readyBlocked) return true;
+  if (details === undefined) return false;
   for (let position = 0; position < count; position++) {
     if (blocked.replacedBy(details.at(position)) === undefined) return false;
   }

@@ -232,16 +232,12 @@ export function cancelJob(
 }
 
 export function setCooldown(tables: ShardTables, command: CommandOf<"setCooldown">): Reply {
-  const { partitionId, forMs } = command;
+  const { partitionId, key, forMs } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   if (command.isInherited && !partition.growth?.inheritsCooldown(command.key)) return OK;
   const problem = keyProblem(partition, command);
-  if (problem !== undefined && !hasFeature(tables.level, "widenedCooldowns")) {
-    return refused("invalidArgument", problem);
-  }
-  // If the partition cannot tell the key's messages from the others, all of them must wait.
-  const key = problem === undefined ? command.key : undefined;
+  if (problem !== undefined) return refused("invalidArgument", problem);
   const known = partition.features.get(COOLDOWNS);
   const countMax = tables.limits.cooldownsPerPartition;
   if (key !== undefined && known !== undefined && known.size >= countMax && !known.get(key)) {
@@ -258,9 +254,7 @@ export function setCooldown(tables: ShardTables, command: CommandOf<"setCooldown
 export function liftCooldowns(tables: ShardTables, command: CommandOf<"liftCooldowns">): Reply {
   const partition = tables.partition(command.partitionId);
   if (partition === undefined) return tables.absentRejection(command.partitionId);
-  const isWidened = !partition.lifecycle.messages.usesKeys &&
-    hasFeature(tables.level, "widenedCooldowns");
-  const count = partition.features.get(COOLDOWNS)?.lift(isWidened ? undefined : command.key) ?? 0;
+  const count = partition.features.get(COOLDOWNS)?.lift(command.key) ?? 0;
   if (hasFeature(tables.level, "awaitedKeys")) partition.growth?.recordLift(command.key);
   partition.features.discardUnused();
   tables.touch(partition);
@@ -274,7 +268,8 @@ function keyProblem(
 ): string | undefined {
   if (key === undefined) return undefined;
   if (!messages.usesKeys) {
-    return `Queue "${queueName}" ignores keys. Set fairKeys (flowmq queue edit --fair-keys)`;
+    return `Queue "${queueName}" ignores keys. Set fairKeys (flowmq queue edit --fair-keys), ` +
+      "or pause the whole queue";
   }
   const isUnkeyed = offset !== undefined && messages.has(offset) &&
     messages.table.hashOf(offset) !== hashKey(key);

@@ -72,6 +72,7 @@ import {
   changeMessage,
   createPartition,
   deletePartition,
+  indexKeys,
   inheritTexts,
   publish,
   purgePartition,
@@ -723,6 +724,11 @@ export class ShardMachine {
     return this.#tables.withBlockedKeys;
   }
 
+  /** By partition id: the offsets whose keys have yet to be read from the log. */
+  get unindexed(): ReadonlyMap<number, { readonly from: number; readonly end: number }> {
+    return this.#tables.unindexed;
+  }
+
   /**
    * Lists the old partitions of growing queues whose messages from before the growth are gone. The
    * caller reports them to the catalog with a `partitionDone` of action `drain`. `reported` maps
@@ -986,6 +992,7 @@ const HANDLERS: {
   setCooldown,
   liftCooldowns,
   unblockKeys,
+  indexKeys,
   replay,
   createPartition,
   updatePartition,

@@ -15,7 +15,7 @@ import {
 } from "../../../format/commands.ts";
 import type { NewBatch } from "../fanout/copies.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
-import { fittingCount, hasMovedKey, onlyUnblocks, queueFull } from "./admission.ts";
+import { fittingCount, hasMovedKey, mayUnblock, queueFull } from "./admission.ts";
 import { queueNameProblem } from "../../../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../../../format/replies.ts";
 import { QUEUE_SETTINGS } from "../../../format/settings.ts";
@@ -205,7 +205,7 @@ export function transfer(tables: ShardTables, given: TransferCommand, meta: Comm
   if (batchMembers !== undefined && !hasFeature(tables.level, "jobBatches")) {
     return tables.notUpgraded();
   }
-  if (partition.isFull && !onlyUnblocks(partition, command)) return queueFull(partition.identity);
+  if (partition.isFull && !mayUnblock(partition, command)) return queueFull(partition.identity);
   const customIds = arrivingCustomIds(
     tables,
     partition,
@@ -250,7 +250,7 @@ export function earlyTransferRejection(
   given: TransferCommand,
 ): Reply | undefined {
   const partition = tables.partitions.findBusy(given.partitionId);
-  if (!partition?.isFull || onlyUnblocks(partition, given)) return undefined;
+  if (!partition?.isFull || mayUnblock(partition, given)) return undefined;
   const { partitionId, sourceShard, firstId, count, keys } = withScopedKeys(given, tables.level);
   const isNew = firstId > tables.transferMarks.get(partitionId, sourceShard);
   if (!isNew || hasMovedKey(tables, partition, count, keys, given.details)) return undefined;

@@ -402,6 +402,20 @@ export function unblockKeys(tables: ShardTables, command: CommandOf<"unblockKeys
   return OK;
 }
 
+/** Gives the next messages of a backlog the keys that the leader has read from the log. */
+export function indexKeys(tables: ShardTables, command: CommandOf<"indexKeys">): Reply {
+  const { partitionId, fromOffset, nextOffset, offsets, hashes } = command;
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const { messages } = partition.lifecycle;
+  if (messages.unindexed?.from !== fromOffset) return OK;
+  const { end } = messages.unindexed;
+  offsets.forEach((offset, at) => messages.setKey(offset, hashes[at]!));
+  messages.unindexed = nextOffset < end ? { from: nextOffset, end } : undefined;
+  tables.touch(partition);
+  return OK;
+}
+
 /** Ends the deduplication windows of some keys early. */
 export function shortenWindows(tables: ShardTables, command: CommandOf<"shortenWindows">): Reply {
   const { partitionId, keys, forMs } = command;

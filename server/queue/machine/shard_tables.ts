@@ -141,6 +141,8 @@ export class ShardTables {
   readonly #waitingForOutbox = new Set<Partition>();
   /** The ids of the partitions with keys that wait for a dead letter. */
   readonly withBlockedKeys = new Set<number>();
+  /** By partition id: the offsets whose keys have yet to be read from the log. */
+  readonly unindexed = new Map<number, { readonly from: number; readonly end: number }>();
 
   constructor(shard: number, limits: MachineLimits) {
     this.shard = shard;
@@ -353,6 +355,7 @@ export class ShardTables {
     this.#moving.delete(partition);
     this.#waitingForOutbox.delete(partition);
     this.withBlockedKeys.delete(id);
+    this.unindexed.delete(id);
     this.#watch.unwatch(partition);
     this.transferMarks.deletePartition(id);
     this.redrives.deletePartition(id);
@@ -609,6 +612,9 @@ export class ShardTables {
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);
     if (partition.features.get(BLOCKED_KEYS)) this.withBlockedKeys.add(partition.identity.id);
     else if (this.withBlockedKeys.size > 0) this.withBlockedKeys.delete(partition.identity.id);
+    const { unindexed } = partition.lifecycle.messages;
+    if (unindexed !== undefined) this.unindexed.set(partition.identity.id, unindexed);
+    else if (this.unindexed.size > 0) this.unindexed.delete(partition.identity.id);
     if (this.partitions.quiesce(partition)) this.#watch.unwatch(partition);
     else this.#watch.watch(partition);
   }

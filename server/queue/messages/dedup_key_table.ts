@@ -21,6 +21,8 @@
 import { type DedupKeyOwner, KeyRows, type PackedKey, packKey } from "../dedup/key_rows.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "../dedup/window_index.ts";
 import { invariant } from "../structures/invariant.ts";
+import { LargeMap } from "../structures/large_collections.ts";
+import { isBlockToken } from "../../../format/transfer.ts";
 import type { DedupKeySnapshot } from "../../../format/machine_snapshot.ts";
 
 export type { DedupKeyOwner };
@@ -38,12 +40,17 @@ const CHUNK_BYTES_MIN = 1_024;
 /** The measured memory of an empty table without its index. */
 const TABLE_BYTES = 600;
 
+/** The memory of a token with its entry in `tokens`. */
+const TOKEN_BYTES = 120;
+
 /** A point-in-time capture of the list. */
 export interface DedupKeyCapture {
   parts(): Iterable<DedupKeySnapshot>;
 }
 
 export class DedupKeyTable {
+  /** By offset: the keys that are tokens of blocked keys (`blocked_keys.ts`). */
+  tokens: LargeMap<number, string> | undefined;
   /** In list order. */
   readonly #chunks: KeyRows[] = [];
   readonly #chunksById: (KeyRows | undefined)[] = [undefined];
@@ -57,7 +64,8 @@ export class DedupKeyTable {
 
   /** Includes the swept entries of the first chunk. */
   get memoryBytes(): number {
-    return TABLE_BYTES + this.#chunkBytes + this.#index.memoryBytes + 16 * this.#chunksById.length;
+    return TABLE_BYTES + this.#chunkBytes + this.#index.memoryBytes + 16 * this.#chunksById.length +
+      TOKEN_BYTES * (this.tokens?.size ?? 0);
   }
 
   /** The length of the list. */
@@ -129,9 +137,12 @@ export class DedupKeyTable {
     const old = this.#index.find(text, key.hash);
     if (old !== NO_ROW) {
       this.#index.remove(old);
-      this.#chunksById[chunkIdOf(old)]!.supersede(rowOf(old));
+      const chunk = this.#chunksById[chunkIdOf(old)]!;
+      this.tokens?.delete(chunk.owner(rowOf(old)).offset);
+      chunk.supersede(rowOf(old));
     }
     this.#append(key, message);
+    if (isBlockToken(text)) (this.tokens ??= new LargeMap()).set(message.offset, text);
   }
 
   #append(key: PackedKey, message: DedupKeyOwner): void {
@@ -155,6 +166,7 @@ export class DedupKeyTable {
       this.#index.remove(handleOf(chunk.id, row));
       const message = chunk.owner(row);
       if (isActive(message)) this.#append(chunk.key(row), message);
+      else this.tokens?.delete(message.offset);
     }
     if (this.#start < chunk.count) return;
     this.#chunks.shift();

@@ -65,8 +65,12 @@ export interface DedupState {
   readonly hashed: HashedWindowCapture | undefined;
 }
 
+const ENDED_TOKENS_MAX = 1_000;
+
 /** The deduplication state of one partition. */
 export class Deduplicator {
+  /** The tokens of the last dead letters that ended here. A hint, which is not replicated. */
+  endedTokens: string[] | undefined;
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
   readonly #shard: DedupShard;
@@ -225,8 +229,10 @@ export class Deduplicator {
     this.#liveKeys = undefined;
   }
 
-  /** Frees some keys of ended messages. Called when a message ends. */
-  shrinkLiveKeys(): void {
+  /** Records the token of a message that ends, and frees some keys of ended messages. */
+  noteEnd(offset: number): void {
+    const token = this.#liveKeys?.tokens?.get(offset);
+    if (token && (this.endedTokens ??= []).push(token) > ENDED_TOKENS_MAX) this.endedTokens.shift();
     if (this.#liveKeys === undefined || !hasFeature(this.#shard.level, "drainedKeySweeps")) return;
     this.#liveKeys.shrink(this.#messages.count, this.#isLive);
   }

@@ -41,6 +41,7 @@ export interface KeysCapture {
 /** The methods that a partition may call directly. */
 export type VisibleKeys = Pick<
   KeyedMessages,
+  | "size"
   | "blockOf"
   | "returned"
   | "counts"

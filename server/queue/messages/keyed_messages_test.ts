@@ -324,13 +324,13 @@ Deno.test("dropOldest drops by offset, regardless of keys and turns", () => {
   assertEquals(bench.drain(consumer), "a2 -2 a3 a4");
 });
 
-Deno.test("an edit applies to new messages, and waiting ones keep their turns", () => {
+Deno.test("a new key limit applies to new messages, and waiting ones keep their turns", () => {
   const bench = new Bench({});
   bench.publish("a1 a2 a3");
-  bench.edit({ order: "key" });
+  bench.edit({ keyConcurrency: 1 });
   bench.publish("a4 a5 b1");
   const consumer = bench.consumer(20);
-  assertEquals(bench.dispatch(), "a1 a2 a3 a4 b1");
+  assertEquals(bench.dispatch(), "a4 b1 a1 a2 a3");
   bench.edit({});
   bench.publish("a6");
   assertEquals(bench.dispatch(), "a5 a6", "nothing limits them any more");

@@ -96,6 +96,7 @@ export type MessagesPart = Pick<
   | "passedOver"
   | "expiredToMs"
   | "expiredToOffset"
+  | "unindexed"
 >;
 
 /** The state needed to interpret delivery dates: see `feature_level.ts` and `cluster_clock.ts`. */
@@ -131,6 +132,8 @@ export const NO_MESSAGES: MessagesState = {
 export class Messages {
   /** The lowest live offset, or `nextOffset` if there is none. */
   lowOffset = 0;
+  /** While set, nothing is delivered: any message could overtake one of these. */
+  unindexed: MessagesPart["unindexed"];
   readonly #ranges: MessageRanges;
   #bytesPublished = 0;
   readonly #fresh = new FreshMessages();
@@ -322,9 +325,7 @@ export class Messages {
     return this.#awaited && this.#keyed;
   }
 
-  /**
-   * Applies the queue's key settings. Messages published while keys were ignored count as unkeyed.
-   */
+  /** Applies the queue's key settings. Waiting messages get a key only from `setKey`. */
   setKeyLimits(settings: QueueSettings, level: number): void {
     if (!this.usesKeys && this.#keyed?.size === 0) this.#keyed = undefined;
     this.#keyLimits = keyLimits(settings, level) ?? NO_LIMITS;
@@ -599,6 +600,17 @@ export class Messages {
     else this.#keyed!.enter(offset);
   }
 
+  /** Gives a key to a message that has none, unless it has ended. */
+  setKey(offset: number, hash: number): void {
+    const table = this.#table;
+    if (!this.has(offset) || table.hashOf(offset) !== NO_KEY) return;
+    const isFresh = this.#fresh.has(offset);
+    if (isFresh || table.stateOf(offset) === MessageState.ready) this.#leave(offset);
+    if (isFresh) table.set(offset, MessageState.ready, 0, 0);
+    table.setHash(offset, hash);
+    this.#ownKeyed.enter(offset);
+  }
+
   /** Makes a new message the next of a key, as its redelivery. */
   putFirst(offset: number, hash: number): void {
     const priority = this.#table.priorityOf(offset);
@@ -736,6 +748,7 @@ export class Messages {
       bytesPublished: this.#bytesPublished,
       ...(bytesHeld === 0 ? {} : { bytesHeld }),
       ...(passedOver === 0 ? {} : { passedOver }),
+      ...this.unindexed && { unindexed: this.unindexed },
       ...(expiresAtMs === 0 ? {} : { expiredToMs: expiresAtMs, expiredToOffset: offset }),
     };
   }
@@ -761,6 +774,7 @@ export class Messages {
   restore(part: MessagesPart): void {
     this.#fresh.state = part;
     this.lowOffset = part.freshOffset;
+    this.unindexed = part.unindexed;
     this.#bytesPublished = part.bytesPublished;
     const { bytesHeld, passedOver, expiredToMs, expiredToOffset = 0 } = part;
     if (bytesHeld !== undefined) this.#ranges.ownSizes.restoreBytes(bytesHeld);

@@ -108,6 +108,7 @@ export class Dispatcher {
   get #allowance(): number {
     const { shard, features, hasOverdueExpiry } = this.#lifecycle;
     if (hasOverdueExpiry || features.get(COOLDOWNS)?.get() !== undefined) return 0;
+    if (this.#messages.unindexed !== undefined) return 0;
     const freeRows = Math.max(0, rowsMaxOf(shard) - this.#messages.leases.size);
     if (shard.throttles.size === 0) return freeRows;
     const deliveredMax = shard.throttles.get(this.#partition.identity.id)?.deliveredMax ?? Infinity;

@@ -633,10 +633,15 @@ export class Partition {
     if (ratePerSecond > 0 || keyRatePerSecond > 0) this.#applySettings();
   }
 
-  /** Applies a changed TTL or delay to existing messages, if the settings enable that. */
+  /** Applies key order, and a changed TTL or delay if the settings enable that, to the backlog. */
   #applyRetroactively(before: QueueSettings, nowMs: number): void {
-    const { ttlMs, delayMs, retroactiveTtl, retroactiveDelay } = this.#identity.settings;
+    const { order, ttlMs, delayMs, retroactiveTtl, retroactiveDelay } = this.#identity.settings;
     const messages = this.#messages;
+    if (order !== "key") messages.unindexed = undefined;
+    else if (before.order !== "key" && hasFeature(this.#shard.level, "indexedKeys")) {
+      const hasUnkeyed = messages.count > (messages.keyed?.size ?? 0);
+      if (hasUnkeyed) messages.unindexed = { from: 0, end: messages.nextOffset };
+    }
     const slice = sliceOf(this.#shard);
     if (retroactiveTtl && ttlMs !== before.ttlMs) {
       messages.changeTtl({ fromMs: before.ttlMs, toMs: ttlMs }, nowMs);

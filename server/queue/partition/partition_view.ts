@@ -129,9 +129,19 @@ export class PartitionView {
     return this.#lifecycle.messages.keyed?.readyBlocked ?? 0;
   }
 
+  /** Whether a key waits for the dead letter with this token. */
+  isBlockedBy(token: string): boolean {
+    return this.features.get(BLOCKED_KEYS)?.byToken.has(token) ?? false;
+  }
+
   /** Whether a live message has a deduplication key that has no window. */
   hasLiveUnique(text: string): boolean {
     return this.features.get(DEDUPLICATION)?.isLive(text) ?? false;
+  }
+
+  /** See `Deduplicator.endedTokens`. */
+  get endedTokens(): readonly string[] {
+    return this.features.get(DEDUPLICATION)?.endedTokens ?? [];
   }
 
   /** See `PartitionGrowth.uniqueOffsets()`. */

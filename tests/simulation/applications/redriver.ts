@@ -20,14 +20,17 @@ async function redriveInBackground(
   counters.add(`client: redrives cancelled: ${state}`);
 }
 
-/** Redrives dead letters until the workload winds down. Consumers then drain the rest. */
+/** Redrives or deletes dead letters until the workload winds down. Consumers drain the rest. */
 export async function redrive(application: Application, client: Client): Promise<void> {
   const { random, workload, world: { counters } } = application;
-  const { queues } = workload.settings;
+  const { queues, deletesDeadLetters } = workload.settings;
   while (!workload.diligent) {
     try {
       const queue = client.queue(random.pick(queues).name);
-      if (random.chance(0.5)) await redriveInBackground(application, queue);
+      if (deletesDeadLetters && random.chance(0.25)) {
+        await queue.purgeDeadLetters();
+        counters.add("client: dead letters purged");
+      } else if (random.chance(0.5)) await redriveInBackground(application, queue);
       else {
         const { moved } = await queue.redriveDeadLetters({
           limit: random.pick([1, 10, undefined]),

@@ -70,6 +70,8 @@ export interface WorkloadSettings {
   readonly producersShareName: boolean;
   /** Number of applications that redrive dead letters. */
   readonly redrivers: number;
+  /** Whether the redrivers also delete dead letters. */
+  readonly deletesDeadLetters?: boolean;
   /** Number of applications that use sessionless receives. */
   readonly receivers: number;
   /** Whether consumers also consume dead letters before wind-down. */
@@ -266,6 +268,7 @@ export function withBlockedKeys(settings: WorkloadSettings): WorkloadSettings {
     asks: { ...settings.asks, key: 1 },
     nackChance: 0.3,
     redrivers: 1,
+    deletesDeadLetters: true,
     deadLettersAreConsumed: false,
   };
 }

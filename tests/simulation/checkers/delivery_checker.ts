@@ -287,6 +287,9 @@ export class DeliveryChecker {
     what: string,
     together?: readonly ModelMessage[],
   ): void {
+    if (partition.unindexed !== undefined) {
+      this.#host.violated("nothing overtakes a backlog whose keys are unknown", entry, what);
+    }
     if (partition.isCooling(message)) {
       this.#host.violated("a cooldown delivers nothing", entry, what);
     }

@@ -2,8 +2,8 @@
  * Checks queues that schedule deliveries by key. Each delivered message must be the next one of its
  * key, and within the key's concurrency and rate limits.
  *
- * As in the queue machine, a message counts as keyed only if it was published while a key setting
- * was active.
+ * As in the queue machine, a message counts as keyed if it was published while a key setting was
+ * active, or if an edit to key order has indexed it.
  *
  * Not checked: which key is served next (see `server/queue/machine/model_test.ts`), and that no key
  * is stuck. A stuck key would still show, because no message may remain at the end of a run.
@@ -62,7 +62,7 @@ export class KeyChecker {
     for (const rate of this.#rates.values()) rate.arrive(laterMs);
   }
 
-  /** Records a published message. */
+  /** Records a published or indexed message. */
   published(message: KeyedMessage): void {
     const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
     const matters = order === "key" || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
@@ -70,10 +70,11 @@ export class KeyChecker {
     if (key === undefined || !matters) return;
     this.#keyed.add(offset);
     if (!this.#messages.has(key)) this.#messages.set(key, []);
-    this.#messages.get(key)!.push(message);
+    const own = this.#messages.get(key)!;
+    own.splice(own.findLastIndex((other) => other.offset < offset) + 1, 0, message);
   }
 
-  /** Whether a message has a key and was published while a key setting was active. */
+  /** Whether a message is scheduled by its key. */
   has(offset: number): boolean {
     return this.#keyed.has(offset);
   }

@@ -13,6 +13,7 @@
  */
 
 import { isAlive, type ModelMessage } from "../model/message_model.ts";
+import { nameOfAlive } from "../model/message_name.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { PublishRecord } from "./queue_checker.ts";
 
@@ -47,6 +48,14 @@ export class KeyOrderChecker {
   /** Published messages that are not stored yet, by message name. */
   readonly #expected = new Map<string, Expected>();
   readonly #lineOf = new Map<ModelMessage, Line>();
+  /** By token. */
+  readonly #deadLetters = new Map<string, ModelMessage>();
+
+  /** Whether the dead letter with the token of a blocked key is in a queue. */
+  hasDeadLetter(token: string): boolean {
+    const message = this.#deadLetters.get(token);
+    return message !== undefined && isAlive(message);
+  }
 
   /** Records the start of a publish. */
   publishing(record: PublishRecord): void {
@@ -60,6 +69,8 @@ export class KeyOrderChecker {
 
   /** Checks a newly stored message and returns the violation, if any. */
   stored(partition: ModelPartition, message: ModelMessage): string | undefined {
+    const { id, unique } = message;
+    if (unique !== undefined && id !== nameOfAlive(id)) this.#deadLetters.set(unique, message);
     const expected = this.#expected.get(message.id);
     if (expected === undefined) return undefined;
     // Track only the first time it is stored: a redriven dead letter has the same name, but is

@@ -149,6 +149,8 @@ export class ModelPartition {
   readonly #openBursts = new Map<string, ModelMessage>();
   /** Whether keyed and unkeyed messages have shared the count of the starvation limit. */
   hasMergedKeys = false;
+  /** After an edit to key order: the offsets that are not scheduled by key yet. */
+  unindexed: { readonly from: number; readonly end: number } | undefined;
   /** The tokens whose dead letters the leader has declared gone. */
   readonly unblocked = new Set<string>();
   /** By old partition: the hashes of the only keys that have yet to drain there. */
@@ -281,13 +283,19 @@ export class ModelPartition {
     this.#host.count("queue: bursts ended by a later message");
   }
 
-  /** The key that a cooldown pauses; `undefined` if it pauses the partition. */
-  cooldownKeyOf(key: string | undefined, offset = -1): string | undefined {
-    const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.settings;
-    const usesKeys = order === "key" || fairKeys || keyConcurrency + keyRatePerSecond > 0;
-    const job = this.messageAt(offset);
-    const isUnkeyed = job !== undefined && isAlive(job) && !this.keys.has(offset);
-    return this.#host.level >= 7 && (!usesKeys || isUnkeyed) ? undefined : key;
+  /** Schedules the backlog's messages below an offset by their keys. */
+  indexKeys(fromOffset: number, nextOffset: number): void {
+    if (this.unindexed?.from !== fromOffset) return;
+    const { end } = this.unindexed;
+    for (const message of this.messages) {
+      const { offset, state } = message;
+      if (offset >= nextOffset || !isAlive(message) || this.keys.has(offset)) continue;
+      if (state === "ready") this.#linesOf(message).remove(message);
+      this.keys.published(message);
+      if (state === "ready") this.#linesOf(message).add(message);
+      if (this.keys.has(offset)) this.#host.count("queue: messages of a backlog put in key order");
+    }
+    this.unindexed = nextOffset < end ? { from: nextOffset, end } : undefined;
   }
 
   /** Whether the partition was just added, so that keyed messages must wait. */
@@ -363,6 +371,11 @@ export class ModelPartition {
       for (const key of this.cooldowns.keys()) if (key !== undefined) this.cooldowns.delete(key);
     }
     if (order !== "key") this.#openBursts.clear();
+    if (!this.#isStrictlyOrdered) this.unindexed = undefined;
+    else if (before.order !== "key") {
+      const hasUnkeyed = this.messages.some((one) => isAlive(one) && !this.keys.has(one.offset));
+      if (hasUnkeyed) this.unindexed = { from: 0, end: this.nextOffset };
+    }
     this.jobs.update(settings.resultTtlMs, this.#host.nowMs);
     this.#limitRate();
     if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);

@@ -646,15 +646,22 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.left(command);
       case "saveCheckpoint":
         return this.#settles.saveCheckpoint(entry, command, reply);
+      case "indexKeys":
+        return this.partition(entry, command.partitionId)
+          .indexKeys(command.fromOffset, command.nextOffset);
       case "unblockKeys": {
         const { keys, unblocked } = this.partition(entry, command.partitionId);
-        for (const token of command.tokens) if (keys.blockers.delete(token)) unblocked.add(token);
+        for (const token of command.tokens.filter((one) => keys.blockers.delete(one))) {
+          unblocked.add(token);
+          if (!this.#cluster.keyOrder.hasDeadLetter(token)) continue;
+          this.violated("a key is freed only after its dead letter has ended", entry, token);
+        }
         return this.count("queue: keys freed because their dead letter is gone");
       }
       case "setCooldown": {
         const partition = this.partition(entry, command.partitionId);
         const { cooldowns, isHolding, lifted } = partition;
-        const key = partition.cooldownKeyOf(command.key, command.offset);
+        const key = command.key;
         const isLifted = lifted.has(undefined) || lifted.has(command.key);
         if (command.isInherited && (isLifted || !isHolding)) {
           if (reply.kind === "ok") return;
@@ -669,7 +676,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "liftCooldowns": {
         const partition = this.partition(entry, command.partitionId);
         const { cooldowns, isHolding, lifted } = partition;
-        const key = partition.cooldownKeyOf(command.key);
+        const key = command.key;
         if (isHolding && this.level >= 6) lifted.add(command.key);
         return key === undefined ? cooldowns.clear() : void cooldowns.delete(key);
       }

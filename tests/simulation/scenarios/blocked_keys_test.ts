@@ -6,11 +6,13 @@
 
 import { assertEquals } from "@std/assert";
 import { partitionOfKey } from "../../../lib/wire/mod.ts";
-import { type CreateQueueOptions, ErrorCode } from "../../../mod.ts";
+import { type CreateQueueOptions, ErrorCode, type Queue } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /** Two keys that move to the second partition. */
 const [KEY, OTHER_KEY] = [..."abcdefgh"].filter((key) => partitionOfKey(key, 2) === 1);
+
+type Received = Awaited<ReturnType<Queue["receive"]>>[number];
 
 const fail = () => Promise.reject(new Error("The database is down"));
 
@@ -75,6 +77,72 @@ Deno.test("the manual's fencing token grows through repeated redrives, also with
     await stage.pass(1_000);
   }
   assertEquals(fences, [...new Set(fences)].sort());
+  await stage.end();
+});
+
+Deno.test("a backlog gets its key order when a worker declares it", async () => {
+  const stage = new ScenarioHarness(1, { shards: 3 });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
+  await stage.wait(client.createQueue("orders", { order: "fifo", backoffFirstMs: 100 }));
+  const queue = client.queue("orders");
+  // The key's messages are more than one step apart.
+  await stage.wait(queue.publish("created", { key: KEY }));
+  await stage.wait(Promise.all(Array.from({ length: 4_100 }, (_, at) => queue.publish(`${at}`))));
+  await stage.wait(queue.publish("paid", { key: KEY }));
+  await stage.wait(client.ensureQueue("orders", { order: "key" }));
+  await stage.wait(queue.publish("shipped", { key: KEY }));
+  const done: string[] = [];
+  await stage.wait(queue.work(async (job) => {
+    if (job.key === undefined) return;
+    if (job.text() !== "shipped" && job.failures === 0) await fail();
+    done.push(job.text());
+  }, { maxJobs: 4_105, concurrency: 500, onFailure: () => {} }));
+  assertEquals(done, ["created", "paid", "shipped"]);
+  await stage.end();
+});
+
+Deno.test("a deleted dead letter frees its key at once, however many keys are blocked", async () => {
+  const { stage, client, queue } = await blockedQueue();
+  const keys = Array.from({ length: 5_000 }, (_, at) => `key-${at}`);
+  await stage.wait(Promise.all(keys.map((key) => queue.publish(key, { key }))));
+  await stage.wait(queue.work(fail, { maxJobs: keys.length, concurrency: 500, onFailure() {} }));
+  await stage.pass(2_000);
+  const deadLetters = client.queue("contacts.dead");
+  // A search of all these keys takes three seconds.
+  for (let round = 0; round < 3; round++) {
+    const [{ key, leaseId }] = await stage.wait(deadLetters.receive({ max: 1 })) as [Received];
+    if (key !== KEY) await stage.wait(queue.publish(`after-${key}`, { key }));
+    await stage.wait(deadLetters.settle([{ leaseId, operation: "ack" }]));
+    assertEquals((await stage.wait(queue.receive({ waitMs: 1_100 })))[0]?.key, key);
+  }
+  await stage.end();
+});
+
+Deno.test("a dead letter that no key waits for is redriven to its key's current partition", async () => {
+  const { stage, client, queue, take } = await blockedQueue();
+  await stage.wait(client.editQueue("contacts", { order: "fifo" }));
+  assertEquals(await take(1), ["Paris"]);
+  await stage.wait(client.editQueue("contacts", { order: "key", partitions: 2 }));
+  await stage.pass(2_000);
+  await stage.wait(queue.redriveDeadLetters());
+  await stage.pass(1_000);
+  assertEquals((await stage.wait(queue.receive()))[0]?.partition, 1);
+  await stage.end();
+});
+
+Deno.test("a queue that a blocked key has filled accepts the redrives ahead of that key's", async () => {
+  const { stage, queue, take } = await blockedQueue({ maxMessages: 3 });
+  await stage.wait(queue.publish("Oslo"));
+  await stage.wait(queue.work((job) => job.reject(), { maxJobs: 1 }));
+  // London fails again, so that its dead letter follows Oslo's.
+  await stage.wait(queue.redriveDeadLetters({ reason: "maxDeliveries" }));
+  await stage.wait(queue.work(fail, { maxJobs: 1, onFailure: () => {} }));
+  for (const city of ["Bern", "Riga"]) await stage.wait(queue.publish(city, { key: KEY }));
+  await stage.pass(2_000);
+  await stage.wait(queue.startRedrive());
+  const cities = await take(5);
+  assertEquals(cities.filter((city) => city !== "Oslo"), ["London", "Paris", "Bern", "Riga"]);
   await stage.end();
 });
 

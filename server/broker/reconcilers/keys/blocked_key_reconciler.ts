@@ -5,7 +5,8 @@
  * TTL, a redrive to another queue, or the deletion of its queue.
  *
  * The poll searches only where the dead-letter queue last was, and accepts a stale response, which
- * can only delay a key. It therefore wakes no quiesced shard.
+ * can only delay a key. It therefore wakes no quiesced shard. Each poll has a slice of the tokens,
+ * and its reply adds those that have just ended, so a key does not wait for its slice.
  *
  * A token that the poll misses gets an exact search. A dead letter moves from an outbox to its
  * dead-letter queue, and with a redrive to that shard's outbox. One search of all shards can miss
@@ -15,12 +16,12 @@
  * @module
  */
 
-import { sleep } from "../../../lib/runtime/waiting.ts";
-import type { KeyBlocker } from "../../../format/transfer.ts";
-import type { PartitionInfo, ShardMachine } from "../../queue/mod.ts";
-import type { BlockerQuery } from "../cluster/internal_client.ts";
-import type { LogFields } from "../common/logger.ts";
-import { Reconciler } from "./reconciler.ts";
+import { sleep } from "../../../../lib/runtime/waiting.ts";
+import type { KeyBlocker } from "../../../../format/transfer.ts";
+import type { PartitionInfo, ShardMachine } from "../../../queue/mod.ts";
+import type { BlockerQuery, BlockerReply } from "../../cluster/internal_client.ts";
+import type { LogFields } from "../../common/logger.ts";
+import { Reconciler } from "../reconciler.ts";
 
 /** The pause after a search that has freed no key. */
 const POLL_MS = 500;
@@ -51,7 +52,8 @@ export class BlockedKeyReconciler extends Reconciler<number> {
 
   protected override async execute(partitionId: number, term: AbortSignal): Promise<void> {
     await sleep(this.host.clock, POLL_MS, term);
-    const partition = this.shard.machine.partition(partitionId);
+    const { machine } = this.shard;
+    const partition = machine.partition(partitionId);
     if (partition === undefined) return;
     const queue = partition.identity.queueName;
     const byQueue = Map.groupBy(partition.keyBlockers(), (one) => one.deadLetterQueue);
@@ -60,7 +62,8 @@ export class BlockedKeyReconciler extends Reconciler<number> {
       for (let at = 0; at < blockers.length; at += TOKENS_MAX) {
         let tokens = blockers.slice(at, at + TOKENS_MAX).map(({ token }) => token);
         for (const isExact of [false, true, true]) {
-          tokens = await this.#missing({ queue, deadLetterQueue, tokens, isExact }, oldest);
+          const missing = await this.#missing({ queue, deadLetterQueue, tokens, isExact }, oldest);
+          tokens = missing.filter((one) => machine.partition(partitionId)?.isBlockedBy(one));
         }
         if (tokens.length > 0) await this.proposeOwn({ kind: "unblockKeys", partitionId, tokens });
         else if (at + TOKENS_MAX < blockers.length) await sleep(this.host.clock, POLL_MS, term);
@@ -70,7 +73,7 @@ export class BlockedKeyReconciler extends Reconciler<number> {
 
   /** Searches all shards, or those of the dead-letter queue, and returns the tokens in none. */
   async #missing(
-    query: Omit<BlockerQuery, "partitionIds">,
+    query: Required<Omit<BlockerQuery, "partitionIds">>,
     oldest: KeyBlocker,
   ): Promise<string[]> {
     if (query.tokens.length === 0) return [];
@@ -84,25 +87,29 @@ export class BlockedKeyReconciler extends Reconciler<number> {
       const partitionIds = byShard.get(shard)?.map(({ id }) => id) ?? [];
       return client.findBlockers(shard, { ...query, partitionIds });
     }));
-    const found = new Set(replies.flat());
-    return query.tokens.filter((token) => !found.has(token));
+    const found = new Set(replies.flatMap(({ tokens }) => tokens));
+    const suspects = new Set([...query.tokens, ...replies.flatMap(({ ended }) => ended)]);
+    return [...suspects.difference(found)];
   }
 }
 
-/** The tokens of a query whose dead letters a shard may have. */
+/** Serves a query. A partition has a token if it stores the dead letter, or waits for it. */
 export function findBlockers(
   machine: Pick<ShardMachine, "outbox" | "partition">,
-  { queue, deadLetterQueue, partitionIds, tokens, isExact }: BlockerQuery,
-): readonly string[] {
+  { queue = "", deadLetterQueue = "", partitionIds, tokens, isExact }: BlockerQuery,
+): BlockerReply {
   const transfersTo = (target: string) =>
     machine.outbox.lanesTo(target).flatMap(({ transfers }) => transfers.values());
   const partitions = partitionIds.flatMap((id) => machine.partition(id) ?? []);
-  const isStored = (token: string) => partitions.some((one) => one.hasLiveUnique(token));
-  if (!isExact) return tokens.filter(isStored);
+  const isStored = (token: string) =>
+    partitions.some((one) => one.hasLiveUnique(token) || one.isBlockedBy(token));
+  if (!isExact) {
+    return { tokens: tokens.filter(isStored), ended: partitions.flatMap((one) => one.endedTokens) };
+  }
   // A missing partition is moving, and the token of a redriven message is only in the log.
   const isUnknown = partitions.length < partitionIds.length ||
     transfersTo(queue).some(({ as }) => as === "redrive");
-  if (isUnknown) return tokens;
   const inTransit = new Set(transfersTo(deadLetterQueue).map(({ death }) => death?.blockToken));
-  return tokens.filter((token) => inTransit.has(token) || isStored(token));
+  const found = tokens.filter((token) => isUnknown || inTransit.has(token) || isStored(token));
+  return { tokens: found, ended: [] };
 }
