@@ -123,8 +123,8 @@ export const verify = clusterCommand({
     "flowmq verify --json | jq 'select(.verdict != \"same\")'": "Show only the problems.",
   },
 
-  async answer(_, withCluster, { interrupted: signal, stdout: { paint } }) {
-    const comparisons = await withCluster((client) => client.cluster.compareReplicas({ signal }));
+  async run(_, client, { interrupted: signal, stdout: { paint } }) {
+    const comparisons = await client.cluster.compareReplicas({ signal });
     const judged = comparisons.flatMap(({ shard, replicas }) =>
       verdictsOf(replicas).map((verdict, i) => ({ ...replicas[i]!, shard, verdict }))
     );

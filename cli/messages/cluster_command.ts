@@ -27,32 +27,43 @@ export type WithCluster = <T>(
 /** The values of a cluster command's own flags and the shared ones. */
 export type ClusterValues<F extends Flags> = FlagValues<F & typeof clusterFlags>;
 
-export interface ClusterCommand<F extends Flags>
-  extends Omit<CommandDeclaration<F>, "flags" | "run"> {
-  /** The command's own flags. The connection flags and `--json` are added automatically. */
-  readonly flags?: F;
-  /**
-   * Runs the command and returns its output. Only `ask` connects to the cluster, so validate the
-   * arguments before calling it.
-   */
-  answer(
-    args: Arguments<F & typeof clusterFlags>,
-    ask: WithCluster,
-    terminal: Terminal,
-  ): Promise<CommandResult>;
-}
+/** Runs a command that connects for itself: see {@linkcode ClusterCommand}. */
+export type Answer<F extends Flags = Record<never, never>> = (
+  args: Arguments<F & typeof clusterFlags>,
+  withCluster: WithCluster,
+  terminal: Terminal,
+) => Promise<CommandResult>;
+
+/**
+ * Most commands have `run`, which gets a connected client. A command has `answer` instead if it
+ * must act without a connection, as to reject its arguments while the cluster is down.
+ */
+export type ClusterCommand<F extends Flags> =
+  & Omit<CommandDeclaration<F>, "flags" | "run">
+  & {
+    /** The command's own flags. The connection flags and `--json` are added automatically. */
+    readonly flags?: F;
+  }
+  & ({ readonly run: Run<F> } | { readonly answer: Answer<F> });
+
+type Run<F extends Flags> = (
+  args: Arguments<F & typeof clusterFlags>,
+  client: Client,
+  terminal: Terminal,
+) => Promise<CommandResult>;
 
 export function clusterCommand<const F extends Flags = Readonly<Record<never, never>>>(
-  { answer, flags, ...table }: ClusterCommand<F>,
+  command: ClusterCommand<F>,
 ): Command<F & typeof clusterFlags> {
   return defineCommand({
-    ...table,
-    flags: { ...flags!, ...clusterFlags },
-    run: (args, terminal) =>
-      answer(
-        args,
-        (work, options) => withClient(args.flags, terminal, `flowmq ${table.name}`, work, options),
-        terminal,
-      ),
+    ...command,
+    flags: { ...command.flags!, ...clusterFlags },
+    run(args, terminal) {
+      const withCluster: WithCluster = (work, options) =>
+        withClient(args.flags, terminal, `flowmq ${command.name}`, work, options);
+      return "run" in command
+        ? withCluster((client) => command.run(args, client, terminal))
+        : command.answer(args, withCluster, terminal);
+    },
   });
 }

@@ -19,9 +19,9 @@ export const backupRecordSuccess = clusterCommand({
     "flowmq backup record-success": "Record a backup after its upload.",
   },
 
-  async answer(_, withCluster) {
+  async run(_, client) {
     const request = { kind: "recordBackup", isPartial: false } as const;
-    await withCluster((client) => coreOf(client).shards.request("record the backup", request));
+    await coreOf(client).shards.request("record the backup", request);
     return { json: { recorded: true }, text: "recorded the time of the backup" };
   },
 });

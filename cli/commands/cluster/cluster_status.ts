@@ -327,16 +327,13 @@ export const clusterStatus = clusterCommand({
     "until flowmq cluster status; do sleep 1; done": "Wait until the cluster is healthy.",
   },
 
-  async answer({ flags }, withCluster, { stdout: { paint } }) {
-    const { clusterId, health, members, adminExpiry } = await withCluster(async (client) => {
-      const { clusterId, nodes } = await client.cluster.metadata();
-      const health = healthOf(await viewNodes(client, nodes, flags.server));
-      const [members, adminExpiry] = await Promise.all([
-        membersOf(client, health),
-        checkAdminExpiry(client, health),
-      ]);
-      return { clusterId, health, members, adminExpiry };
-    });
+  async run({ flags }, client, { stdout: { paint } }) {
+    const { clusterId, nodes } = await client.cluster.metadata();
+    const health = healthOf(await viewNodes(client, nodes, flags.server));
+    const [members, adminExpiry] = await Promise.all([
+      membersOf(client, health),
+      checkAdminExpiry(client, health),
+    ]);
     const versions = versionsOf(health.nodes);
     const table = formatTable(
       [

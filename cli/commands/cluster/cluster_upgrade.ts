@@ -156,69 +156,67 @@ const clusterUpgradeFinish = clusterCommand({
       "Finalize without node 3, whose machine is lost. Replace or remove the node afterward.",
   },
 
-  async answer({ flags: { lost = [], server, timeout } }, withCluster, { interrupted }) {
-    return await withCluster(async (client): Promise<CommandResult> => {
-      const { health, versions } = await inspectCluster(client, server);
-      const invalid = lost.filter((node) =>
-        !health.nodes.some(({ id, status }) => id === node && status === undefined)
+  async run({ flags: { lost = [], server, timeout } }, client, { interrupted }) {
+    const { health, versions } = await inspectCluster(client, server);
+    const invalid = lost.filter((node) =>
+      !health.nodes.some(({ id, status }) => id === node && status === undefined)
+    );
+    if (invalid.length > 0) {
+      throw new CommandError(
+        `--lost accepts only unreachable nodes of this cluster, not ${
+          formatNodeIds(invalid)
+        }: flowmq cluster status lists them`,
+        ExitCode.refused,
       );
-      if (invalid.length > 0) {
+    }
+    // Nodes that are joining or leaving are not waited for.
+    const changing = versions.delays.some(({ why }) => why === "away")
+      ? (await client.cluster.nodes()).filter(({ state }) => state !== "member").map((
+        { nodeId },
+      ) => nodeId)
+      : [];
+    const delays = versions.delays.filter(({ node, why }) =>
+      why === "too old" || why === "away" && !lost.includes(node) && !changing.includes(node)
+    );
+    if (delays.length > 0) {
+      const blocked = { ...versions, delays };
+      throw new CommandError(
+        [...describeUpgradeBlockers(blocked), lostNodeAdvice(blocked) ?? []].flat().join(" "),
+        ExitCode.refused,
+      );
+    }
+    await coreOf(client).shards.request(
+      "finish the upgrade",
+      { kind: "finishUpgrade", ...(lost.length > 0 && { lost }) },
+      {},
+    );
+    const { next, level } = versions;
+    if (next === undefined) {
+      return {
+        json: { featureLevel: level },
+        text: `nothing to finalize: the cluster is at feature level ${level}`,
+      };
+    }
+    if (lost.length > 0) {
+      return {
+        json: { featureLevel: next, lost },
+        text:
+          `the upgrade to feature level ${next} is final: now take out ${formatNodeIds(lost)} ` +
+          "with flowmq cluster replace or remove",
+      };
+    }
+    const endMs = performance.now() + timeout;
+    while (((await inspectCluster(client, server)).versions.level ?? 0) < next) {
+      if (performance.now() > endMs) {
         throw new CommandError(
-          `--lost accepts only unreachable nodes of this cluster, not ${
-            formatNodeIds(invalid)
-          }: flowmq cluster status lists them`,
-          ExitCode.refused,
+          `the upgrade is final, but not all shards have reached feature level ${next} yet: flowmq cluster status shows why`,
+          ExitCode.unreachable,
         );
       }
-      // Nodes that are joining or leaving are not waited for.
-      const changing = versions.delays.some(({ why }) => why === "away")
-        ? (await client.cluster.nodes()).filter(({ state }) => state !== "member").map((
-          { nodeId },
-        ) => nodeId)
-        : [];
-      const delays = versions.delays.filter(({ node, why }) =>
-        why === "too old" || why === "away" && !lost.includes(node) && !changing.includes(node)
-      );
-      if (delays.length > 0) {
-        const blocked = { ...versions, delays };
-        throw new CommandError(
-          [...describeUpgradeBlockers(blocked), lostNodeAdvice(blocked) ?? []].flat().join(" "),
-          ExitCode.refused,
-        );
-      }
-      await coreOf(client).shards.request(
-        "finish the upgrade",
-        { kind: "finishUpgrade", ...(lost.length > 0 && { lost }) },
-        {},
-      );
-      const { next, level } = versions;
-      if (next === undefined) {
-        return {
-          json: { featureLevel: level },
-          text: `nothing to finalize: the cluster is at feature level ${level}`,
-        };
-      }
-      if (lost.length > 0) {
-        return {
-          json: { featureLevel: next, lost },
-          text:
-            `the upgrade to feature level ${next} is final: now take out ${formatNodeIds(lost)} ` +
-            "with flowmq cluster replace or remove",
-        };
-      }
-      const endMs = performance.now() + timeout;
-      while (((await inspectCluster(client, server)).versions.level ?? 0) < next) {
-        if (performance.now() > endMs) {
-          throw new CommandError(
-            `the upgrade is final, but not all shards have reached feature level ${next} yet: flowmq cluster status shows why`,
-            ExitCode.unreachable,
-          );
-        }
-        await sleep(POLL_MS, interrupted);
-        interrupted.throwIfAborted();
-      }
-      return { json: { featureLevel: next }, text: `the cluster is now at feature level ${next}` };
-    });
+      await sleep(POLL_MS, interrupted);
+      interrupted.throwIfAborted();
+    }
+    return { json: { featureLevel: next }, text: `the cluster is now at feature level ${next}` };
   },
 });
 

@@ -38,10 +38,8 @@ const connectionLs = clusterCommand({
     "flowmq connection ls --user shop --protocol amqp": "List the AMQP connections of user shop.",
   },
 
-  async answer({ flags: { user, node, protocol } }, withCluster, { stdout }) {
-    const list = await withCluster((client) =>
-      client.cluster.connections({ user, nodeId: node, protocol })
-    );
+  async run({ flags: { user, node, protocol } }, client, { stdout }) {
+    const list = await client.cluster.connections({ user, nodeId: node, protocol });
     const nowMs = Date.now();
     const rows = list.connections.map((one) => ({
       id: one.id,
@@ -80,8 +78,8 @@ const connectionClose = clusterCommand({
   positionals: [{ name: "ID", help: "The connection id, from flowmq connection ls." }],
   examples: { "flowmq connection close 2-0-k3f9a0c2x-17": "Close a connection to node 2." },
 
-  async answer({ positionals: [id] }, withCluster) {
-    const connection = await withCluster((client) => client.cluster.closeConnection(id!));
+  async run({ positionals: [id] }, client) {
+    const connection = await client.cluster.closeConnection(id!);
     return { json: connection, text: `closed ${describe(connection)}` };
   },
 });

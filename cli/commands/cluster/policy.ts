@@ -135,8 +135,8 @@ const policyLs = clusterCommand({
   },
   examples: { "flowmq policy ls": "List all policies." },
 
-  async answer({ flags: { queue } }, withCluster, { stdout }) {
-    const policies = await withCluster((client) => client.policies.list({ queue }));
+  async run({ flags: { queue } }, client, { stdout }) {
+    const policies = await client.policies.list({ queue });
     const rows = policies.map((policy) => ({
       policy: policy.name,
       pattern: oneLine(policy.pattern, 48) + (policy.local ? " (local)" : ""),
@@ -160,8 +160,8 @@ const policyInfo = clusterCommand({
   positionals: [policyArgument],
   examples: { "flowmq policy info shop": "Show the details of policy shop." },
 
-  async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const policy = await withCluster((client) => client.policies.info(name!));
+  async run({ positionals: [name] }, client, { stdout: { paint } }) {
+    const policy = await client.policies.info(name!);
     return {
       json: policy,
       text: [
@@ -193,8 +193,8 @@ const policyRm = clusterCommand({
   positionals: [policyArgument],
   examples: { "flowmq policy rm shop": "Delete policy shop." },
 
-  async answer({ positionals: [name] }, withCluster) {
-    const removed = await withCluster((client) => client.policies.delete(name!));
+  async run({ positionals: [name] }, client) {
+    const removed = await client.policies.delete(name!);
     return {
       json: { name, removed },
       text: removed ? `removed policy ${name}` : `policy ${name} does not exist`,

@@ -216,8 +216,8 @@ const batchLs = clusterCommand({
   flags: { unfinished: switchFlag({ help: "List only open and sealed batches." }) },
   examples: { "flowmq batch ls albums --unfinished": "List the running batches." },
 
-  async answer({ flags: { unfinished }, positionals: [queue] }, withCluster, { stdout }) {
-    const batches = await withCluster((client) => client.batches.list(queue!, { unfinished }));
+  async run({ flags: { unfinished }, positionals: [queue] }, client, { stdout }) {
+    const batches = await client.batches.list(queue!, { unfinished });
     const rows = batches.map((batch) => ({
       id: oneLine(batch.id, 300),
       state: batch.state,

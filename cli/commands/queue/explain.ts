@@ -43,18 +43,16 @@ export const explain = clusterCommand({
     "flowmq explain orders/0/17": "Explain the state of one message.",
   },
 
-  async answer({ positionals: [target] }, withCluster, { interrupted: signal }) {
-    return await withCluster(async (client) => {
-      const [explanations, ...notes] = await Promise.all([
-        client.explain(target!, { signal }),
-        blockedMoveLines(client, target!, signal),
-        blockedIncomingLines(client, target!, signal),
-        completionJobLines(client, target!),
-        missingFallbackLine(client, target!),
-      ]);
-      const text = explanations.map(({ sentence }) => sentence);
-      return { json: explanations, text, notes: notes.flat() };
-    });
+  async run({ positionals: [target] }, client, { interrupted: signal }) {
+    const [explanations, ...notes] = await Promise.all([
+      client.explain(target!, { signal }),
+      blockedMoveLines(client, target!, signal),
+      blockedIncomingLines(client, target!, signal),
+      completionJobLines(client, target!),
+      missingFallbackLine(client, target!),
+    ]);
+    const text = explanations.map(({ sentence }) => sentence);
+    return { json: explanations, text, notes: notes.flat() };
   },
 });
 

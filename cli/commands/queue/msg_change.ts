@@ -6,7 +6,7 @@
 
 import { shellWord } from "../../../lib/text/shell.ts";
 import type { Client, Promotion, Removal } from "../../../mod.ts";
-import { clusterCommand } from "../../messages/cluster_command.ts";
+import { type Answer, clusterCommand } from "../../messages/cluster_command.ts";
 import { jobIdArgument } from "../../flags/common_arguments.ts";
 import { checkJobId } from "../../flags/id_arguments.ts";
 import { describeError } from "../../terminal/describe_error.ts";
@@ -108,7 +108,7 @@ export function forEachMessageId<Result extends string>(
   sentences: Readonly<Record<Result, (id: string) => string>>,
   change: (client: Client, id: string) => Promise<Result>,
   detailsOf?: (client: Client, id: string, result: Result) => Promise<ResultDetails | undefined>,
-): Parameters<typeof clusterCommand>[0]["answer"] {
+): Answer {
   return async ({ flags: { json }, positionals }, withCluster, { stdout, stderr }) => {
     const ids = positionals.flatMap(expandRange).map(checkJobId);
     let firstExitCode: ExitCode = ExitCode.ok;

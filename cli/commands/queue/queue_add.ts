@@ -40,16 +40,13 @@ export const queueAdd = clusterCommand({
       "Set a rate limit and a concurrency limit per key. Keys do not block each other.",
   },
 
-  async answer({ flags, positionals: [name] }, withCluster) {
-    const [{ settings, partitions }, notes] = await withCluster(async (client) => {
-      const given = settingsFromFlags(flags);
-      const queue = await createQueue(client, name!, given);
-      return [queue, await settingsWarnings(client, queue)] as const;
-    });
+  async run({ flags, positionals: [name] }, client) {
+    const queue = await createQueue(client, name!, settingsFromFlags(flags));
+    const { settings, partitions } = queue;
     return {
       json: { name, settings, partitions },
       text: `queue ${name} is ready: ${describeSettings(settings)}`,
-      notes,
+      notes: await settingsWarnings(client, queue),
     };
   },
 });

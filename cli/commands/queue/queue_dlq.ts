@@ -84,33 +84,30 @@ const queueDlqLs = clusterCommand({
     "flowmq queue dlq ls mail --json | jq -r .reason | sort | uniq -c": "Count them by reason.",
   },
 
-  async answer({ flags, positionals: [name] }, withCluster, { stdout }) {
+  async run({ flags, positionals: [name] }, client, { stdout }) {
     const limit = flags.limit ?? (stdout.isTerminal ? limitOnTerminal : 2 ** 31 - 1);
     const table = new TableWriter(TITLES, stdout, stdout.paint.dim, "-");
     let shown = 0;
-    const [incoming, deadQueue] = await withCluster(async (client) => {
-      const place = await locateDeadLetters(coreOf(client), name!);
-      const show = (deadLetter: IncomingMessage, where: Whereabouts): void => {
-        shown++;
-        if (flags.json) stdout.line(JSON.stringify(deadLetterJson(deadLetter, where)));
-        else table.add(rowOf(deadLetter, where, place.queue));
-      };
-      // Query the outbox before the dead-letter queue. A dead letter that arrives between the two
-      // requests is then in both responses instead of neither.
-      const inTransit = await client.queue(place.queue).incoming({ limit, diedIn: place.only });
-      const expected = new Set(inTransit.messages.map(deadLetteringId));
-      const arrived: Pick<DeadLetter, "death">[] = [];
-      for await (const message of peekDeadLetters(coreOf(client), place, {})) {
-        const deadLetter = asPublished(message);
-        if (expected.has(deadLetteringId(deadLetter))) arrived.push({ death: deadLetter.death });
-        show(deadLetter, { id: message.id, offset: message.offset });
-        if (shown === limit) break;
-      }
-      const pending = stillInTransit(inTransit, arrived, limit - shown);
-      if (shown + pending.count === 0) await checkSourceQueue(client, name!, place);
-      for (const one of pending.messages) show(one, { arrived: false, obstacle: pending.obstacle });
-      return [pending, place.queue] as const;
-    });
+    const place = await locateDeadLetters(coreOf(client), name!);
+    const show = (deadLetter: IncomingMessage, where: Whereabouts): void => {
+      shown++;
+      if (flags.json) stdout.line(JSON.stringify(deadLetterJson(deadLetter, where)));
+      else table.add(rowOf(deadLetter, where, place.queue));
+    };
+    // Query the outbox before the dead-letter queue. A dead letter that arrives between the two
+    // requests is then in both responses instead of neither.
+    const inTransit = await client.queue(place.queue).incoming({ limit, diedIn: place.only });
+    const expected = new Set(inTransit.messages.map(deadLetteringId));
+    const arrived: Pick<DeadLetter, "death">[] = [];
+    for await (const message of peekDeadLetters(coreOf(client), place, {})) {
+      const deadLetter = asPublished(message);
+      if (expected.has(deadLetteringId(deadLetter))) arrived.push({ death: deadLetter.death });
+      show(deadLetter, { id: message.id, offset: message.offset });
+      if (shown === limit) break;
+    }
+    const pending = stillInTransit(inTransit, arrived, limit - shown);
+    if (shown + pending.count === 0) await checkSourceQueue(client, name!, place);
+    for (const one of pending.messages) show(one, { arrived: false, obstacle: pending.obstacle });
     table.end();
     const more = `There may be more dead letters. Raise --limit, which is ${limit}`;
     return {
@@ -118,10 +115,10 @@ const queueDlqLs = clusterCommand({
       text: [],
       notes: shown === limit ? [more] : [],
       textNotes: [
-        shown + incoming.count === 0 ? `queue ${name} has no dead letters` : undefined,
-        inTransitNote(incoming, deadQueue),
+        shown + pending.count === 0 ? `queue ${name} has no dead letters` : undefined,
+        inTransitNote(pending, place.queue),
       ],
-      exitCode: incoming.isIncomplete ? ExitCode.unreachable : ExitCode.ok,
+      exitCode: pending.isIncomplete ? ExitCode.unreachable : ExitCode.ok,
     };
   },
 });
@@ -238,21 +235,18 @@ const queueDlqPurge = clusterCommand({
     "flowmq queue dlq purge mail": "Delete all dead letters of queue mail.",
   },
 
-  async answer({ positionals: [name] }, withCluster) {
-    const [purged, left, location] = await withCluster(async (client) => {
-      const place = await locateDeadLetters(coreOf(client), name!);
-      const count = await client.queue(name!).purgeDeadLetters();
-      const left = await countDeadLetters(coreOf(client), name!, place);
-      if (count + totalOf(left) === 0) await checkSourceQueue(client, name!, place);
-      return [count, left, place] as const;
-    });
+  async run({ positionals: [name] }, client) {
+    const place = await locateDeadLetters(coreOf(client), name!);
+    const purged = await client.queue(name!).purgeDeadLetters();
+    const left = await countDeadLetters(coreOf(client), name!, place);
     const remaining = totalOf(left);
+    if (purged + remaining === 0) await checkSourceQueue(client, name!, place);
     return {
       json: { name, purged, ...remaining > 0 && { remaining } },
       text: `purged ${formatMany(purged, "dead letter")} of queue ${name}`,
       notes: [
-        remaining === 0 ? undefined : describeRemaining(name!, location, left),
-        inTransitNote(left.incoming, location.queue),
+        remaining === 0 ? undefined : describeRemaining(name!, place, left),
+        inTransitNote(left.incoming, place.queue),
       ],
       exitCode: remaining > 0
         ? ExitCode.failed

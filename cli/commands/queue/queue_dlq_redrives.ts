@@ -26,8 +26,8 @@ const queueDlqRedrives = clusterCommand({
     "flowmq queue dlq redrives mail": "List the redrives of queue mail.",
   },
 
-  async answer({ positionals: [name] }, withCluster, { stdout }) {
-    const redrives = await withCluster((client) => redrivesOf(client, name!));
+  async run({ positionals: [name] }, client, { stdout }) {
+    const redrives = await redrivesOf(client, name!);
     const rows = redrives.map((one) => ({
       id: oneLine(one.id, 32),
       state: one.reason === undefined ? one.state : `${one.state}: ${oneLine(one.reason, 60)}`,
@@ -67,12 +67,10 @@ const queueDlqCancel = clusterCommand({
       "Stop the running redrive, for example because messages fail again.",
   },
 
-  async answer({ positionals: [name, id] }, withCluster) {
-    const redrive = await withCluster(async (client) => {
-      const running = id ??
-        (await redrivesOf(client, name!)).find(({ state }) => state === "running")?.id;
-      return running && await client.queue(name!).cancelRedrive(running);
-    });
+  async run({ positionals: [name, id] }, client) {
+    const running = id ??
+      (await redrivesOf(client, name!)).find(({ state }) => state === "running")?.id;
+    const redrive = running && await client.queue(name!).cancelRedrive(running);
     if (!redrive) return { json: { queue: name }, text: `queue ${name} has no running redrive` };
     return {
       json: redriveJson(name!, redrive),

@@ -67,28 +67,23 @@ export const queueInfo = clusterCommand({
     "flowmq queue info mail": "Show the details of queue mail.",
   },
 
-  async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const [report, activity, storage, incoming, dying, deadQueue, notes, subscriptions, policies] =
-      await withCluster(
-        async (client) => {
-          const queue = client.queue(name!);
-          const place = await locateDeadLetters(coreOf(client), name!);
-          const info = queue.info();
-          return Promise.all([
-            info,
-            queue.activity(),
-            queue.storage(),
-            queue.incoming({ limit: 0 }),
-            place.queue === name
-              ? NO_INCOMING
-              : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
-            place.queue,
-            info.then((report) => settingsWarnings(client, report)),
-            queue.subscriptions(),
-            info.then(() => client.policies.list({ queue: name! })),
-          ]);
-        },
-      );
+  async run({ positionals: [name] }, client, { stdout: { paint } }) {
+    const queue = client.queue(name!);
+    const place = await locateDeadLetters(coreOf(client), name!);
+    const info = queue.info();
+    const [report, activity, storage, incoming, dying, notes, subscriptions, policies] =
+      await Promise.all([
+        info,
+        queue.activity(),
+        queue.storage(),
+        queue.incoming({ limit: 0 }),
+        place.queue === name
+          ? NO_INCOMING
+          : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
+        info.then((report) => settingsWarnings(client, report)),
+        queue.subscriptions(),
+        info.then(() => client.policies.list({ queue: name! })),
+      ]);
     const inTransitJson = ({ count, obstacle }: IncomingReport) =>
       count === 0 ? undefined : { count, obstacle };
     return {
@@ -113,7 +108,7 @@ export const queueInfo = clusterCommand({
           ? [`jobs keep failing: see flowmq job ls ${report.name} --state retrying`]
           : [],
         ...(isNone(incoming) ? [] : [incomingLine(incoming, "message", name!)]),
-        ...(isNone(dying) ? [] : [incomingLine(dying, "dead letter", deadQueue)]),
+        ...(isNone(dying) ? [] : [incomingLine(dying, "dead letter", place.queue)]),
         trafficLine(activity),
         ...keyLine(activity),
         ...recordsLine(report),

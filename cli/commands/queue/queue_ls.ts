@@ -39,12 +39,10 @@ export const queueLs = clusterCommand({
     "flowmq queue ls --tag team=mail": "Filter by a tag set with queue add or queue edit.",
   },
 
-  async answer({ flags: { tag } }, withCluster, { stdout }) {
+  async run({ flags: { tag } }, client, { stdout }) {
     const tags = Object.fromEntries(tag);
     const halted: string[] = [];
-    const reports = await withCluster((client) =>
-      queueReports(coreOf(client), { tags }, (name) => halted.push(name))
-    );
+    const reports = await queueReports(coreOf(client), { tags }, (name) => halted.push(name));
     const none = tag.length > 0
       ? "no queue has these tags"
       : "no queues yet: create one with flowmq queue add or flowmq pub";

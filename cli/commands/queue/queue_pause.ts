@@ -26,8 +26,8 @@ const queuePause = clusterCommand({
     "flowmq queue pause mail": "Stop deliveries while the mail server is down.",
   },
 
-  async answer({ positionals: [name] }, withCluster) {
-    await withCluster((client) => client.queue(name!).pause());
+  async run({ positionals: [name] }, client) {
+    await client.queue(name!).pause();
     return { json: { name, paused: true }, text: `paused queue ${name}` };
   },
 });
@@ -42,8 +42,8 @@ const queueResume = clusterCommand({
     "flowmq queue resume mail": "Start delivering again.",
   },
 
-  async answer({ positionals: [name] }, withCluster) {
-    await withCluster((client) => client.queue(name!).resume());
+  async run({ positionals: [name] }, client) {
+    await client.queue(name!).resume();
     return { json: { name, paused: false }, text: `resumed queue ${name}` };
   },
 });

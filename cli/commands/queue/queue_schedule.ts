@@ -6,12 +6,12 @@
 
 import { ScheduleTimes } from "../../../server/broker/time/schedule_times.ts";
 import { scheduleJson } from "../../../server/ports/http/common/json_forms.ts";
-import type { Queue, ScheduleInfo } from "../../../mod.ts";
+import type { Client, ScheduleInfo } from "../../../mod.ts";
 import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { decodeText, hasByteOrderMark } from "../../../lib/text/decode_text.ts";
-import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
 import {
   checkMutuallyExclusive,
   collectHeaders,
@@ -140,21 +140,19 @@ const queueScheduleAdd = clusterCommand({
       headers: collectHeaders(flags.header),
       body: file === undefined ? body ?? "" : await readBody(file),
     };
-    const [{ schedule, created }, owner] = await withSchedules(
-      withCluster,
-      name!,
-      (all) =>
-        replace ? all.ensure(id!, { ...options, create: false }) : all.add({ id, ...options }),
-    );
-    return {
-      json: { ...scheduleJson(name!, schedule), created },
-      text:
-        `schedule ${schedule.id} of ${owner} ${
-          created ? "created" : replace ? "is up to date" : "already exists"
-        }: ` +
-        `${formatTiming(schedule.timing)}, due ${dueTimes(schedule).join(", ")}`,
-      notes: [questionMarkWarning(schedule)],
-    };
+    return await withCluster(async (client) => {
+      const { schedules } = client.queue(name!);
+      const { schedule, created } = replace
+        ? await schedules.ensure(id!, { ...options, create: false })
+        : await schedules.add({ id, ...options });
+      const outcome = created ? "created" : replace ? "is up to date" : "already exists";
+      return {
+        json: { ...scheduleJson(name!, schedule), created },
+        text: `schedule ${schedule.id} of ${ownerOf(client, name!)} ${outcome}: ` +
+          `${formatTiming(schedule.timing)}, due ${dueTimes(schedule).join(", ")}`,
+        notes: [questionMarkWarning(schedule)],
+      };
+    });
   },
 });
 
@@ -187,8 +185,9 @@ const queueScheduleLs = clusterCommand({
     "flowmq queue schedule ls reports": "List the schedules of queue reports.",
   },
 
-  async answer({ positionals: [name] }, withCluster, { stdout }) {
-    const [schedules, owner] = await withSchedules(withCluster, name!, (all) => all.list());
+  async run({ positionals: [name] }, client, { stdout }) {
+    const schedules = await client.queue(name!).schedules.list();
+    const owner = ownerOf(client, name!);
     const none = `${owner} has no schedules. Create one with: flowmq queue schedule add`;
     const nowMs = Date.now();
     const rows = schedules.map((one) => ({
@@ -218,8 +217,8 @@ const queueSchedulePause = clusterCommand({
     "flowmq queue schedule pause reports daily": "Pause the schedule daily.",
   },
 
-  async answer({ positionals: [name, id] }, withCluster) {
-    return nextDueOutput(name!, await withSchedules(withCluster, name!, (all) => all.pause(id!)));
+  async run({ positionals: [name, id] }, client) {
+    return nextDueOutput(client, name!, await client.queue(name!).schedules.pause(id!));
   },
 });
 
@@ -233,8 +232,8 @@ const queueScheduleResume = clusterCommand({
     "flowmq queue schedule resume reports daily": "Resume the schedule daily.",
   },
 
-  async answer({ positionals: [name, id] }, withCluster) {
-    return nextDueOutput(name!, await withSchedules(withCluster, name!, (all) => all.resume(id!)));
+  async run({ positionals: [name, id] }, client) {
+    return nextDueOutput(client, name!, await client.queue(name!).schedules.resume(id!));
   },
 });
 
@@ -248,36 +247,27 @@ const queueScheduleRm = clusterCommand({
     "flowmq queue schedule rm reports daily": "Delete the schedule daily.",
   },
 
-  async answer({ positionals: [name, id] }, withCluster) {
-    const [, owner] = await withSchedules(withCluster, name!, (all) => all.remove(id!));
+  async run({ positionals: [name, id] }, client) {
+    await client.queue(name!).schedules.remove(id!);
     return {
       json: { queue: name, id, removed: true },
-      text: `removed schedule ${id} of ${owner}`,
+      text: `removed schedule ${id} of ${ownerOf(client, name!)}`,
     };
   },
 });
 
-/**
- * Returns the result of a request, and the owner of the schedules: "queue NAME" or "topic NAME".
- */
-function withSchedules<T>(
-  withCluster: WithCluster,
-  name: string,
-  request: (schedules: Queue["schedules"]) => Promise<T>,
-): Promise<[T, string]> {
-  return withCluster(async (client) => {
-    const result = await request(client.queue(name).schedules);
-    const topic = knownTopic(client, name);
-    return [result, topic === undefined ? `queue ${name}` : `topic ${topic}`];
-  });
+/** Returns "queue NAME" or "topic NAME". The client knows which only after a request. */
+function ownerOf(client: Client, name: string): string {
+  const topic = knownTopic(client, name);
+  return topic === undefined ? `queue ${name}` : `topic ${topic}`;
 }
 
 /** Reports the next due time of a schedule. */
-function nextDueOutput(name: string, [schedule, owner]: [ScheduleInfo, string]): CommandOutput {
+function nextDueOutput(client: Client, name: string, schedule: ScheduleInfo): CommandOutput {
   const next = schedule.paused ? "paused" : `next ${formatNext(schedule, Date.now())}`;
   return {
     json: scheduleJson(name, schedule),
-    text: `schedule ${schedule.id} of ${owner}: ${next}`,
+    text: `schedule ${schedule.id} of ${ownerOf(client, name)}: ${next}`,
   };
 }
 

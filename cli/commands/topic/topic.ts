@@ -59,18 +59,16 @@ const topicAdd = clusterCommand({
     "flowmq topic add orders --fallback unrouted": "Keep unmatched messages in queue unrouted.",
   },
 
-  async answer({ flags: { tag, ...flags }, positionals: [name] }, withCluster) {
+  async run({ flags: { tag, ...flags }, positionals: [name] }, client) {
     const tags = tag.length === 0 ? undefined : Object.fromEntries(tag);
-    return await withCluster(async (client) => {
-      const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
-      const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, evictStalled, tags });
-      const topic = await client.topics.create(withoutTopicPrefix(name!), options);
-      return {
-        json: topic,
-        text: `topic ${topic.name} is ready: ${describeOptions(topic)}`,
-        notes: [await fallbackWarning(client, topic)],
-      };
-    });
+    const { fallback, autoDelete, maxPendingBytes, evictStalled } = flags;
+    const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, evictStalled, tags });
+    const topic = await client.topics.create(withoutTopicPrefix(name!), options);
+    return {
+      json: topic,
+      text: `topic ${topic.name} is ready: ${describeOptions(topic)}`,
+      notes: [await fallbackWarning(client, topic)],
+    };
   },
 });
 
@@ -123,10 +121,8 @@ const topicLs = clusterCommand({
   flags: { tag: tagsFlag({ help: "List only topics with this tag." }) },
   examples: { "flowmq topic ls": "List all topics." },
 
-  async answer({ flags: { tag } }, withCluster, { stdout }) {
-    const topics = await withCluster((client) =>
-      client.topics.list({ tags: Object.fromEntries(tag) })
-    );
+  async run({ flags: { tag } }, client, { stdout }) {
+    const topics = await client.topics.list({ tags: Object.fromEntries(tag) });
     const none = tag.length > 0
       ? "no topic has these tags"
       : "no topics yet: create one with flowmq topic add";
@@ -149,12 +145,9 @@ const topicInfo = clusterCommand({
   positionals: [topicArgument],
   examples: { "flowmq topic info orders": "Show the details of topic orders." },
 
-  async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const [topic, subscriptionList, warning] = await withCluster(async (client) => {
-      const topic = client.topic(withoutTopicPrefix(name!));
-      const [info, subscriptions] = await Promise.all([topic.info(), topic.subscriptions()]);
-      return [info, subscriptions, await fallbackWarning(client, info)] as const;
-    });
+  async run({ positionals: [name] }, client, { stdout: { paint } }) {
+    const handle = client.topic(withoutTopicPrefix(name!));
+    const [topic, subscriptionList] = await Promise.all([handle.info(), handle.subscriptions()]);
     return {
       json: { ...topic, subscriptionList },
       text: [
@@ -164,7 +157,7 @@ const topicInfo = clusterCommand({
         ...topic.backpressure === undefined ? [] : [topic.backpressure],
         ...subscriptionTable(subscriptionList, "target", paint),
       ],
-      notes: [warning],
+      notes: [await fallbackWarning(client, topic)],
     };
   },
 });
@@ -184,13 +177,14 @@ const topicRm = clusterCommand({
   },
   examples: { "flowmq topic rm orders": "Delete topic orders." },
 
-  async answer({ flags: { ifUnused, force }, positionals: [text] }, withCluster) {
+  async run({ flags: { ifUnused, force }, positionals: [text] }, client) {
     const name = withoutTopicPrefix(text!);
-    const removed = await withCluster((client) =>
-      client.topics.delete(name, { ifUnused, force }).then(() => true, (error) => {
+    const removed = await client.topics.delete(name, { ifUnused, force }).then(
+      () => true,
+      (error) => {
         if (error instanceof TopicNotFoundError) return false;
         throw error;
-      })
+      },
     );
     return {
       json: { name, removed },
