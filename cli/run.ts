@@ -139,7 +139,10 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   ];
   for (const text of warnings) warn(terminal, args.flags, text);
   checkNetPermission(args);
-  const result = await command.run(args, terminal);
+  const positionals = args.positionals.map((text, i) =>
+    command.positionals[i]?.check?.(text) ?? text
+  );
+  const result = await command.run({ ...args, positionals }, terminal);
   return typeof result === "number"
     ? result
     : printOutput(result, args.flags["json"] === true, terminal);

@@ -24,6 +24,8 @@ export interface Positional {
   /** Whether the argument can be repeated. Only the last positional can. */
   readonly repeats?: boolean;
   readonly optional?: boolean;
+  /** Validates and normalizes an argument that does not repeat, or throws a `UsageError`. */
+  readonly check?: (text: string) => string;
   /**
    * Whether `-` means the same as omitting the argument, for commands that then use stdin or
    * stdout.

@@ -36,7 +36,7 @@ export type Answer<F extends Flags = Record<never, never>> = (
 
 /**
  * Most commands have `run`, which gets a connected client. A command has `answer` instead if it
- * must act without a connection, as to reject its arguments while the cluster is down.
+ * must act before it connects, for example to reject flags that conflict.
  */
 export type ClusterCommand<F extends Flags> =
   & Omit<CommandDeclaration<F>, "flags" | "run">

@@ -26,7 +26,6 @@ import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
 import { formatNodeIds } from "../../../lib/text/counts.ts";
-import type { CommandResult } from "../../flags/command.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -36,12 +35,13 @@ import type { Terminal } from "../../terminal/terminal.ts";
 
 const PEER_PORT = 7402;
 
-const nodeArgument = { name: "NODE", help: "The number of the node." } as const;
+const nodeArgument = { name: "NODE", help: "The number of the node.", check: checkNode } as const;
 
 const hostArgument = {
   name: "HOST",
   help: "The new machine's host name or IP address, as its peers reach it. Add :PORT if " +
     `its peer port is not ${PEER_PORT}.`,
+  check: readPeerAddress,
 } as const;
 
 const resumeNote =
@@ -70,29 +70,27 @@ const clusterAdd = clusterCommand({
     "flowmq cluster add d.example": "Add a node on d.example.",
   },
 
-  async answer({ flags, positionals: [host] }, withCluster, terminal) {
-    const address = readPeerAddress(host!);
-    return await withCluster(async (client): Promise<CommandResult> => {
-      const cluster = await inspect(client, flags, terminal);
-      const known = nodeAt(cluster.list, address);
-      if (known !== undefined && known.change === undefined) {
-        const json = { ...jsonOf(known), changed: false, ...(flags.dryRun && { dryRun: true }) };
-        return {
-          json,
-          text: `node ${known.id} at ${address} is already a member: nothing changed`,
-        };
-      }
-      const steps = known === undefined ? instructions(cluster, address, flags) : [];
-      for (const line of steps) terminal.stderr.line(line);
-      if (flags.dryRun) {
-        return {
-          json: { peerAddress: address, dryRun: true },
-          text: `would add a node at ${address}`,
-        };
-      }
-      const node = await cluster.changes.joined(address);
-      return { json: jsonOf(node), text: `node ${node.id} at ${address} is a member` };
-    });
+  async run({ flags, positionals: [host] }, client, terminal) {
+    const address = host!;
+    const cluster = await inspect(client, flags, terminal);
+    const known = nodeAt(cluster.list, address);
+    if (known !== undefined && known.change === undefined) {
+      const json = { ...jsonOf(known), changed: false, ...(flags.dryRun && { dryRun: true }) };
+      return {
+        json,
+        text: `node ${known.id} at ${address} is already a member: nothing changed`,
+      };
+    }
+    const steps = known === undefined ? instructions(cluster, address, flags) : [];
+    for (const line of steps) terminal.stderr.line(line);
+    if (flags.dryRun) {
+      return {
+        json: { peerAddress: address, dryRun: true },
+        text: `would add a node at ${address}`,
+      };
+    }
+    const node = await cluster.changes.joined(address);
+    return { json: jsonOf(node), text: `node ${node.id} at ${address} is a member` };
   },
 });
 
@@ -120,57 +118,55 @@ const clusterRemove = clusterCommand({
     "flowmq cluster remove 3 --dry-run": "Check the removal, and show which nodes would remain.",
   },
 
-  async answer({ flags, positionals: [number] }, withCluster, terminal) {
-    const nodeId = readNode(number!);
-    return await withCluster(async (client): Promise<CommandResult> => {
-      const cluster = await inspect(client, flags, terminal);
-      const { changes, list } = cluster;
-      rejectIf(unknownNodeProblem(list, nodeId));
-      const node = list.nodes.find(({ id }) => id === nodeId);
-      if (node === undefined) {
-        // The node is already removed. Send the request anyway, so that the permission is checked.
-        if (!flags.dryRun) await client.cluster.removeNode(nodeId);
-        return {
-          json: {
-            node: nodeId,
-            removed: true,
-            changed: false,
-            ...(flags.dryRun && { dryRun: true }),
-          },
-          text: `node ${nodeId} is not in the cluster: nothing changed`,
-        };
-      }
-      warnIfFinalizing(cluster, nodeId, "restart another node", terminal);
-      const staying = list.nodes.filter(({ id, change }) => id !== nodeId && change === undefined);
-      const remaining = staying.map(({ id }) => id);
-      const notes = [
-        remaining.length === 2
-          ? "only two nodes remain, so the cluster cannot tolerate a failure"
-          : undefined,
-      ];
-      if (flags.dryRun) {
-        rejectIf(removalBlocker(list, nodeId, cluster.responding));
-        return {
-          json: {
-            node: nodeId,
-            peerAddress: node.peerAddress,
-            removed: false,
-            remaining,
-            dryRun: true,
-          },
-          text: `would remove node ${nodeId} at ${node.peerAddress}, leaving ${
-            formatNodeIds(remaining)
-          }`,
-          notes,
-        };
-      }
-      await changes.remove(nodeId);
+  async run({ flags, positionals: [number] }, client, terminal) {
+    const nodeId = Number(number);
+    const cluster = await inspect(client, flags, terminal);
+    const { changes, list } = cluster;
+    rejectIf(unknownNodeProblem(list, nodeId));
+    const node = list.nodes.find(({ id }) => id === nodeId);
+    if (node === undefined) {
+      // The node is already removed. Send the request anyway, so that the permission is checked.
+      if (!flags.dryRun) await client.cluster.removeNode(nodeId);
       return {
-        json: { node: nodeId, removed: true },
-        text: `node ${nodeId} has left the cluster`,
+        json: {
+          node: nodeId,
+          removed: true,
+          changed: false,
+          ...(flags.dryRun && { dryRun: true }),
+        },
+        text: `node ${nodeId} is not in the cluster: nothing changed`,
+      };
+    }
+    warnIfFinalizing(cluster, nodeId, "restart another node", terminal);
+    const staying = list.nodes.filter(({ id, change }) => id !== nodeId && change === undefined);
+    const remaining = staying.map(({ id }) => id);
+    const notes = [
+      remaining.length === 2
+        ? "only two nodes remain, so the cluster cannot tolerate a failure"
+        : undefined,
+    ];
+    if (flags.dryRun) {
+      rejectIf(removalBlocker(list, nodeId, cluster.responding));
+      return {
+        json: {
+          node: nodeId,
+          peerAddress: node.peerAddress,
+          removed: false,
+          remaining,
+          dryRun: true,
+        },
+        text: `would remove node ${nodeId} at ${node.peerAddress}, leaving ${
+          formatNodeIds(remaining)
+        }`,
         notes,
       };
-    });
+    }
+    await changes.remove(nodeId);
+    return {
+      json: { node: nodeId, removed: true },
+      text: `node ${nodeId} has left the cluster`,
+      notes,
+    };
   },
 });
 
@@ -191,46 +187,44 @@ const clusterReplace = clusterCommand({
     "flowmq cluster replace 3 d.example": "Replace node 3, whose machine is lost, with d.example.",
   },
 
-  async answer({ flags, positionals: [number, host] }, withCluster, terminal) {
-    const nodeId = readNode(number!);
-    const address = readPeerAddress(host!);
-    return await withCluster(async (client): Promise<CommandResult> => {
-      const cluster = await inspect(client, flags, terminal);
-      const { changes, list } = cluster;
-      rejectIf(replacementProblem(list, nodeId, address));
-      const old = list.nodes.find(({ id }) => id === nodeId);
-      const leavesFirst = old?.peerAddress === address;
-      if (leavesFirst) rejectIf(removalBlocker(list, nodeId, cluster.responding));
-      const known = leavesFirst ? undefined : nodeAt(list, address);
-      const steps = known === undefined ? instructions(cluster, address, flags) : [];
-      warnIfFinalizing(
-        cluster,
-        nodeId,
-        leavesFirst ? "restart another node" : "start the new node",
-        terminal,
-      );
-      if (old === undefined) terminal.stderr.line(`node ${nodeId} is no longer in the cluster`);
-      if (leavesFirst && !flags.dryRun) await changes.remove(nodeId);
-      for (const line of steps) terminal.stderr.line(line);
-      if (flags.dryRun) {
-        const addition = known === undefined
-          ? `add a node at ${address}`
-          : `keep node ${known.id} at ${address}`;
-        const removal = old === undefined ? [] : [`remove node ${nodeId} at ${old.peerAddress}`];
-        return {
-          json: { peerAddress: address, replaces: nodeId, dryRun: true },
-          text: `would ${
-            (leavesFirst ? [...removal, addition] : [addition, ...removal]).join(", then ")
-          }`,
-        };
-      }
-      const node = await changes.joined(address);
-      await changes.remove(nodeId);
+  async run({ flags, positionals: [number, host] }, client, terminal) {
+    const nodeId = Number(number);
+    const address = host!;
+    const cluster = await inspect(client, flags, terminal);
+    const { changes, list } = cluster;
+    rejectIf(replacementProblem(list, nodeId, address));
+    const old = list.nodes.find(({ id }) => id === nodeId);
+    const leavesFirst = old?.peerAddress === address;
+    if (leavesFirst) rejectIf(removalBlocker(list, nodeId, cluster.responding));
+    const known = leavesFirst ? undefined : nodeAt(list, address);
+    const steps = known === undefined ? instructions(cluster, address, flags) : [];
+    warnIfFinalizing(
+      cluster,
+      nodeId,
+      leavesFirst ? "restart another node" : "start the new node",
+      terminal,
+    );
+    if (old === undefined) terminal.stderr.line(`node ${nodeId} is no longer in the cluster`);
+    if (leavesFirst && !flags.dryRun) await changes.remove(nodeId);
+    for (const line of steps) terminal.stderr.line(line);
+    if (flags.dryRun) {
+      const addition = known === undefined
+        ? `add a node at ${address}`
+        : `keep node ${known.id} at ${address}`;
+      const removal = old === undefined ? [] : [`remove node ${nodeId} at ${old.peerAddress}`];
       return {
-        json: { ...jsonOf(node), replaced: nodeId },
-        text: `node ${node.id} at ${address} is a member, and node ${nodeId} has left`,
+        json: { peerAddress: address, replaces: nodeId, dryRun: true },
+        text: `would ${
+          (leavesFirst ? [...removal, addition] : [addition, ...removal]).join(", then ")
+        }`,
       };
-    });
+    }
+    const node = await changes.joined(address);
+    await changes.remove(nodeId);
+    return {
+      json: { ...jsonOf(node), replaced: nodeId },
+      text: `node ${node.id} at ${address} is a member, and node ${nodeId} has left`,
+    };
   },
 });
 
@@ -251,31 +245,29 @@ const clusterDrain = clusterCommand({
     "flowmq cluster drain 2 --end": "Let node 2 lead again.",
   },
 
-  async answer({ flags, positionals: [number] }, withCluster, terminal) {
+  async run({ flags, positionals: [number] }, client, terminal) {
     const { end } = flags;
-    const nodeId = readNode(number!);
-    return await withCluster(async (client): Promise<CommandResult> => {
-      const { changes, list, responding } = await inspect(client, flags, terminal);
-      const ids = list.nodes.map(({ id }) => id);
-      if (!ids.includes(nodeId)) {
-        rejectIf(`There is no node ${nodeId} in the cluster. Its nodes are ${ids.join(", ")}`);
-      }
-      if (flags.dryRun) {
-        if (!end) rejectIf(drainBlocker(list, nodeId, responding));
-        return {
-          json: { node: nodeId, end, dryRun: true },
-          text: end
-            ? `would let node ${nodeId} lead again`
-            : `would move all leaders off node ${nodeId}`,
-        };
-      }
-      if (end) await client.cluster.drainNode(nodeId, { end });
-      else await changes.drain(nodeId);
+    const nodeId = Number(number);
+    const { changes, list, responding } = await inspect(client, flags, terminal);
+    const ids = list.nodes.map(({ id }) => id);
+    if (!ids.includes(nodeId)) {
+      rejectIf(`There is no node ${nodeId} in the cluster. Its nodes are ${ids.join(", ")}`);
+    }
+    if (flags.dryRun) {
+      if (!end) rejectIf(drainBlocker(list, nodeId, responding));
       return {
-        json: { node: nodeId, drained: !end },
-        text: end ? `node ${nodeId} may lead again` : `node ${nodeId} leads no shard`,
+        json: { node: nodeId, end, dryRun: true },
+        text: end
+          ? `would let node ${nodeId} lead again`
+          : `would move all leaders off node ${nodeId}`,
       };
-    });
+    }
+    if (end) await client.cluster.drainNode(nodeId, { end });
+    else await changes.drain(nodeId);
+    return {
+      json: { node: nodeId, drained: !end },
+      text: end ? `node ${nodeId} may lead again` : `node ${nodeId} leads no shard`,
+    };
   },
 });
 
@@ -404,9 +396,9 @@ function jsonOf({ id, peerAddress }: ListedNode): object {
   return { node: id, peerAddress, member: true };
 }
 
-function readNode(text: string): number {
+function checkNode(text: string): string {
   try {
-    return parseInteger(text, { minimum: 1, maximum: NODE_ID_MAX });
+    return String(parseInteger(text, { minimum: 1, maximum: NODE_ID_MAX }));
   } catch (error) {
     throw new UsageError(
       `${JSON.stringify(text)} is not a valid node number: ${(error as Error).message}`,

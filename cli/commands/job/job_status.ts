@@ -39,23 +39,17 @@ export const jobGet = clusterCommand({
     "is delayed. With the permission consume, the command also shows the job's checkpoint, what " +
     "blocks it and, if the queue has a --history, its attempts.",
   ],
-  positionals: [jobIdArgument],
+  positionals: [{ ...jobIdArgument, check: checkJobId }],
   examples: { "flowmq job get videos/0/17": "Show the status of a job." },
 
-  async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout, stderr }) {
-    const id = checkJobId(text!);
-    const job = await withCluster(async (client) => {
-      const job = await jobStatus(coreOf(client), jobTarget(id), { details: true }, parseLossless);
-      const notes = job.state === "delayed" ? await completionJobLines(client, id) : [];
-      for (const note of notes) stderr.line(note);
-      return job;
-    });
-    if (json) stdout.line(JSON.stringify(jobJson(job)));
-    else {
-      const facts = formatTable(["job", id], detailRows(job), stdout.paint.bold);
-      stdout.text([...facts, ...attemptTable(job, stdout.paint)].join("\n") + "\n");
-    }
-    return ExitCode.ok;
+  async run({ positionals: [id] }, client, { stdout: { paint } }) {
+    const job = await jobStatus(coreOf(client), jobTarget(id!), { details: true }, parseLossless);
+    const facts = formatTable(["job", id!], detailRows(job), paint.bold);
+    return {
+      json: jobJson(job),
+      text: [...facts, ...attemptTable(job, paint)],
+      notes: job.state === "delayed" ? await completionJobLines(client, id!) : [],
+    };
   },
 });
 
@@ -68,7 +62,7 @@ export const jobWait = clusterCommand({
     "outages. If the job failed or was canceled, the exit code is 1. With --json, it prints the " +
     "final status in either case.",
   ],
-  positionals: [jobIdArgument],
+  positionals: [{ ...jobIdArgument, check: checkJobId }],
   flags: {
     maxWait: durationFlag({
       help: "Give up after this long, with exit code 8. The job is not canceled.",
@@ -86,21 +80,12 @@ export const jobWait = clusterCommand({
     "flowmq job wait thumbnails/0/3 --raw > small.png": "Save a binary result.",
   },
 
-  async answer(
-    { flags: { json, raw, maxWait, newerThan }, positionals: [text] },
-    withCluster,
-    terminal,
-  ) {
-    const { stdout, interrupted: signal } = terminal;
-    const place = jobTarget(checkJobId(text!));
+  async answer({ flags, positionals: [id] }, withCluster, { stdout, interrupted: signal }) {
+    const { json, raw, maxWait: timeoutMs, newerThan } = flags;
+    const options = { signal, timeoutMs, newerThan };
     const job = await withCluster(async (client) => {
       try {
-        return await finishedJob(
-          coreOf(client),
-          place,
-          { signal, timeoutMs: maxWait, newerThan },
-          parseLossless,
-        );
+        return await finishedJob(coreOf(client), jobTarget(id!), options, parseLossless);
       } catch (error) {
         if (signal.aborted) return undefined;
         // A timeout with a cause is an outage.

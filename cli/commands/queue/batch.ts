@@ -45,7 +45,11 @@ const COUNTS = ["total", "pending", "succeeded", "failed", "canceled", "skipped"
 /** The timeout of a read that only adds to the output of a command. */
 const EXTRA_READ_MS = 3_000;
 
-const batchArgument = { name: "BATCH", help: "The batch id, such as albums/0/17, or its ticket." };
+const batchArgument = {
+  name: "BATCH",
+  help: "The batch id, such as albums/0/17, or its ticket.",
+  check: checkBatch,
+};
 
 /** Returns a valid id or ticket, or throws a usage error. */
 function checkBatch(batch: string): string {
@@ -201,9 +205,8 @@ const batchGet = clusterCommand({
   positionals: [batchArgument],
   examples: { "flowmq batch get albums/0/17": "Show the progress of a batch." },
 
-  async answer({ positionals: [batch] }, withCluster) {
-    const id = checkBatch(batch!);
-    return outputOf(await withCluster((client) => client.batches.status(id)));
+  async run({ positionals: [id] }, client) {
+    return outputOf(await client.batches.status(id!));
   },
 });
 
@@ -246,17 +249,12 @@ const batchMembersCommand = clusterCommand({
   },
   examples: { "flowmq batch members albums/0/17 --json": "Print the status of each member." },
 
-  async answer(
-    { flags: { json, queue, after, limit }, positionals: [batch] },
-    withCluster,
-    terminal,
-  ) {
+  async answer({ flags: { json, queue, after, limit }, positionals: [id] }, withCluster, terminal) {
     const { stdout, interrupted: signal } = terminal;
-    const id = checkBatch(batch!);
     const options = { queue, after: after && checkMessageId(after), limit, signal };
     const encoder = new TextEncoder();
     await withCluster(async (client) => {
-      for await (const member of batchMembers(coreOf(client), id, options, parseLossless)) {
+      for await (const member of batchMembers(coreOf(client), id!, options, parseLossless)) {
         const line = json ? JSON.stringify(jobJson(member)) : memberLine(member);
         // Unlike `line()`, this waits for a slow reader.
         await stdout.write(encoder.encode(`${line}\n`));
@@ -292,23 +290,19 @@ const batchWait = clusterCommand({
   },
   examples: { "flowmq batch wait albums/0/17": "Wait, and print the final counts." },
 
-  async answer({ flags: { maxWait }, positionals: [batch] }, withCluster, { interrupted: signal }) {
-    const id = checkBatch(batch!);
-    const status = await withCluster(async (client) => {
-      try {
-        return await client.batches.wait(id, { signal, timeoutMs: maxWait });
-      } catch (error) {
+  async run({ flags: { maxWait }, positionals: [id] }, client, { interrupted: signal }) {
+    const status = await client.batches.wait(id!, { signal, timeoutMs: maxWait })
+      .catch(async (error) => {
         if (error instanceof BatchFailedError && isFinished(error.batch.state)) return error.batch;
         if (!(error instanceof RequestTimeoutError)) throw error;
         // In an outage this fails too, which has another exit code.
-        const last = await client.batches.status(id, { signal, timeoutMs: EXTRA_READ_MS });
+        const last = await client.batches.status(id!, { signal, timeoutMs: EXTRA_READ_MS });
         if (isFinished(last.state)) return last;
         const message = `Batch ${last.id} is still ${last.state}, with ${
           formatCount(last.pending)
         } pending`;
         throw new CommandError(message, ExitCode.nothingCame);
-      }
-    });
+      });
     const isSuccess = status.state === "completed" && status.failed + status.canceled === 0;
     return { ...outputOf(status), exitCode: isSuccess ? ExitCode.ok : ExitCode.failed };
   },
@@ -325,9 +319,8 @@ const batchCancel = clusterCommand({
   positionals: [batchArgument],
   examples: { "flowmq batch cancel albums/0/17": "Cancel a batch." },
 
-  async answer({ positionals: [batch] }, withCluster) {
-    const id = checkBatch(batch!);
-    const status = await withCluster((client) => client.batches.cancel(id));
+  async run({ positionals: [id] }, client) {
+    const status = await client.batches.cancel(id!);
     return status.state === "canceled" ? outputOf(status) : tooLate("cancel", status);
   },
 });

@@ -61,16 +61,15 @@ export const msgHistory = clusterCommand({
     "index is that of the event's entry in the shard's log. If there are no events, the exit " +
     "code is 4.",
   ],
-  positionals: [jobIdArgument],
+  positionals: [{ ...jobIdArgument, check: checkJobId }],
   examples: {
     "flowmq msg history orders/0/17": "Show each delivery, its consumer and its outcome.",
     "flowmq msg history orders/0/17 --json | jq -r 'select(.what == \"acked\").client'":
       "Show which client acked the message.",
   },
 
-  async answer({ positionals: [text] }, withCluster, { stdout }) {
-    const id = checkJobId(text!);
-    const report = await withCluster((client) => client.messageHistory(id));
+  async run({ positionals: [id] }, client, { stdout }) {
+    const report = await client.messageHistory(id!);
     const { happenings: events, state, nowMs } = report;
     if (events.length === 0) throw new CommandError(noHistoryMessage(report), ExitCode.notFound);
     const rows = events.map((event) => ({
@@ -85,7 +84,7 @@ export const msgHistory = clusterCommand({
       index: alignRight(event.index),
     }));
     return {
-      json: events.map((event) => historyEventJson(id, event)),
+      json: events.map((event) => historyEventJson(id!, event)),
       text: [...formatRows(rows, stdout.paint), "", `${id} is ${state} now`],
     };
   },
