@@ -65,6 +65,12 @@ const PATHS: Record<string, Path> = {
       client.batches.create({ completion: { ...one, queue: "out" } });
     await (await call(create)).seal();
   },
+  "an ack with a slow result schema": async (client, call) => {
+    const queue = client.queue("in", { resultSchema: slowSchema });
+    await queue.publish("parent");
+    const job = (await queue.consume().next()).value!;
+    await call((message) => job.ack({ answer: 1, publish: [{ ...message, queue: "out" }] }));
+  },
   "settle()": async (client, call) => {
     const ack = { leaseId: await leaseId(client), operation: "ack" } as const;
     await call((one) =>

@@ -12,6 +12,7 @@ import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
+import { captureMessage } from "../typed/capture.ts";
 import { buildReply } from "./reply.ts";
 import { ReceivedMessage } from "./received_message.ts";
 import {
@@ -430,6 +431,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
         // The requester gets the whole reply, even if it is too large for the record.
         mustAck = true;
       }
+      // The messages are read again after lookups and in retries.
+      if (publish.length > 0) publish = publish.map(captureMessage);
     } catch (error) {
       return Promise.reject(error);
     }
