@@ -9,7 +9,6 @@ import { userLimits } from "../../lib/wire/messages/access_messages.ts";
 import {
   annotate,
   boolean,
-  type Fields,
   fieldsOf,
   type JsonSchema,
   jsonSchemaOf,
@@ -18,10 +17,10 @@ import {
   partial,
   type Shape,
   text,
+  type TypeOf,
   uint,
 } from "../../server/ports/http/common/json_schema.ts";
-import { settingShape } from "../../server/ports/http/common/shapes.ts";
-import { SETTING_DESCRIPTIONS } from "../../format/setting_descriptions.ts";
+import { settingFields } from "../../server/ports/http/common/shapes.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../format/settings.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../format/rules/policy_rules.ts";
 import { policy } from "../../lib/wire/messages/policy_messages.ts";
@@ -29,14 +28,6 @@ import { scheduledMessage } from "../../lib/wire/messages/schedule_messages.ts";
 import { subscription, topicOptions } from "../../lib/wire/messages/topic_messages.ts";
 import { type Schema, unitOf } from "./file_values.ts";
 import { FILE_VERSION } from "./file_version.ts";
-
-type SettingName = keyof QueueSettings;
-
-function settingFields(names: readonly SettingName[]): Fields {
-  return Object.fromEntries(
-    names.map((name) => [`${name}?`, annotate(settingShape(name), SETTING_DESCRIPTIONS[name])]),
-  );
-}
 
 const exemptions = {
   "exceedsPolicy?": annotate(
@@ -67,6 +58,19 @@ const token = {
   "sqs?": annotate(boolean, "It is also a key for the SQS API. Creating it requires the secret."),
 };
 
+export type FileSchedule = TypeOf<typeof schedule>;
+const schedule = {
+  queue: annotate(text, "A queue name, or topic:NAME."),
+  id: text,
+  "cron?": annotate(text, "A cron expression. A schedule has either this or everyMs."),
+  "timeZone?": annotate(text, "The time zone of cron. The default is UTC."),
+  "everyMs?": uint,
+  "body?": text,
+  "bodyBase64?": annotate(text, "A binary body, instead of body."),
+  "routingKey?": text,
+  ...partial(omit(scheduledMessage, "body")),
+};
+
 const file = {
   "$schema?": annotate(text, "The location of this schema, for editors."),
   "version?": annotate(uint, {
@@ -83,7 +87,7 @@ const file = {
   }],
   "queues?": [{
     name: text,
-    ...settingFields(Object.keys(QUEUE_SETTINGS) as SettingName[]),
+    ...settingFields(Object.keys(QUEUE_SETTINGS) as (keyof QueueSettings)[]),
     ...exemptions,
   }],
   "topics?": [{
@@ -99,17 +103,7 @@ const file = {
     headers: "Exact header values. null requires only that the header is present.",
     name: "Distinguishes subscriptions that are otherwise equal.",
   })],
-  "schedules?": [{
-    queue: annotate(text, "A queue name, or topic:NAME."),
-    id: text,
-    "cron?": annotate(text, "A cron expression. A schedule has either this or everyMs."),
-    "timeZone?": annotate(text, "The time zone of cron. The default is UTC."),
-    "everyMs?": uint,
-    "body?": text,
-    "bodyBase64?": annotate(text, "A binary body, instead of body."),
-    "routingKey?": text,
-    ...partial(omit(scheduledMessage, "body")),
-  }],
+  "schedules?": [schedule],
   "users?": [{
     name: text,
     allow: annotate([text], "Permissions, such as publish=orders.* or monitor."),

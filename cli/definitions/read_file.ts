@@ -6,10 +6,9 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { ScheduledMessage } from "../../format/schedule.ts";
 import { ROUTING_KEY_HEADER, subscriptionKey } from "../../format/topic.ts";
 import { hashToken } from "../../lib/wire/mod.ts";
-import { FILE_SCHEMA } from "./file_schema.ts";
+import { FILE_SCHEMA, type FileSchedule } from "./file_schema.ts";
 import { decode, isMapping } from "./file_values.ts";
 import type {
   Definitions,
@@ -36,17 +35,6 @@ export interface SecretSource {
 export type ReadSecret = (source: SecretSource) => string;
 
 type Flat<T, Nested extends keyof T> = Omit<T, Nested> & T[Nested];
-
-interface FileSchedule extends Partial<Omit<ScheduledMessage, "body">> {
-  readonly queue: string;
-  readonly id: string;
-  readonly cron?: string;
-  readonly timeZone?: string;
-  readonly everyMs?: number;
-  readonly body?: string;
-  readonly bodyBase64?: string;
-  readonly routingKey?: string;
-}
 
 interface FileToken extends Partial<Pick<TokenDefinition, "hash" | "label" | "sqs">> {
   readonly secret?: SecretSource;

@@ -29,7 +29,7 @@ const fields = {
 
 export const policy: Reader<Policy> = record(fields);
 
-const policyInfo: Reader<PolicyInfo> = record({
+export const policyInfo: Reader<PolicyInfo> = record({
   ...fields,
   queues: uint,
   exceeding: uint,

@@ -10,14 +10,16 @@ import {
   type KeyBlockReport,
   parseMessageId,
 } from "../../../../client/mod.ts";
-import { JOB_LIST_STATES, JOB_STATES, type ListedJob } from "../../../../format/job_status.ts";
-import { jobAttempt } from "../../../../lib/wire/messages/job_messages.ts";
+import { JOB_STATES, type ListedJob } from "../../../../format/job_status.ts";
+import { jobAttempt, listedJob } from "../../../../lib/wire/messages/job_messages.ts";
 import { DEATH_REASONS } from "../../../../lib/wire/mod.ts";
 import {
   annotate,
   boolean,
+  fieldsOf,
   named,
   openEnum,
+  pick,
   type Reader,
   type Serializable,
   text,
@@ -102,23 +104,14 @@ export const batchMemberShape = named("BatchMember", {
 
 export type ListedJobJson = TypeOf<typeof listedJobShape>;
 export const listedJobShape = named("ListedJob", {
-  id: text,
-  messageId: annotate(text, "The id of its current message, or of its dead letter if it failed."),
-  "jobId?": jobFields["jobId?"],
-  state: word(...JOB_LIST_STATES),
-  "key?": text,
-  "batchId?": text,
-  attempts: jobFields.attempts,
-  "publishedAt?": timestamp,
-  "dueAt?": timestamp,
-  "startedAt?": annotate(timestamp, "When its running or last attempt began."),
-  "finishedAt?": timestamp,
-  "durationMs?": annotate(uint, "How long that attempt took, or has taken so far."),
-  "progress?": anyJson,
-  "error?": jobFields["error?"],
-  "reason?": jobFields["reason?"],
-  "bodyPreview?": annotate(text, "The first 200 characters of its body."),
-  "resultPreview?": annotate(text, "The first 200 characters of its result."),
+  ...fieldsOf(timestamped(listedJob), {
+    messageId: "The id of its current message, or of its dead letter if it failed.",
+    startedAt: "When its running or last attempt began.",
+    durationMs: "How long that attempt took, or has taken so far.",
+    bodyPreview: "The first 200 characters of its body.",
+    resultPreview: "The first 200 characters of its result.",
+  }),
+  ...pick(jobFields, "jobId", "attempts", "progress", "error", "reason"),
 });
 
 /** The progress is user data, so fields that look like times are not converted there. */

@@ -37,6 +37,7 @@ import {
   amount,
   annotate,
   boolean,
+  type Fields,
   fieldsOf,
   mapOf,
   named,
@@ -263,7 +264,7 @@ const feed = annotate(
   "A queue that receives copies of new messages.",
 );
 
-export function settingShape(name: keyof QueueSettings): Shape {
+function settingShape(name: keyof QueueSettings): Shape {
   const setting = QUEUE_SETTINGS[name];
   if ("choices" in setting) return word(...setting.choices);
   if ("min" in setting) {
@@ -272,6 +273,13 @@ export function settingShape(name: keyof QueueSettings): Shape {
   if (name === "feeds") return [feed];
   if (typeof setting.default === "object") return mapOf(text);
   return typeof setting.default === "string" ? text : boolean;
+}
+
+/** Optional fields for some of the queue settings, each with its description. */
+export function settingFields(names: readonly (keyof QueueSettings)[]): Fields {
+  return Object.fromEntries(
+    names.map((name) => [`${name}?`, annotate(settingShape(name), SETTING_DESCRIPTIONS[name])]),
+  );
 }
 
 export const changeTags = annotate(
