@@ -11,6 +11,7 @@ import {
   type JobState,
 } from "../../format/job_status.ts";
 import type { DeathReason } from "../../format/transfer.ts";
+import { pickDefined } from "../../lib/runtime/omit_undefined.ts";
 import { ErrorCode, type KeyBlockReport } from "../../lib/wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline, timeoutReason } from "../common/deadline.ts";
@@ -235,10 +236,9 @@ export async function statusOf<Result>(
   located: LocatedJob,
   schema?: ResultReader<Result>,
 ): Promise<JobStatus<Result>> {
-  const { found, found: { customId, startedAtMs, checkpoint, block, attemptHistory }, partition } =
-    located;
+  const { found, partition } = located;
   const id = formatJobId(target);
-  const { state, offset, attempts, error, reason, progress, dueAtMs, finishedAtMs } = found;
+  const { state, offset, attempts, customId, progress, checkpoint } = found;
   const resultError = resultErrorOf(found.result);
   const result = resultError === undefined ? found.result : undefined;
   if (state === "unknown") throw notFound(target, located);
@@ -264,19 +264,14 @@ export async function statusOf<Result>(
     state,
     messageId: formatMessageId({ queue: target.queue, partition: partition.number, offset }),
     attempts,
-    ...(error === undefined ? {} : { error }),
-    ...(reason === undefined ? {} : { reason }),
-    ...(found.replacedBy === undefined ? {} : { replacedBy: found.replacedBy }),
+    ...pickDefined(found, ["error", "reason", "replacedBy"]),
     ...(progress === undefined ? {} : { progress: parse(progress) }),
     hasResult: result !== undefined,
     ...(value === undefined ? {} : { result: value as Result }),
     ...(resultError === undefined ? {} : { resultError }),
-    ...(dueAtMs === undefined ? {} : { dueAtMs }),
-    ...(startedAtMs === undefined ? {} : { startedAtMs }),
-    ...(finishedAtMs === undefined ? {} : { finishedAtMs }),
+    ...pickDefined(found, ["dueAtMs", "startedAtMs", "finishedAtMs"]),
     ...(checkpoint === undefined ? {} : { checkpoint: parse(checkpoint) }),
-    ...(block === undefined ? {} : { block }),
-    ...(attemptHistory === undefined ? {} : { attemptHistory }),
+    ...pickDefined(found, ["block", "attemptHistory"]),
   };
 }
 

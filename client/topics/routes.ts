@@ -9,6 +9,7 @@ import { argumentTypeError, type MessageHeaders, requestLimits } from "../../lib
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { topicRequest } from "./topic_requests.ts";
+import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 
 /** The parts of a message that subscriptions filter on. */
 export interface MessageToRoute {
@@ -103,11 +104,7 @@ function nextMessages(
     for (const name in headers) bytes += 2 * ITEM_BYTES + 3 * `${name}${headers[name]}`.length;
     for (const key of extraRoutingKeys ?? []) bytes += 3 * (ITEM_BYTES + key.length);
     if (bytes > requestLimits.bytesMax && messages.length > 0) break;
-    messages.push({
-      ...(routingKey !== undefined && { routingKey }),
-      ...(headers !== undefined && { headers }),
-      ...(extraRoutingKeys !== undefined && { extraRoutingKeys }),
-    });
+    messages.push(omitUndefined({ routingKey, headers, extraRoutingKeys }));
   }
   return messages;
 }

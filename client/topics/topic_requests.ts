@@ -14,6 +14,7 @@ import {
   topicNameOf,
   topicNotFoundMessage,
 } from "../../format/topic.ts";
+import { pickDefined } from "../../lib/runtime/omit_undefined.ts";
 import {
   argumentTypeError,
   ErrorCode,
@@ -157,7 +158,7 @@ export async function putTopic(
   const request = {
     kind: "createTopic",
     topic,
-    options: definedFields(given, topicOptionNames),
+    options: pickDefined(given, topicOptionNames),
     ifExists: action !== "create" ? "update" : given.acceptExisting ? "accept" : "reject",
     ...(action === "edit" && { mustExist: true }),
   } as const;
@@ -171,7 +172,7 @@ export async function deleteTopic(
   options: DeleteTopicOptions,
 ): Promise<void> {
   checkOptions("delete a topic", options, [...deleteOptionNames]);
-  const fields = definedFields(options, deleteOptionNames);
+  const fields = pickDefined(options, deleteOptionNames);
   const removal = topicRequest(core, "delete", { kind: "deleteTopic", topic, ...fields }, options);
   await awaitRemoval(removal, ErrorCode.topicNotFound);
 }
@@ -208,7 +209,7 @@ export async function changeSubscription(
     );
   }
   const wait = checkOptions(kind, options, [...filterNames]);
-  const subscription: Subscription = { ...ends, ...definedFields(options, filterNames) };
+  const subscription: Subscription = { ...ends, ...pickDefined(options, filterNames) };
   const { topic, target } = ends;
   const problem = subscriptionProblem(subscription);
   if (problem !== undefined) throw argumentTypeError(`Cannot ${kind}: ${problem}`);
@@ -251,14 +252,4 @@ export async function listSubscriptions(
     after = page.next;
   }
   return subscriptions.slice(0, limit);
-}
-
-/** Picks the named fields that have a value. */
-function definedFields<T, Name extends keyof T>(
-  all: T,
-  names: readonly Name[],
-): { readonly [K in Name]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(
-    names.filter((name) => all[name] !== undefined).map((name) => [name, all[name]]),
-  ) as never;
 }

@@ -11,3 +11,13 @@ export function omitUndefined<T extends object>(
     Object.entries(values).filter(([, value]) => value !== undefined),
   ) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
+
+/** Picks the named fields that have a value, in the order of `names`. */
+export function pickDefined<T, Name extends keyof T>(
+  all: T,
+  names: readonly Name[],
+): { [K in keyof Pick<T, Name>]: Exclude<T[K], undefined> } {
+  const picked: Partial<T> = {};
+  for (const name of names) if (all[name] !== undefined) picked[name] = all[name];
+  return picked as never;
+}

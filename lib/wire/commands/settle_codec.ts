@@ -59,6 +59,7 @@ import {
   writeCommandHeader,
 } from "./command_header.ts";
 import { encodeResultList, readResultList, resultTableBytes } from "./job_results.ts";
+import { omitUndefined } from "../../runtime/omit_undefined.ts";
 
 const consumerOffset = commandHeaderBytes + 8;
 const operationOffset = commandHeaderBytes + 12;
@@ -107,12 +108,7 @@ function encodeSettleOptions(
 ): Uint8Array {
   if (results !== undefined) return encodeResultList(results);
   if (delayMs === undefined && reason === undefined && leaseMs === undefined) return emptyBytes;
-  return encodeCbor({
-    ...(delayMs === undefined ? {} : { delayMs }),
-    ...(reason === undefined ? {} : { reason }),
-    ...(stack === undefined ? {} : { stack }),
-    ...(leaseMs === undefined ? {} : { leaseMs }),
-  });
+  return encodeCbor(omitUndefined({ delayMs, reason, stack, leaseMs }));
 }
 
 function settleCommandBytes({ offsets }: SettleCommand, options: Uint8Array): number {

@@ -31,6 +31,7 @@ import {
   LIVE_COUNTS,
 } from "../../../../lib/health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
+import { omitUndefined, pickDefined } from "../../../../lib/runtime/omit_undefined.ts";
 import { describeRoute, routeTargetOf } from "../../../../format/rules/dead_letter_route.ts";
 import { DeadLetterCollectors } from "./dead_letter_collectors.ts";
 
@@ -252,13 +253,8 @@ function assess(
       ...node,
       state,
       ...(member && { membership: member.state, isDrained: member.isDrained }),
-      ...(status && {
-        version: status.version,
-        uptimeMs: status.uptimeMs,
-        memoryBytes: status.memoryBytes,
-        diskFreeBytes: status.diskFreeBytes,
-        isDiskLow: status.isDiskLow,
-      }),
+      ...status &&
+        pickDefined(status, ["version", "uptimeMs", "memoryBytes", "diskFreeBytes", "isDiskLow"]),
     };
   });
   // The cluster metadata is newer than the statuses, so it decides which shards have a leader.
@@ -278,8 +274,7 @@ function queueStatsOf(
     const change = Math.max(0, report[name] - (before?.[name] ?? Infinity));
     return change === 0 ? 0 : Math.round(change / seconds * 10) / 10;
   };
-  const { name, paused, ready, leased, delayed, dead, published, acked, settings } = report;
-  const { oldestAtMs, retrying, failedAttempts } = report;
+  const { name, settings, oldestAtMs } = report;
   const { deadLetterQueue, forDeadLetters } = settings;
   const deadLetterRoute = describeRoute(settings);
   const deadLetterTarget = routeTargetOf(settings);
@@ -295,20 +290,11 @@ function queueStatsOf(
       rates,
       nowMs,
     ),
-    paused,
-    ready,
-    leased,
-    delayed,
-    retrying,
-    failedAttempts,
-    dead,
+    ...pickDefined(report, LIVE_COUNTS),
     consumers: consumersOf(report),
-    published,
-    acked,
     ...(oldestAtMs === undefined ? {} : { oldestAt: new Date(oldestAtMs).toISOString() }),
     ...(deadLetterQueue === "" ? {} : { deadLetterQueue }),
-    ...(deadLetterRoute === undefined ? {} : { deadLetterRoute }),
-    ...(deadLetterTarget === undefined ? {} : { deadLetterTarget }),
+    ...omitUndefined({ deadLetterRoute, deadLetterTarget }),
     ...(isFull(report) ? { isFull: true } : {}),
     ...(isFailing(report, rates) ? { isFailing: true } : {}),
     ...(forDeadLetters ? { forDeadLetters } : {}),
