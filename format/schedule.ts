@@ -17,53 +17,29 @@ export function isSameTiming(a: ScheduleTiming, b: ScheduleTiming): boolean {
   return "everyMs" in b && a.everyMs === b.everyMs;
 }
 
+/** `delayMs`, `unique` and `uniqueUntil` require feature level 2. */
+type MessageOptionName = "key" | "ttlMs" | "priority" | "delayMs" | "unique" | "uniqueUntil";
+
 /** The message that a schedule publishes at each due time. */
-export interface ScheduledMessage {
-  readonly key?: string;
+export interface ScheduledMessage extends Pick<ScheduleInfo, MessageOptionName> {
   readonly headers: { readonly [name: string]: string };
   readonly body: Uint8Array;
-  /** The TTL of each message. */
-  readonly ttlMs?: number;
-  /** From 0 to 15. @default {0} */
-  readonly priority?: number;
-
-  // The fields below require feature level 2.
-
-  /** The delay of each message after its due time. */
-  readonly delayMs?: number;
-  /**
-   * The deduplication key: a message is not stored while the partition has another with this key.
-   */
-  readonly unique?: string;
-  /** With `unique`: deduplicate only until that message is delivered. */
-  readonly uniqueUntil?: "delivery";
 }
 
-/** A schedule of a partition. Immutable: updates replace the object. */
-export interface Schedule {
+/** A schedule of a partition, in which its id is unique. Immutable: updates replace the object. */
+export interface Schedule
+  extends Omit<ScheduleInfo, MessageOptionName | "routingKey" | "bodyBytes"> {
   readonly partitionId: number;
-  /** Chosen by the user; unique in its partition. */
-  readonly id: string;
   /**
    * The log index of the command that created or replaced it, translated for its current shard
    * (`foreign_ids.ts`). Unlike the id, it is never reused.
    */
   readonly number: number;
-  readonly timing: ScheduleTiming;
   readonly message: ScheduledMessage;
-  readonly paused: boolean;
-  /** The next due time, in milliseconds since the epoch; 0 for never. */
-  readonly nextMs: number;
   /**
    * The wall clock was set back after `nextMs` was computed, so the schedule may be due earlier.
    */
   readonly isStale?: true;
-  /** The due time of the last run; 0 before the first. */
-  readonly lastMs: number;
-  /** The number of runs, including the skipped ones. */
-  readonly fired: number;
-  /** The number of runs whose message was a duplicate; absent before the first. */
-  readonly skipped?: number;
 }
 
 /** A schedule without its message. */

@@ -29,25 +29,16 @@ import {
 import { MalformedFrameError } from "../format/errors.ts";
 import { messageTimeMsMax, uniqueDigestBytesMax, uniqueForMsMax } from "../format/limits.ts";
 import type { MessageOptions } from "./message_options.ts";
+import type { MessageDetails } from "../../../format/commands.ts";
 
 const headBytes = 13;
 const debounceBytes = 16;
 
 /** How long a message's deduplication key stays active. By default, until the message is gone. */
-export interface DedupWindowOptions {
-  /** In milliseconds, measured from the first message with the key. */
-  readonly uniqueForMs?: number;
-  /** Alternatively, the window ends at the first delivery. */
-  readonly uniqueUntil?: "delivery";
-  /**
-   * With `uniqueForMs`: a message with the same key is a duplicate only if its digest also matches.
-   */
-  readonly uniqueDigest?: string;
-  /** Alternatively, the message replaces the waiting one with its key, and is delayed this long. */
-  readonly debounceMs?: number;
-  /** With `debounceMs`: the longest delay, measured from the first message that was replaced. */
-  readonly debounceMaxMs?: number;
-}
+export type DedupWindowOptions = Pick<
+  MessageDetails,
+  "uniqueForMs" | "uniqueUntil" | "uniqueDigest" | "debounceMs" | "debounceMaxMs"
+>;
 
 /** Encodes the windows of a command, keyed by message position. */
 export function encodeDedupWindows(times: ReadonlyMap<number, DedupWindowOptions>): Uint8Array {
