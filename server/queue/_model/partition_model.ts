@@ -15,7 +15,7 @@ import type {
 } from "../../../format/commands.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
-import { hashKey } from "../structures/key_hash.ts";
+import { debounceKey, hashKey } from "../structures/key_hash.ts";
 import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";
 import { CopiesModel } from "./copies_model.ts";
@@ -363,7 +363,8 @@ export class PartitionModel {
       const unique = asked.uniqueForMs === undefined ? keyIn(scope, asked.unique) : undefined;
       const { level, calendarAheadMs } = this.#shard;
       const keysBursts = level >= 7 && this.settings.order === "key";
-      const key = asked.key ?? (keysBursts && asked.debounceMs !== undefined ? unique : undefined);
+      const key = asked.key ??
+        (keysBursts && asked.debounceMs !== undefined ? debounceKey(unique!) : undefined);
       let isRescheduled = false;
       let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       let burstAtMs: number | undefined;

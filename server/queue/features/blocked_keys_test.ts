@@ -162,6 +162,13 @@ Deno.test("two bursts of one debounced value never run at once, even without a k
   assertEquals(shard.work(), [1]);
 });
 
+Deno.test("a key that equals the value of a keyless debounce does not end its burst", () => {
+  const shard = new OrderedShard().create().add({ unique: "a", delayMs: 50 });
+  assertEquals(shard.add({ unique: "a", debounceMs: 100 }).add(A).work(), [2]);
+  shard.pass(100);
+  assertEquals(shard.work(), [1]);
+});
+
 Deno.test("a debounce keeps its key's order, unless it only moves a due time", () => {
   const update = { ...A, unique: "doc", debounceMs: 100 };
   assertEquals(new OrderedShard().create().add(update, A).work(), [0, 1]);

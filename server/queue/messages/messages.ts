@@ -32,7 +32,7 @@ import { DelayedMessages } from "./delayed_messages.ts";
 import type { SettingChange } from "./expiry_index.ts";
 import { FreshMessages } from "./fresh_messages.ts";
 import { invariant } from "../structures/invariant.ts";
-import { hashKey, NO_KEY } from "../structures/key_hash.ts";
+import { debounceKey, hashKey, NO_KEY } from "../structures/key_hash.ts";
 import { type KeyLimits, keyLimits, NO_LIMITS } from "../keys/key_limits.ts";
 import { UNKEYED } from "../keys/key_line.ts";
 import {
@@ -480,7 +480,8 @@ export class Messages {
       if (ttlMs > 0 && settings.retroactiveTtl) {
         this.#ranges.ownExpiries.append(offset, ttlFromMs + effectiveTtlMs, true);
       } else this.expireAfter(offset, effectiveTtlMs, ttlFromMs);
-      const key = options.key ?? (debounceMs === undefined || !keysBursts ? undefined : unique);
+      const key = options.key ??
+        (debounceMs === undefined || !keysBursts ? undefined : debounceKey(unique!));
       const hasKey = this.usesKeys && key !== undefined;
       if (hasKey) {
         this.ensureKeyed();

@@ -11,6 +11,14 @@
 /** The hash of messages without a key. No key has it. */
 export const NO_KEY = 0;
 
+/**
+ * The key of a debounced message that has none. It starts with a lone surrogate, which UTF-8 cannot
+ * encode, so no publisher's key equals it.
+ */
+export function debounceKey(unique: string): string {
+  return `\ud800${unique}`;
+}
+
 export function hashKey(key: string): number {
   let a = 0x2545_f491;
   let b = 0x6c07_8965;

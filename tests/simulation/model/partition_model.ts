@@ -18,7 +18,7 @@ import { backoffMs } from "../../../server/queue/messages/backoff.ts";
 import type { DeathReason } from "../../../format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
 import { JobRecordModel } from "./job_record_model.ts";
-import { hashKey } from "../../../server/queue/structures/key_hash.ts";
+import { debounceKey, hashKey } from "../../../server/queue/structures/key_hash.ts";
 import { KeyChecker, orderKeyOf } from "../checkers/key_checker.ts";
 import { RateChecker } from "../checkers/rate_checker.ts";
 import {
@@ -456,7 +456,7 @@ export class ModelPartition {
     if (debounceMs !== undefined) this.texts.bursts.set(stored, burstAtMs);
     this.#bytesPublished += message.bytes;
     if (debounceMs !== undefined && this.#isStrictlyOrdered) {
-      stored.orderKey = message.key ?? message.unique;
+      stored.orderKey = message.key ?? debounceKey(message.unique!);
     }
     if (!isRepeat && !isRescheduled) this.#followBurst(stored);
     const blockedKey = this.keys.blockers.get(message.unique ?? "");
