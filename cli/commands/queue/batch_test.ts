@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { connect } from "../../../mod.ts";
 import { withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
@@ -136,5 +137,29 @@ Deno.test("job commands name the batch of a gated completion job", async () => {
     assertEquals((await call("batch wait albums/0/0 --max-wait 1ms")).code, ExitCode.nothingCame);
     const { stdout } = await call("job cancel albums/0/0 albums/0/1");
     assertMatch(stdout, /members keep running.*\ncanceled albums\/0\/1, which was waiting\n$/);
+  });
+});
+
+Deno.test("flowmq batch wait names a blocked key, and only a redrive by id runs the completion job", async () => {
+  await withNode(async (call, server) => {
+    await call("queue add photos --max-deliveries 1");
+    const ticket = (await call("batch create albums album-7")).stdout.trim();
+    await call(`pub photos --key k --join ${ticket}`, "one\ntwo\n");
+    await call(`batch seal ${ticket} --count 2`);
+    await using client = await connect(server);
+    await client.queue("photos").work(() => Promise.reject(new Error("Down")), {
+      maxJobs: 1,
+      onFailure() {},
+    });
+    const blocked = await call("batch wait albums/0/0");
+    assertEquals(blocked.code, ExitCode.failed);
+    assertMatch(blocked.stderr.join("\n"), /flowmq queue dlq ls photos/);
+
+    await call("batch cancel albums/0/0");
+    const bulk = await call("queue dlq redrive albums");
+    assertEquals(bulk.code, ExitCode.failed);
+    assertMatch(bulk.stderr.join("\n"), /To run it anyway, pass its id/);
+    assertEquals((await call("queue dlq redrive albums albums/0/0")).code, ExitCode.ok);
+    assertEquals((await call("sub albums --count 1")).stdout, "album-7\n");
   });
 });
