@@ -93,7 +93,7 @@ export class Consumer<Value = unknown>
   readonly #events: PartitionConsumerEvents = {
     received: (delivery) => this.#received(delivery),
     restored: (deliveries) => this.#restored(deliveries),
-    buffered: () => this.#buffer.peek(),
+    unstarted: () => [...this.#buffer.peek(), ...this.#validating],
     drained: (partition) => this.#drained(partition),
     corrupt: (partition, error) => {
       if (!this.#options.drain) return;
@@ -121,6 +121,8 @@ export class Consumer<Value = unknown>
     abandon: () => this.#abandon(),
   };
   readonly #buffer = new DeliveryBuffer();
+  /** Deliveries that have left the buffer, and wait for their validation or the turn after it. */
+  readonly #validating = new Set<Delivery>();
   /** Deliveries that were deferred after validation. A schema may not accept its own output. */
   #validated: WeakSet<Delivery> | undefined;
   #waiters: {
@@ -220,12 +222,16 @@ export class Consumer<Value = unknown>
   }
 
   async #validate(delivery: Delivery): Promise<boolean> {
-    if (this.#schema === undefined || this.#validated?.has(delivery)) return true;
-    return await validateDelivery(this.#core, delivery, this.#schema);
+    this.#validating.add(delivery);
+    const isValid = this.#validated?.has(delivery) ||
+      await validateDelivery(this.#core, delivery, this.#schema!);
+    if (!isValid) this.#validating.delete(delivery);
+    return isValid;
   }
 
   /** Validation can take longer than the lease. */
   #claimAgain(delivery: Delivery): boolean {
+    this.#validating.delete(delivery);
     const claim = delivery.claim();
     if (claim === "deferred") (this.#validated ??= new WeakSet()).add(delivery);
     return claim === "granted";

@@ -139,9 +139,7 @@ export interface DeliverySource {
   claim(delivery: Delivery, provenUntilMs: number): Claim;
   verify(delivery: Delivery, provenUntilMs: number): boolean;
   /** Returns `undefined` if a handler may start now. */
-  awaitTurn(delivery: Delivery): Promise<void> | undefined;
-  /** The deliveries whose `awaitTurn()` is pending. */
-  readonly awaitingTurn: ReadonlySet<Delivery> | undefined;
+  awaitTurn(): Promise<void> | undefined;
   giveUp(delivery: Delivery): void;
   releaseOnDetach(delivery: Delivery): void;
   isCanceled(offset: number): boolean;
@@ -716,7 +714,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   async confirmLease<T>(signal: AbortSignal, start: () => T): Promise<Awaited<T>> {
     while (this.isHeld) {
       const wait = this.verify()
-        ? this.#source.awaitTurn(this)
+        ? this.#source.awaitTurn()
         : this.#source.core.pause(VERIFY_POLL_MS, signal);
       if (wait === undefined) return await start();
       await wait;
@@ -724,15 +722,6 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     }
     this.giveUp();
     throw new LeaseExpiredError(this.queue, this.partition, this.offset);
-  }
-
-  /**
-   * Whether `confirmLease()` waits for other handlers.
-   *
-   * @ignore
-   */
-  get isAwaitingTurn(): boolean {
-    return this.#source.awaitingTurn?.has(this) === true;
   }
 
   /**

@@ -72,10 +72,8 @@ export interface LeaseEvents {
   received(delivery: Delivery): void;
   /** Hands back, in order, the deliveries that `claim()` has deferred. Their leases may be lost. */
   restored?(deliveries: Delivery[]): void;
-  /**
-   * Returns the deliveries that wait unclaimed in the consumer's buffer, possibly for a long time.
-   */
-  buffered?(): Delivery[];
+  /** Returns the deliveries that are buffered or being validated, and have reached no handler. */
+  unstarted?(): Delivery[];
   /** Called when a delivery was canceled. */
   canceled?(): void;
   /** Called when a settle begins, which can happen even if no message is leased anymore. */
@@ -124,7 +122,6 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
   readonly window: CongestionWindow | undefined;
   /** Why the application closed the consumer, if it did. */
   end: LeaseEnd | undefined;
-  awaitingTurn: Set<Delivery> | undefined;
   readonly #attachment: Attachment;
   readonly #options: LeaseOptions;
   readonly #owner: LeaseOwner;
@@ -246,11 +243,10 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     return "deferred";
   }
 
-  awaitTurn(delivery: Delivery): Promise<void> | undefined {
+  awaitTurn(): Promise<void> | undefined {
     if (this.#eventLoop.mayStart(this.#events)) return undefined;
-    (this.awaitingTurn ??= new Set()).add(delivery);
     return this.#turn ??= this.#eventLoop.awaitTurn(this.#events).then(() => {
-      this.#turn = this.awaitingTurn = undefined;
+      this.#turn = undefined;
     });
   }
 
@@ -654,7 +650,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     if (statuses.every((status) => status === SettleStatus.ok)) return;
     // Release the unstarted deliveries whose leases are lost now, instead of at their claim. The
     // cluster refunds the attempt only for a message's last lost lease.
-    for (const unstarted of [this.#deferred, this.awaitingTurn, this.#events.buffered?.()]) {
+    for (const unstarted of [this.#deferred, this.#events.unstarted?.()]) {
       for (const delivery of unstarted ?? []) if (!delivery.isHeld) delivery.giveUp();
     }
   }

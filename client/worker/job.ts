@@ -140,14 +140,16 @@ export class Job implements SettleObserver {
     this.#refusal = { has: "failed", error };
   }
 
+  restartTimeout(nowMs: number): void {
+    this.#startedMs = nowMs;
+  }
+
   /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
   sweep(nowMs: number, timeoutMs: number): void {
     if (this.#isSettling) return;
     if (nowMs >= this.#endedMs + unwindMs) return this.abandon();
     if (this.#end !== undefined) return;
     const { delivery } = this;
-    // The timeout must not fail a job whose handler has not been called.
-    if (delivery.isAwaitingTurn) return void (this.#startedMs = nowMs);
     if (delivery.settleOperation === undefined && !this.#keepsLease()) {
       const { queue, partition, offset } = delivery;
       this.end("leaseLost", new LeaseExpiredError(queue, partition, offset), nowMs);

@@ -63,6 +63,8 @@ export interface JobSourceEvents {
   received(delivery: Delivery, partition: number): void;
   /** See `LeaseEvents.restored`. */
   restored(deliveries: Delivery[], partition: number): void;
+  /** See `LeaseEvents.unstarted`. */
+  unstarted(): Delivery[];
   /** Called when a message that the worker has received is canceled. */
   canceled(): void;
   /** Called when `isIdle` may have become false. */
@@ -300,6 +302,7 @@ export class JobSource {
         this.#events.received(delivery, id);
       },
       restored: (deliveries) => this.#events.restored(deliveries, id),
+      unstarted: () => this.#events.unstarted(),
       drained: (consumer) => {
         if (!isCurrent(consumer)) return;
         this.#slots.drained(id);

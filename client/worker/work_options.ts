@@ -118,6 +118,7 @@ export interface WorkReport {
 /** Validated worker options, with defaults. */
 export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions> & {
   readonly resultSchema?: MessageSchema<unknown> | undefined;
+  readonly schema?: MessageSchema<unknown> | undefined;
 };
 
 /**

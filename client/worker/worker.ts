@@ -25,6 +25,7 @@ import { addAbortCallback, removeAbortCallback } from "../../lib/runtime/abort_s
 import { soon } from "../../lib/runtime/soon.ts";
 import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../lib/runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { EventLoop } from "../cluster/event_loop.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
@@ -61,34 +62,11 @@ export async function work<Value>(
       "Cannot start a worker with a generator function as the handler: use an async function",
     );
   }
-  const checked = { ...checkWorkOptions(options as WorkOptions), resultSchema };
+  const checked = { ...checkWorkOptions(options as WorkOptions), schema, resultSchema };
   if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
-  const validated = schema === undefined ? handler : validating(core, schema, handler);
-  const worker = new Worker(core, queue, validated as JobHandler, checked);
+  const worker = new Worker(core, queue, handler as JobHandler, checked);
   worker.sharesSignals = handler.length === 1;
   return await core.keepAlive.during(() => worker.run());
-}
-
-/**
- * Wraps a handler with schema validation. An invalid message is settled without calling the
- * handler, and the reason is thrown for `onFailure`.
- */
-function validating<Value>(
-  core: ClientCore,
-  schema: MessageSchema<Value>,
-  handler: JobHandler<Value>,
-): JobHandler<Value> {
-  return async (job, signal) => {
-    const rejection = await validationFailureOf(core, job, schema);
-    if (rejection === undefined) {
-      // Validation can take long, so the lease is checked again.
-      return await job.confirmLease(signal, () => handler(job, signal));
-    }
-    const { operation, reason } = rejection;
-    // No `await` is needed: the `Job` observes this call and waits for its result.
-    void (operation === "nack" ? job.nack({ reason }) : job.reject(reason));
-    throw reason;
-  };
 }
 
 /**
@@ -146,6 +124,8 @@ class Worker implements ClientPart, JobHost {
   /** Messages that wait for a job to end, oldest first. Nearly always empty. */
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
+  /** The deliveries of the jobs that wait for their validation, or for the turn after it. */
+  readonly #unstarted = new Map<Delivery, "validating" | "validated">();
   readonly #spans: JobSpans | undefined;
   readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 };
   /** The number of aborted jobs whose messages stay leased until the worker detaches. */
@@ -198,7 +178,7 @@ class Worker implements ClientPart, JobHost {
   constructor(core: ClientCore, queue: string, handler: JobHandler, options: CheckedWorkOptions) {
     this.#core = core;
     this.#sweptMs = core.nowMs;
-    this.#handler = handler;
+    this.#handler = options.schema ? this.#withValidation(options.schema, handler) : handler;
     this.#spans = core.tracing && new JobSpans(core.tracing);
     this.#options = options;
     this.#source = new JobSource(core, queue, options, {
@@ -215,6 +195,7 @@ class Worker implements ClientPart, JobHost {
         this.#waiting = [...restored, ...this.#waiting];
         this.#startSoon();
       },
+      unstarted: () => [...this.#unstarted.keys(), ...this.#waiting.map((one) => one.delivery)],
       canceled: () => {
         // One pass for all notices that arrive together, as when a batch is canceled.
         if (!this.#isCanceling) this.#context.run(() => this.#endCanceled());
@@ -252,7 +233,14 @@ class Worker implements ClientPart, JobHost {
   sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
     this.#source.sweep(nowMs);
-    for (const job of this.#jobs) job.sweep(nowMs, this.#options.timeoutMs);
+    const { wasBlocked } = EventLoop.of(this.#core.runtime.clock);
+    for (const job of this.#jobs) {
+      const stage = this.#unstarted.get(job.delivery);
+      if (stage !== undefined && !job.isAborted && !job.delivery.isHeld) job.delivery.giveUp();
+      // Before the handler is called, only the time of the schema counts toward the timeout.
+      if (stage === "validated" || stage === "validating" && wasBlocked) job.restartTimeout(nowMs);
+      job.sweep(nowMs, this.#options.timeoutMs);
+    }
     while (this.#waiting.length > 0 && nowMs >= this.#waiting[0]!.sinceMs + unwindMs) {
       // Release a message that has waited too long, so that another worker can run it. It arrived
       // while its slot was moving to another partition, where a long job now occupies the slot.
@@ -311,6 +299,28 @@ class Worker implements ClientPart, JobHost {
     else this.#spans.run(job, this.#handler);
   }
 
+  /** An invalid message is settled without calling the handler, and thrown for `onFailure`. */
+  #withValidation(schema: MessageSchema<unknown>, handler: JobHandler): JobHandler {
+    return async (job, signal) => {
+      this.#unstarted.set(job, "validating");
+      const rejection = await validationFailureOf(this.#core, job, schema);
+      if (rejection === undefined) {
+        signal.throwIfAborted();
+        this.#unstarted.set(job, "validated");
+        // Validation can take long, so the lease is checked again.
+        return await job.confirmLease(signal, () => {
+          this.#unstarted.delete(job);
+          return handler(job, signal);
+        });
+      }
+      this.#unstarted.delete(job);
+      const { operation, reason } = rejection;
+      // No `await` is needed: the `Job` observes this call and waits for its result.
+      void (operation === "nack" ? job.nack({ reason }) : job.reject(reason));
+      throw reason;
+    };
+  }
+
   /** Aborts the canceled jobs. Each keeps its slot until its handler has ended. */
   #endCanceled(): void {
     this.#isCanceling = false;
@@ -334,6 +344,7 @@ class Worker implements ClientPart, JobHost {
     // However its handler has ended, a canceled job has not failed.
     if (result.count !== "acked" && job.isCanceled) result = { count: "canceled" };
     this.#jobs.delete(job);
+    this.#unstarted.delete(delivery);
     const inSpan = this.#spans?.end(job, result);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);
     if (result.awaitsDetach) this.#unreleased++;

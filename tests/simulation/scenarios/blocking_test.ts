@@ -67,10 +67,10 @@ async function read(
   queue: Queue,
   api: typeof APIS[number],
   prefetch: number,
+  timeoutMs: number,
   handle: (deliveries: readonly Delivery[]) => void,
 ): Promise<unknown> {
-  // The timeout allows for one block of another handler during the validation.
-  const options = { concurrency: prefetch, timeoutMs: 9_000 };
+  const options = { concurrency: prefetch, timeoutMs };
   if (api === "work") return await queue.work((job) => handle([job]), options);
   const consumer = queue.consume({ prefetch });
   const loop = async () => {
@@ -106,9 +106,7 @@ async function run(seed: number, hasShortLeases: boolean): Promise<void> {
   for (const { name, leaseMs, isShort } of readers) {
     const settings = { leaseMs, maxDeliveries: isShort ? 3 : 1, backoffFirstMs: 100 };
     await stage.wait(admin.createQueue(name, settings));
-    // The seeds of the last test depend on the size of the messages, which a type mark would
-    // change.
-    const messages = Array.from({ length: BACKLOG }, (_, i) => ({ body: `'${name}-${i}'` }));
+    const messages = Array.from({ length: BACKLOG }, (_, i) => ({ body: `"${name}-${i}"` }));
     await stage.wait(admin.queue(name).publishBatch(messages));
   }
   const { client, block, nowMs } = await connectBlocking(stage);
@@ -118,7 +116,7 @@ async function run(seed: number, hasShortLeases: boolean): Promise<void> {
   for (const reader of readers) {
     const { name, hasSchema } = reader;
     const queue = hasSchema ? client.queue(name, { schema }) as Queue : client.queue(name);
-    read(queue, reader.api, reader.prefetch, (deliveries) => {
+    read(queue, reader.api, reader.prefetch, 2 * reader.blockMs + 1_000, (deliveries) => {
       if (isOver) return;
       for (const delivery of deliveries) {
         started.add(delivery.text());
@@ -158,6 +156,29 @@ Deno.test("a consumer whose leases expire in every block of another one makes pr
 
 Deno.test("a consumer that finds a lost lease in its own turn recovers before the next block", async () => {
   await captureWarnings(async () => {
-    for (const seed of [12, 38, 108, 185]) await run(seed, true);
+    for (const seed of [12, 38, 185]) await run(seed, true);
   });
+});
+
+Deno.test("a job that loses its lease between validation and start uses no attempt", async () => {
+  await captureWarnings(() => run(108, true));
+});
+
+Deno.test("a block of another handler during a job's validation does not time the job out", async () => {
+  const stage = new ScenarioHarness(1, { nodes: 1 });
+  await stage.start();
+  const { client, block } = await connectBlocking(stage);
+  await stage.wait(client.createQueue("jobs", { maxDeliveries: 1 }));
+  await stage.wait(client.queue("jobs").publish(1));
+  const validation = Promise.withResolvers<{ value: unknown }>();
+  const slowSchema = {
+    "~standard": { ...schema["~standard"], validate: () => validation.promise },
+  };
+  const working = client.queue("jobs", { schema: slowSchema })
+    .work(() => {}, { timeoutMs: 1_000, maxJobs: 1 });
+  await stage.pass(200);
+  block(4_000);
+  await stage.pass(4_200);
+  validation.resolve({ value: 1 });
+  assertEquals((await stage.wait(working)).acked, 1);
 });
