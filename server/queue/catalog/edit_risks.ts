@@ -1,6 +1,6 @@
 /**
- * Finds the queues whose messages or results a change of settings puts at risk. A queue needs no
- * change of its own for that: the queue that stores its dead letters may change.
+ * Finds the queues whose messages or results a change of settings puts at risk. An unchanged queue
+ * is at risk too if the change affects its dead-letter queue.
  *
  * @module
  */
