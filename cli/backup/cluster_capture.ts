@@ -256,19 +256,14 @@ export class ClusterCapture {
 }
 
 /** Runs `work` with a signal that aborts after `ms`. Requests on a connection have no timeout. */
-async function within<T>(
+function within<T>(
   clock: Clock,
   ms: number,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const late = new ConnectionLostError(`The node to read from did not respond within ${ms} ms`);
-  const deadline = new Deadline(clock, ms, late, signal);
-  try {
-    return await work(deadline.signal);
-  } finally {
-    deadline.end();
-  }
+  return new Deadline(clock, ms, late, signal).during(work);
 }
 
 /**

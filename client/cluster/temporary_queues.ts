@@ -80,8 +80,7 @@ export async function createTemporaryQueue(
   const late = new RequestTimeoutError(what, timeoutMs, { maybeApplied: true });
   const { clock } = core.runtime;
   const deadline = new Deadline(clock, timeoutMs, late, core.cluster.closed, options.signal);
-  const { signal } = deadline;
-  try {
+  return await deadline.during(async (signal) => {
     for (;;) {
       signal.throwIfAborted();
       const owner = owners.get(core) ?? new Owner(core);
@@ -98,9 +97,7 @@ export async function createTemporaryQueue(
       }
       await core.pause(RETRY_MS, signal);
     }
-  } finally {
-    deadline.end();
-  }
+  });
 }
 
 /** Whether a queue is a temporary queue of this client. */

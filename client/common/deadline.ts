@@ -27,8 +27,8 @@ export function timeoutReason(): Error {
 }
 
 /**
- * A signal that aborts on timeout, or when one of the other signals aborts. Call `end()` after the
- * wait.
+ * A signal that aborts on timeout, or when one of the other signals aborts. Wait in `during()`, or
+ * call `end()` after the wait.
  */
 export class Deadline {
   readonly signal: AbortSignal;
@@ -47,6 +47,15 @@ export class Deadline {
     this.#clock = clock;
     this.#timer = clock.setTimeout(() => controller.abort(reason), ms);
     this.#unfollow = forwardAborts(controller, ...given);
+  }
+
+  /** Runs `work` with the signal, and then ends the deadline. */
+  async during<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    try {
+      return await work(this.signal);
+    } finally {
+      this.end();
+    }
   }
 
   end(): void {

@@ -70,10 +70,7 @@ export async function queryNode<T>(
   const timedOut = new RequestTimeoutError(what, timeoutMs, { maybeApplied: isChange });
   const { runtime: { clock }, cluster: { closed } } = core;
   const deadline = new Deadline(clock, timeoutMs, timedOut, closed, options.signal);
-  const { signal } = deadline;
-  try {
-    return await core.keepAlive.during(() => untilAborted(query(signal), signal));
-  } finally {
-    deadline.end();
-  }
+  return await deadline.during((signal) =>
+    core.keepAlive.during(() => untilAborted(query(signal), signal))
+  );
 }

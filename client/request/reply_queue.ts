@@ -158,10 +158,7 @@ export class ReplyQueue {
     const { cluster, runtime: { clock } } = this.#core;
     const late = new RequestTimeoutError("connect", timeoutMs, { maybeApplied: false });
     const attempt = new Deadline(clock, timeoutMs, late);
-    try {
-      return (await cluster.acquire(0, attempt.signal)).welcome.user;
-    } finally {
-      attempt.end();
-    }
+    const connection = await attempt.during((signal) => cluster.acquire(0, signal));
+    return connection.welcome.user;
   }
 }
