@@ -199,3 +199,20 @@ Deno.test("after an edit to key order, nothing is delivered until the backlog ha
   index(2, "b");
   assertEquals(shard.work(SettleOperation.nack), [0, 2]);
 });
+
+Deno.test("a partition that moves while it indexes its keys continues in its new shard", () => {
+  const [from, to] = [new OrderedShard().create({ order: "fifo" }), new OrderedShard({}, 1)];
+  const index = (shard: OrderedShard, offset: number): void => {
+    const step = { fromOffset: offset, nextOffset: offset + 1, hashes: [hashKey("a")] };
+    shard.apply({ kind: "indexKeys", partitionId: 1, offsets: [offset], ...step });
+  };
+  to.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  from.add(A, A).update({ order: "key" });
+  index(from, 0);
+  from.update({}, { movingTo: 1 });
+  movePartition(from, to, 1);
+  assertEquals([...to.machine.unindexed], [[1, { from: 1, end: 2 }]]);
+  assertEquals([from.machine.unindexed.size, to.work()], [0, []]);
+  index(to, 1);
+  assertEquals(to.work(SettleOperation.nack), [0]);
+});

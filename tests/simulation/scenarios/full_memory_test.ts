@@ -71,3 +71,38 @@ Deno.test("records and errors give way alike on every replica, across failovers 
   await stage.wait(client.close());
   await stage.end();
 });
+
+Deno.test("a backlog whose keys exceed memory waits cheaply, and drains after a return to fifo", async () => {
+  let attempts = 0;
+  const trace = (line: string) => void (attempts += Number(line.includes("backlog in key order")));
+  const stage = new ScenarioHarness(1, { memoryLimitBytes: 4 << 20, trace });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "client" });
+  await stage.wait(client.createQueue("orders", { order: "fifo", resultTtlMs: 0 }));
+  const queue = client.queue("orders");
+  const keys = Array.from({ length: 12_000 }, (_, at) => `${at}`);
+  for (let at = 0; at < keys.length; at += 500) {
+    await stage.wait(
+      queue.publishBatch(keys.slice(at, at + 500).map((key) => ({ body: key, key }))),
+    );
+  }
+  await stage.wait(client.editQueue("orders", { order: "key" }));
+  assertEquals(await stage.wait(queue.receive({ waitMs: 15_000 })), []);
+  // Each attempt reads thousands of messages from the log.
+  assert(attempts > 0 && attempts < 30, `${attempts} attempts`);
+  const { stateBytes, stateBytesMax } = stage.leader.running!.status();
+  assert(stateBytes! <= stateBytesMax!, `${stateBytes} of ${stateBytesMax}`);
+  await stage.wait(client.queue("calm").publish("calm"));
+
+  await stage.wait(client.editQueue("orders", { order: "fifo" }));
+  const received: string[] = [];
+  await stage.wait((async () => {
+    for await (const batch of queue.consume({ drain: true, prefetch: 500 }).batches(500)) {
+      for (const message of batch) received.push(message.text());
+      await batch.ack();
+    }
+  })());
+  assertEquals(received.sort(), keys.sort());
+  await stage.wait(client.close());
+  await stage.end();
+});

@@ -19,6 +19,10 @@ const KEYED_BYTES = 160;
 /** A task is the id of a partition. */
 export class KeyIndexReconciler extends Reconciler<number> {
   protected override readonly failureMessage = "Failed to put a backlog in key order; retrying";
+  /** Even a step that fails has read its messages, and a lack of memory can last for hours. */
+  protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
+  /** The reads of a step block the shard, and one policy can edit thousands of partitions. */
+  protected override readonly tasksMax = 4;
 
   protected override tasks(): Iterable<number> {
     return this.shard.machine.unindexed.keys();
