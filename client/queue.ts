@@ -130,8 +130,8 @@ export class Queue<
    * automatically, so many concurrent calls are as fast as one batch.
    *
    * @param body A string is sent as UTF-8, a `Uint8Array` unchanged, and plain data as JSON. With a
-   *   schema, every body is validated and sent as JSON. You can reuse the body and the options as soon as
-   *   the call returns.
+   *   schema, every body is validated and sent as JSON. You can reuse the body and the options as
+   *   soon as the call returns.
    * @param options Message properties such as key, headers and delay; timeout and abort signal.
    * @returns A receipt, once the message is on disk on a majority of the nodes.
    * @throws {TypeError} when the body would not arrive as it is, such as one with a `Date`.

@@ -386,14 +386,13 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
       const { clock } = this.core.runtime;
       const deadline = new Deadline(clock, STATEMENT_TIMEOUT_MS, NO_LONGER_NEEDED, this.abandoned);
       try {
-        const run = () => this.#runWhenUnlocked(statement, deadline.signal, until);
+        const run = () =>
+          deadline.during((signal) => this.#runWhenUnlocked(statement, signal, until));
         return await (this.core.tracing?.suppress(run) ?? run());
       } catch (error) {
         if (error !== NO_LONGER_NEEDED) throw error;
         const what = `query table ${this.options.table}`;
         throw new RequestTimeoutError(what, STATEMENT_TIMEOUT_MS, { maybeApplied: true });
-      } finally {
-        deadline.end();
       }
     });
     this.#lastStatement = result.then(() => this.statementCount++, () => {})

@@ -89,7 +89,10 @@ export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> 
   logEntries: null,
   retention: null,
   checkInvariants: (bursts) => bursts.checkInvariants(),
-  capture: (bursts) => partsOf(bursts.offsets.capture()),
+  capture: (bursts) => groupsOf(bursts.offsets.capture(), PART_ITEMS_MAX).map((some) => ({
+    kind: "openBursts",
+    offset: Float64Array.from(some),
+  })),
   parts: {
     openBursts: {
       restore: (bursts, part) => part.offset.forEach((offset) => bursts.add(offset)),
@@ -100,9 +103,3 @@ export const DEBOUNCE_ORDER: PartitionFeature<OpenBursts, PartOf<"openBursts">> 
     },
   },
 };
-
-function* partsOf(offsets: OffsetSet): Generator<PartOf<"openBursts">> {
-  for (const some of groupsOf(offsets, PART_ITEMS_MAX)) {
-    yield { kind: "openBursts", offset: Float64Array.from(some) };
-  }
-}
