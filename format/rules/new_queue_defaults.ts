@@ -49,8 +49,8 @@ export function newQueueDefaults(
   );
   const defaults: GivenSettings = {
     ...NEW_QUEUE_DEFAULTS,
-    // Fairness and per-key limits are for keys such as tenants, whose jobs run in parallel.
-    ...(stated.fairKeys || stated.keyConcurrency || stated.keyRatePerSecond) && { order: "fifo" },
+    // These ask for parallel jobs of a key, such as a tenant. A rate limit alone does not.
+    ...(stated.fairKeys || stated.keyConcurrency) && { order: "fifo" },
     // A program that chooses how long its results are kept has not agreed to lose them earlier.
     ...stated.resultTtlMs !== undefined && { maxResults: 0 },
   };

@@ -47,8 +47,9 @@ Deno.test("the caller's settings come first, then a policy's, then the new defau
     [{ order: "fifo" }, { order: "fifo" }],
     [{ fairKeys: true }, { order: "fifo" }],
     [{ keyConcurrency: 4 }, { order: "fifo" }],
-    [{ keyRatePerSecond: 5 }, { order: "fifo" }],
-    [{ keyRatePerSecond: 5, order: "key" }, {}],
+    [{ keyRatePerSecond: 5 }, {}],
+    [{ keyRatePerSecond: 5, keyConcurrency: 4 }, { order: "fifo" }],
+    [{ fairKeys: true, order: "key" }, {}],
     [{ fairKeys: false, keyConcurrency: 0 }, {}],
     [{ maxDeliveries: 10 }, { maxDeliveries: 10 }],
     [{ resultTtlMs: 0 }, { resultTtlMs: 0, maxResults: 0 }],
@@ -82,11 +83,18 @@ Deno.test("a declaration gets the same defaults if a publisher has created its q
   }
 
   // Neither an order that was chosen nor an operator's edit follows that rule.
-  const limit = { keyRatePerSecond: 5 };
+  const limit = { fairKeys: true };
   await client.createQueue("chosen", { order: "key" });
   assertEquals((await client.ensureQueue("chosen", limit)).settings.order, "key");
   await client.createQueue("edited");
   assertEquals((await client.editQueue("edited", limit)).settings.order, "key");
+});
+
+Deno.test("a declared rate limit per key keeps the key order of an existing queue", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.queue("jobs").publish("x", { key: "k" });
+  assertEquals((await client.ensureQueue("jobs", { keyRatePerSecond: 50 })).settings.order, "key");
 });
 
 Deno.test("the queues of ports, replies and dead letters keep the baseline", async () => {
