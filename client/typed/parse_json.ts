@@ -45,7 +45,13 @@ function sourceOf(part: unknown): string | undefined {
 /** A fraction is never too large for having many digits, because its writer has rounded it too. */
 function isTooLarge(part: unknown): boolean {
   const source = sourceOf(part);
-  return source !== undefined && (/^-?\d{16,}$/.test(source) || !Number.isFinite(Number(source)));
+  if (source === undefined) return false;
+  if (/^-?\d{16,}$/.test(source) || !Number.isFinite(Number(source))) return true;
+  const whole = /^-?\d{16,309}(?=\.0+$)/.exec(source)?.[0];
+  if (whole === undefined) return false;
+  // A writer of floats may pad with zeros, but its other digits are those of the float.
+  const lastPlace = 10 ** /0*$/.exec(whole)![0].length;
+  return Math.abs(Number(BigInt(whole) - BigInt(Number(whole)))) >= lastPlace;
 }
 
 /** Replaces the source texts in the result of `parseLossless()`. */

@@ -51,6 +51,15 @@ Deno.test("floats of other languages, and large numbers of JavaScript, are read 
   assertEquals(read(text), JSON.parse(text));
 });
 
+Deno.test("a large integer that ends in .0 throws, unless it is the text of a float", () => {
+  for (const id of ["1234567890123456789.0", "-9007199254740993.00"]) {
+    assertThrows(() => (read(`{"id":${id}}`) as { id: number }).id, RangeError, id);
+  }
+  const floats = "[1e21,6.02214076e23,1.2345678901234568e18,9007199254740994.0," +
+    "1234567890123456800.0,602214076000000000000000.0,602214075999999987023872.000000]";
+  assertEquals(read(floats), JSON.parse(floats));
+});
+
 Deno.test("unmarked JSON may start with a byte order mark, which other text keeps", () => {
   assertEquals([read('\ufeff{"a":1}'), read("\ufeffhello")], [{ a: 1 }, "\ufeffhello"]);
 });
