@@ -4,6 +4,7 @@
  * @module
  */
 
+import { shellWord } from "../../lib/text/shell.ts";
 import {
   type FoundJob,
   isPendingJob,
@@ -219,9 +220,10 @@ export async function finishedJob<Result>(
     }
   } catch (error) {
     if (error !== timedOut) throw error;
-    const unfinished = `the job has not ${"customId" in target ? "arrived or " : ""}finished`;
-    const what = `wait for job ${formatJobId(target)}`;
-    throw new RequestTimeoutError(what, timeoutMs, {
+    const id = formatJobId(target);
+    const unfinished = `the job has not ${"customId" in target ? "arrived or " : ""}finished. ` +
+      `To see why, run: flowmq explain ${shellWord(id)}`;
+    throw new RequestTimeoutError(`wait for job ${id}`, timeoutMs, {
       maybeApplied: false,
       cause,
       detail: cause === undefined ? unfinished : "the cluster is not responding",

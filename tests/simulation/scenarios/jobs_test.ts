@@ -84,7 +84,8 @@ Deno.test("lookups distinguish unknown ids, expired records and queues without r
     assertEquals(await codeOf(client.waitForJob(unknown)), ErrorCode.jobNotFound);
   }
   const impatient = () => client.waitForJob(id, { timeoutMs: 35_000 });
-  await stage.wait(assertRejects(impatient, RequestTimeoutError, "has not finished"));
+  const advice = `has not finished. To see why, run: flowmq explain ${id}`;
+  await stage.wait(assertRejects(impatient, RequestTimeoutError, advice));
   await stage.wait(queue.work(() => 1, { drain: true }));
   await stage.pass(6_100);
   assertEquals(await codeOf(client.job(id)), ErrorCode.jobRecordExpired);
