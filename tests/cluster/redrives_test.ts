@@ -462,25 +462,6 @@ Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes
   assertEquals(received[0], "live");
 });
 
-Deno.test("a dropOldest queue that is full of blocked messages accepts one redrive", async () => {
-  await using cluster = await TestCluster.start(1);
-  await using client = await cluster.connect();
-  await client.createQueue("mail", { maxMessages: 3, overflow: "dropOldest", maxDeliveries: 1 });
-  const mail = client.queue("mail");
-  for (const key of ["a", "b"]) await mail.publish(`${key}1`, { key });
-  await mail.work(() => Promise.reject(new Error("down")), { maxJobs: 2, onFailure() {} });
-  await until(
-    "both have arrived",
-    async () => (await client.queue("mail.dead").info()).ready === 2,
-  );
-  for (const body of ["a2", "a3", "a4"]) await mail.publish(body, { key: "a" });
-  assertEquals(outcomeOf(await mail.redriveDeadLetters()), [1, [ErrorCode.queueFull]]);
-  const received: unknown[] = [];
-  await mail.work((job) => void received.push(job.value), { maxJobs: 3 });
-  assertEquals(received, ["a1", "a3", "a4"]);
-  assertEquals(outcomeOf(await mail.redriveDeadLetters()), [1, []]);
-});
-
 Deno.test("a purge of a shared dead-letter queue spares letters that arrive while it runs", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();

@@ -74,8 +74,6 @@ interface Target {
   readonly isBlocked: boolean;
   messages: number;
   bytes: number;
-  /** The partitions in which all messages wait for dead letters, so consumers can free nothing. */
-  readonly stalled?: Set<number>;
 }
 
 export class RedriveReconciler extends Reconciler<Redrive> {
@@ -161,10 +159,8 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       return step.skip(letter, { cause: "tooLarge", queue, bytes, maxBytes: messageBytesMax });
     }
     if (target.isBlocked) return false;
-    // The messages that wait for this one may be what fills the queue. With `dropOldest`, each
-    // excess message drops another, so only a stalled partition accepts one.
-    const drops = target.info.settings.overflow === "dropOldest";
-    const needsCapacity = home < 0 || drops && !target.stalled?.has(home);
+    // The messages that wait for this one may be what fills the queue.
+    const needsCapacity = home < 0 || target.info.settings.overflow === "dropOldest";
     if (needsCapacity && (target.messages <= 0 || target.bytes <= 0)) {
       if (!awaited) return false;
       const nowMs = this.host.clock.monotonic();
@@ -179,7 +175,6 @@ export class RedriveReconciler extends Reconciler<Redrive> {
       (key === undefined ? offset % count : partitionOfKey(key, count));
     if (!step.move(letter, queue, partition)) return false;
     if (fullSince.get(queue) !== -Infinity) fullSince.delete(queue);
-    target.stalled?.delete(partition);
     target.messages--;
     target.bytes -= bytes;
     return true;
@@ -298,7 +293,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     }));
   }
 
-  async #capacityOf(info: QueueInfo): Promise<Omit<Target, "info" | "isBlocked">> {
+  async #capacityOf(info: QueueInfo): Promise<{ messages: number; bytes: number }> {
     const { name: queue, settings, partitions, growingFrom } = info;
     if (!hasSizeLimit(settings)) return UNLIMITED;
     // Count the outbox before the queue, so that a dead letter that arrives in between is counted
@@ -308,17 +303,11 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     }, 0);
     const stats = await this.host.client.queueStats(info);
     const { messages, bytes } = freeCapacity(settings, stats, growingFrom);
-    const stalled = partitions.filter(({ id }) =>
-      stats.some(({ partitionId, ready, leased, delayed, readyBlocked }) =>
-        partitionId === id && ready + leased + delayed === readyBlocked
-      )
-    );
     // The size of the dead letters in transit is unknown, so with a byte limit, add nothing until
     // they have arrived.
     return {
       messages: messages - inTransit,
       bytes: hasByteLimit(settings) && inTransit > 0 ? 0 : bytes,
-      stalled: new Set(inTransit > 0 ? [] : stalled.map(({ number }) => number)),
     };
   }
 
