@@ -37,7 +37,12 @@ export { reasonOf } from "./consume/failure_reason.ts";
 export { LeaseRenewer } from "./consume/lease_renewer.ts";
 export { PartitionConsumer } from "./consume/partition_consumer.ts";
 export { JSON_TYPE } from "./consume/reply.ts";
-export { plainSettle, type SettleBatch, type SettleOptions } from "./consume/settle_batch.ts";
+export {
+  blockingKey,
+  plainSettle,
+  type SettleBatch,
+  type SettleOptions,
+} from "./consume/settle_batch.ts";
 export { batchMembers } from "./batches/batch_members.ts";
 export { waitForBatch } from "./batches/batch_requests.ts";
 export { failureOf, finishedJob, jobStatus } from "./jobs/job_status.ts";

@@ -142,6 +142,8 @@ export interface SettleCommand {
    * The stack trace of the reason, for the dead letter. Ignored without the feature `errorStacks`.
    */
   readonly stack?: string;
+  /** For a reject: the dead letter blocks its key. Ignored without the feature `blockedKeys`. */
+  readonly blocksKey?: true;
   /**
    * When extending sessionless leases: the new duration, counted from now. Defaults to the previous
    * duration.

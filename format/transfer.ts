@@ -86,7 +86,10 @@ export function originOf({ death, replayOf, as, topic }: Transfer): TransferOrig
 export type DeathReason = "maxDeliveries" | "rejected" | "expired" | "overflow";
 
 /** Why a message was dead-lettered, with the consumer's last error if there is one. */
-export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack">;
+export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack"> & {
+  /** Set by a reject that blocks its key. Needs the feature `blockedKeys`. */
+  readonly blocksKey?: true;
+};
 
 /** How a dead letter is routed: see `dead_letter_route.ts`. */
 export interface DeadLetterRoute {

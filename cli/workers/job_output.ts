@@ -5,7 +5,7 @@
  */
 
 import { UnrecoverableError } from "../../mod.ts";
-import { LostResultError } from "../../client/internal.ts";
+import { blockingKey, LostResultError } from "../../client/internal.ts";
 import { bodyOf } from "../../server/ports/http/common/json_forms.ts";
 import { formatCount } from "../terminal/format.ts";
 import { concat } from "../terminal/std.ts";
@@ -50,7 +50,7 @@ export class JobOutput {
         `${isComplete ? "" : "at least "}${formatCount(this.#size)} bytes, and ` +
         `${this.isReply ? "the limit for a message" : "the queue's --max-result-bytes"} is ` +
         formatCount(this.#bytesMax);
-      if (this.isReply) throw new UnrecoverableError(problem);
+      if (this.isReply) throw blockingKey(new UnrecoverableError(problem));
       // The work is done, so the job completes without its result.
       return new LostResultError(problem);
     }

@@ -10,6 +10,7 @@ import { MessageInvalidError, type MessageSchema } from "../typed/message_schema
 import type { Delivery } from "./delivery.ts";
 import { logFailure } from "./failure_log.ts";
 import type { ReceivedMessage } from "./received_message.ts";
+import { blockingKey } from "./settle_batch.ts";
 
 /** How to settle a message that failed validation, and why. */
 export interface ValidationFailure {
@@ -57,7 +58,8 @@ export async function validationFailureOf<Value>(
   } catch (reason) {
     const isInvalid = reason instanceof MessageInvalidError;
     const shouldReject = isInvalid && !isDeadLetterQueue(queue, await settingsOf(core, queue));
-    return { operation: shouldReject ? "reject" : "nack", reason };
+    if (shouldReject) return { operation: "reject", reason: blockingKey(reason) };
+    return { operation: "nack", reason };
   }
 }
 

@@ -24,7 +24,7 @@ import { inRange } from "../common/options.ts";
 import { SettleList } from "./settle_list.ts";
 
 /** The optional fields of a nack, release or rejection. */
-export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
+export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack" | "blocksKey">;
 
 const settleOptionNames: readonly string[] = ["delayMs", "reason"];
 
@@ -57,12 +57,24 @@ export function readSettleOptions(
   return { delayMs: inRange("delayMs", waitMs, 0, messageTimeMsMax), ...withReason(reason) };
 }
 
+const keyBlockingErrors = new WeakSet<object>();
+
+/**
+ * Marks an error for which FlowMQ itself rejects a message. The program has not chosen to skip that
+ * message, so its dead letter blocks its key.
+ */
+export function blockingKey(error: unknown): unknown {
+  if (hasMessage(error)) keyBlockingErrors.add(error);
+  return error;
+}
+
 /** The options of a rejection, or a nack or a release without a delay. */
 export function withReason(value: unknown): SettleOptions {
   const reason = reasonOf(value);
   if (reason === undefined) return plainSettle;
   const stack = stackOf(value, reasonBytesMax - utf8Length(reason));
-  return stack === undefined ? { reason } : { reason, stack };
+  const options = stack === undefined ? { reason } : { reason, stack };
+  return keyBlockingErrors.has(value as object) ? { ...options, blocksKey: true } : options;
 }
 
 /** The log position at which an ack, nack, rejection, extension or release was committed. */
@@ -123,7 +135,7 @@ export class SettleBatch extends SettleList {
   /** Whether a settle with this operation and these options can join the batch. */
   isFor(operation: SettleOperation, options: SettleOptions): boolean {
     return this.publishGroup === undefined && this.operation === operation &&
-      this.options.delayMs === options.delayMs &&
+      this.options.delayMs === options.delayMs && this.options.blocksKey === options.blocksKey &&
       this.options.reason === options.reason && this.options.stack === options.stack;
   }
 

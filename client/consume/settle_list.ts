@@ -19,7 +19,10 @@ import type { AckPublishGroup } from "./ack_publish_group.ts";
 export type SettleHead = Pick<SettleCommand, "sessionId" | "consumerId" | "partitionId">;
 
 /** The optional fields of a command. All its messages share them. */
-export type SettleFields = Pick<SettleCommand, "delayMs" | "leaseMs" | "reason" | "stack">;
+export type SettleFields = Pick<
+  SettleCommand,
+  "delayMs" | "leaseMs" | "reason" | "stack" | "blocksKey"
+>;
 
 /** No further ack joins a list whose results have this size. */
 const RESULT_BYTES_SOFT = 256 * 1024;

@@ -236,9 +236,9 @@ export class LeaseSettler {
   /** Returns the batch that a settle joins. It is sent at the end of the turn. */
   #batchFor(settle: PreparedSettle, timeoutMs: number): LeaseBatch {
     const { partition, lease: { isShared }, operation, options, result } = settle;
-    const { delayMs = "", leaseMs = "", reason = "", stack = "" } = options;
+    const { delayMs = "", leaseMs = "", reason = "", stack = "", blocksKey } = options;
     const name = `${partition.id} ${isShared} ${operation} ${delayMs} ${leaseMs} ${timeoutMs} ` +
-      `${result !== undefined} ${reason.length} ${reason}${stack}`;
+      `${result !== undefined} ${blocksKey} ${reason.length} ${reason}${stack}`;
     let batch = this.#open.get(name);
     if (batch === undefined || batch.isFull) {
       if (this.#open.size === 0) atEndOfTurn(() => this.#gathered, () => this.#flush());

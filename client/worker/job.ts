@@ -6,6 +6,7 @@
 
 import { ErrorCode, SettleOperation } from "../../lib/wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
+import { blockingKey } from "../consume/settle_batch.ts";
 import { showValue } from "../../lib/runtime/realms.ts";
 import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import { isThenable } from "../common/thenable.ts";
@@ -317,7 +318,7 @@ export class Job implements SettleObserver {
       // side effects and produce the same reply.
       const isReplyInvalid = error instanceof TypeError || error instanceof MessageInvalidError ||
         hasCode(error, ErrorCode.messageTooLarge);
-      return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
+      return await (isReplyInvalid ? this.#reject(blockingKey(error)) : this.#fail(error));
     }
     // Stop extending the lease so that it expires, or the message would never be redelivered.
     this.delivery.releaseOnDetach();

@@ -13,7 +13,7 @@
  * 40  u64 × count   offsets
  *     u32 × count   delivery counts
  *     CBOR map of optionBytes, all fields optional: delayMs (nack and return), reason (nack, reject
- *     and return), stack (with a reason), leaseMs (extend)
+ *     and return), stack and blocksKey (with a reason), leaseMs (extend)
  * ```
  *
  * Session id 0 settles sessionless leases. The consumer id is then 1 for leases received with
@@ -104,11 +104,11 @@ export function encodeSettleFrame(
 }
 
 function encodeSettleOptions(
-  { delayMs, reason, stack, leaseMs, results }: SettleCommand,
+  { delayMs, reason, stack, blocksKey, leaseMs, results }: SettleCommand,
 ): Uint8Array {
   if (results !== undefined) return encodeResultList(results);
   if (delayMs === undefined && reason === undefined && leaseMs === undefined) return emptyBytes;
-  return encodeCbor(omitUndefined({ delayMs, reason, stack, leaseMs }));
+  return encodeCbor(omitUndefined({ delayMs, reason, stack, blocksKey, leaseMs }));
 }
 
 function settleCommandBytes({ offsets }: SettleCommand, options: Uint8Array): number {
@@ -202,7 +202,7 @@ const settleOptions = readerOf({
 function readSettleOptions(
   command: Uint8Array,
   optionBytes: number,
-): Pick<SettleCommand, "delayMs" | "reason" | "stack" | "leaseMs" | "results"> {
+): Pick<SettleCommand, "delayMs" | "reason" | "stack" | "blocksKey" | "leaseMs" | "results"> {
   const bytes = command.subarray(command.length - optionBytes);
   if (hasResults(command)) return { results: readResultList(bytes, readU32(command, countOffset)) };
   const map = decodeCborMap(bytes);
@@ -227,10 +227,15 @@ function readSettleOptions(
       } bytes is invalid for operation ${operation}`,
     );
   }
-  // An invalid `stack` is ignored, not rejected: logs below feature level 3 may have one, and every
-  // committed entry must decode.
-  const { stack } = map;
-  return typeof stack === "string" && reason !== undefined ? { ...options, stack } : options;
+  if (reason === undefined) return options;
+  // An invalid `stack` or `blocksKey` is ignored, not rejected: logs below their feature levels may
+  // have one, and every committed entry must decode.
+  const { stack, blocksKey } = map;
+  return {
+    ...options,
+    ...typeof stack === "string" && { stack },
+    ...blocksKey === true && { blocksKey },
+  };
 }
 
 /**

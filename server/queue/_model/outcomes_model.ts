@@ -116,16 +116,19 @@ export class OutcomesModel {
     } else if (this.#block(message)) turns.length = turnCount;
   }
 
-  reject(message: ModelMessage, detail?: string): void {
+  reject(message: ModelMessage, detail?: string, isBlocking = false): void {
     const isKept = this.#shard.level >= 7 && !this.#owner.settings.discardDeadLetters;
     if (this.#isDeadLetterQueue && isKept) return this.fail(message, detail);
+    const blocksKey = isBlocking && this.#shard.level >= 7;
+    const { turns } = this.#owner.keys;
+    const turnCount = turns.length;
     this.takeOut(message);
     if (this.#isDeadLetterQueue) {
       message.state = "dropped";
       this.#owner.note(HistoryEventKind.dropped, message);
-    } else if (!this.#deadLetter(message, message.deliveryCount, "rejected", detail)) {
+    } else if (!this.#deadLetter(message, message.deliveryCount, "rejected", detail, blocksKey)) {
       this.#delay(message, 1_000);
-    }
+    } else if (blocksKey && this.#block(message)) turns.length = turnCount;
   }
 
   /** Dead-letters the completion job of a batch that did not complete. */
@@ -176,7 +179,7 @@ export class OutcomesModel {
         const turnCount = turns.length;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
-        if (cause.reason === "maxDeliveries" && this.#block(message)) turns.length = turnCount;
+        if (isBlockingCause(cause) && this.#block(message)) turns.length = turnCount;
         count++;
       }
     }
@@ -190,7 +193,7 @@ export class OutcomesModel {
     return blocks ? `flowmq-blocks-key/${id}/${offset}/${this.#shard.nowMs}` : undefined;
   }
 
-  /** Blocks the key of a message that has run out of attempts, if it has left for its queue. */
+  /** Blocks the key of a message whose dead letter has left for its queue. */
   #block(message: ModelMessage): boolean {
     const token = this.#blockTokenOf(message);
     if (token === undefined || message.state !== "dead") return false;
@@ -232,8 +235,13 @@ export class OutcomesModel {
     deliveryCount: number,
     reason: DeathCause["reason"],
     detail?: string,
+    blocksKey = false,
   ): boolean {
-    const cause = { reason, ...(detail === undefined ? {} : { detail }) };
+    const cause = {
+      reason,
+      ...(detail === undefined ? {} : { detail }),
+      ...blocksKey && { blocksKey },
+    };
     this.#parked = this.#parked.filter(({ messages }) => messages.some(isParked));
     if (this.#parked.length === 0 && this.#canSend()) {
       this.#send(message, deliveryCount, cause);
@@ -244,7 +252,7 @@ export class OutcomesModel {
     this.#delay(message, Infinity);
     this.#owner.jobs.annotate(message.offset, { reason });
     const group = this.#parked.find(({ cause }) =>
-      cause.reason === reason && cause.detail === detail
+      cause.reason === reason && cause.detail === detail && !!cause.blocksKey === blocksKey
     );
     if (group === undefined) this.#parked.push({ cause, messages: [message] });
     else group.messages.push(message);
@@ -264,7 +272,8 @@ export class OutcomesModel {
       ...(routingKey === "{routingKey}" ? {} : { routingKey }),
       ...(deadLetterForward.endsWith("{routingKey}") ? { byKey: true as const } : {}),
     };
-    const blockToken = cause.reason === "maxDeliveries" ? this.#blockTokenOf(message) : undefined;
+    const { blocksKey: _, ...recorded } = cause;
+    const blockToken = isBlockingCause(cause) ? this.#blockTokenOf(message) : undefined;
     outbox.put({
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
@@ -274,7 +283,7 @@ export class OutcomesModel {
         partition,
         offset,
         deliveryCount,
-        ...cause,
+        ...recorded,
         ...(deadLetterTopic || deadLetterForward ? { route } : {}),
         atMs,
         ...this.#owner.jobs.originOf(offset),
@@ -285,4 +294,8 @@ export class OutcomesModel {
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
     message.state = "dead";
   }
+}
+
+function isBlockingCause({ reason, blocksKey }: DeathCause): boolean {
+  return reason === "maxDeliveries" || blocksKey === true;
 }

@@ -669,7 +669,7 @@ export class PartitionModel {
         this.#release(held, delayMs);
       } else {
         this.noteLease(HistoryEventKind.rejected, held, reason);
-        this.#outcomes.reject(held, reason);
+        this.#outcomes.reject(held, reason, command.blocksKey);
       }
       return 0;
     });
@@ -772,7 +772,7 @@ export class PartitionModel {
 
   #settleWaiting(
     message: ModelMessage,
-    { operation, reason, delayMs, leaseMs }: SettleCommand,
+    { operation, reason, blocksKey, delayMs, leaseMs }: SettleCommand,
   ): number {
     const { consumers: { sharedHolder }, keys, messages } = this;
     const shared = { ...message, holder: sharedHolder };
@@ -782,7 +782,7 @@ export class PartitionModel {
       this.#markAcked(message);
     } else if (operation === 3) {
       this.noteLease(HistoryEventKind.rejected, shared, reason);
-      this.#outcomes.reject(message, reason);
+      this.#outcomes.reject(message, reason, blocksKey);
     } else if (operation === 2) {
       if (this.#isKeyBusy(message) || this.dispatcher.isAtConcurrencyLimit) return 1;
       this.#outcomes.takeOut(message);

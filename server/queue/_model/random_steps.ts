@@ -186,7 +186,7 @@ const settle = fc.record({
     4 as const,
   ),
   delayMs: fc.constantFrom(undefined, undefined, 0, 70),
-  reason: fc.constantFrom(undefined, "broken"),
+  reason: fc.constantFrom(undefined, "broken", "invalid"),
   words: fc.array(
     fc.record({
       which: fc.nat(9),

@@ -401,6 +401,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         ...pickDeliveries(held, step.words),
         ...(step.delayMs === undefined ? {} : { delayMs: step.delayMs }),
         ...(step.reason === undefined ? {} : { reason: step.reason }),
+        ...(step.reason === "invalid" ? { blocksKey: true as const } : {}),
       };
     }
   }

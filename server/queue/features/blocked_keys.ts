@@ -3,7 +3,7 @@
  *
  * In a queue with key order, a message that runs out of attempts is dead-lettered like any other,
  * so every interface treats it as a failed job. Its key stays blocked while that dead letter
- * exists.
+ * exists. The same holds for a reject with `blocksKey`.
  *
  * The dead letter has a token as its deduplication key, and a redrive keeps it. The message that
  * returns with the token frees the key, and is delivered first. If the dead letter ends in any
@@ -27,7 +27,7 @@ import { groupsOf } from "../structures/groups.ts";
 const BLOCKER_BYTES = 400;
 
 /**
- * The token with which a message blocks its key if it runs out of attempts now; `undefined` if it
+ * The token with which a message blocks its key if it is dead-lettered now; `undefined` if it
  * would not. Only a dead-letter queue keeps a message for a redrive, and an SQS FIFO queue frees
  * the message group.
  */

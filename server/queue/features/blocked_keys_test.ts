@@ -107,6 +107,24 @@ Deno.test("a key is free after a reject, without a dead-letter queue, and in an 
   ) assertEquals(blockedShard(shard).work(), [1]);
 });
 
+Deno.test("a reject with blocksKey blocks its key, and is a nack while the table is full", () => {
+  const reject = (shard: OrderedShard, offset: number): OrderedShard => {
+    shard.apply({ kind: "receive", partitionId: 1, countMax: 1, leaseMs: 1_000 });
+    const lease = { consumerId: 0, deliveryCounts: [1], operation: SettleOperation.reject };
+    shard.settle(0, [offset], { ...lease, reason: "invalid", blocksKey: true });
+    return shard;
+  };
+  const older = new OrderedShard().create({}, FEATURES.blockedKeys - 1);
+  assertEquals(reject(older.add(A, A), 0).work(), [1]);
+  assertEquals(reject(new OrderedShard().create().add(A, A), 0).work(), []);
+
+  const shard = new OrderedShard({ partitionRows: 4 }).create().add(A, B, { key: "c" });
+  for (const offset of [0, 1, 2]) reject(shard, offset);
+  shard.restart();
+  const { dead, delayed } = shard.machine.partition(1)!.stats();
+  assertEquals([shard.tokens.length, dead, delayed], [2, 2, 1]);
+});
+
 Deno.test("a key stays blocked through a purge and a move, and ends with key order", () => {
   const [from, to] = [blockedShard(), new OrderedShard({}, 1)];
   from.apply({ kind: "purgePartition", partitionId: 1 });

@@ -57,7 +57,8 @@ export class ParkedMessages {
 
   add(offset: number, cause: DeathCause): void {
     const fits = this.#groups.size < PARKED_GROUPS_MAX || this.#groups.has(keyOf(cause, offset));
-    this.#offsetsOf(fits ? cause : { reason: cause.reason }, offset).add(offset);
+    const { detail: _, stack: __, ...withoutError } = cause;
+    this.#offsetsOf(fits ? cause : withoutError, offset).add(offset);
   }
 
   /** Removes a message. Scans the groups, but the next one for the outbox is in the first. */
@@ -142,7 +143,8 @@ function* partsOfParked(groups: readonly ParkedGroup[]): Generator<PartOf<"parke
 }
 
 /** A cause without an error has one group for all offsets, so it always fits. */
-function keyOf({ reason, detail, stack }: DeathCause, offset: number): string {
-  if (detail === undefined && stack === undefined) return reason;
-  return JSON.stringify([Math.floor(offset / PARKED_BLOCK_OFFSETS), reason, detail, stack]);
+function keyOf({ reason, detail, stack, blocksKey }: DeathCause, offset: number): string {
+  const kind = blocksKey ? `${reason} blocksKey` : reason;
+  if (detail === undefined && stack === undefined) return kind;
+  return JSON.stringify([Math.floor(offset / PARKED_BLOCK_OFFSETS), kind, detail, stack]);
 }

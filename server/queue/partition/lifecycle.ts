@@ -524,7 +524,7 @@ export class Lifecycle implements FeatureHost {
   #settleLease(
     offset: number,
     by: Consumer,
-    { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
+    { operation, delayMs, reason, stack, blocksKey, leaseMs }: SettleRequest,
     nowMs: number,
     result: JobResult | undefined,
   ): void {
@@ -541,7 +541,7 @@ export class Lifecycle implements FeatureHost {
         return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);
       case SettleOperation.reject:
         this.#notifyFailed(offset, { event: "rejected", by, reason });
-        this.#reject(offset, nowMs, reason, stack);
+        this.#reject(offset, nowMs, reason, stack, blocksKey);
         return this.#dropStart(offset);
       case SettleOperation.return:
         return this.#release(offset, by, nowMs, reason, delayMs);
@@ -677,10 +677,7 @@ export class Lifecycle implements FeatureHost {
     if (
       isCauseUnknown && failures >= maxDeliveries - 1 && this.#hasFreeRow(this.poisonCandidates)
     ) this.#markPoisonCandidate(offset);
-    // While the table of blocked keys is full, further retries keep the keys in order.
-    const canBlock = this.#hasFreeRow(this.features.get(BLOCKED_KEYS)?.byToken ?? NO_SET) ||
-      blockTokenOf(this, offset) === undefined;
-    if (canDeadLetter && failures >= maxDeliveries && !isSpared && canBlock) {
+    if (canDeadLetter && failures >= maxDeliveries && !isSpared && this.#canBlock(offset)) {
       if (this.#deadLetter(offset, deliveryCount, "maxDeliveries", nowMs, detail, stack)) return;
       waitMs = FULL_RETRY_MS;
     }
@@ -688,17 +685,26 @@ export class Lifecycle implements FeatureHost {
     else this.messages.requeue(offset, deliveryCount, nowMs);
   }
 
-  #reject(offset: number, nowMs: number, detail?: string, stack?: string): void {
+  /** While the table of blocked keys is full, further retries keep the keys in order. */
+  #canBlock(offset: number): boolean {
+    return this.#hasFreeRow(this.features.get(BLOCKED_KEYS)?.byToken ?? NO_SET) ||
+      blockTokenOf(this, offset) === undefined;
+  }
+
+  #reject(offset: number, nowMs: number, detail?: string, stack?: string, blocksKey?: true): void {
     const { isDeadLetterPartition } = this.#partition;
     // A dead-letter queue has the last copy of a message, and no further queue to move it to.
-    if (
-      isDeadLetterPartition && !this.identity.settings.discardDeadLetters &&
-      hasFeature(this.shard.level, "keptDeadLetters")
-    ) return this.#retry(offset, nowMs, { detail, stack, delayMs: undefined });
+    const isKept = isDeadLetterPartition && !this.identity.settings.discardDeadLetters &&
+      hasFeature(this.shard.level, "keptDeadLetters");
+    if (isKept || blocksKey && !this.#canBlock(offset)) {
+      return this.#retry(offset, nowMs, { detail, stack, delayMs: undefined });
+    }
     this.#countFailure(offset, 0);
     if (isDeadLetterPartition) return this.#end(offset, ENDINGS.discarded);
     const deliveryCount = this.messages.deliveryCountOf(offset);
-    if (this.#deadLetter(offset, deliveryCount, "rejected", nowMs, detail, stack)) return;
+    if (this.#deadLetter(offset, deliveryCount, "rejected", nowMs, detail, stack, blocksKey)) {
+      return;
+    }
     this.messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);
   }
 
@@ -874,11 +880,13 @@ export class Lifecycle implements FeatureHost {
     atMs: number,
     detail?: string,
     stack?: string,
+    blocksKey?: true,
   ): boolean {
     const cause: DeathCause = {
       reason,
       ...detail !== undefined && { detail },
       ...stack !== undefined && hasFeature(this.shard.level, "errorStacks") && { stack },
+      ...blocksKey && hasFeature(this.shard.level, "blockedKeys") && { blocksKey },
     };
     // New dead letters wait behind parked ones, which would otherwise never get capacity.
     const isFirst = this.features.get(PARKING)?.isEmpty ?? true;
@@ -907,7 +915,8 @@ export class Lifecycle implements FeatureHost {
     const route = routeOf(settings, this.shard.level);
     const jobs = this.features.get(JOBS);
     const checkpoint = this.features.get(CHECKPOINTS)?.get(offset);
-    const token = cause.reason === "maxDeliveries" ? blockTokenOf(this, offset) : undefined;
+    const blocks = cause.reason === "maxDeliveries" || cause.blocksKey;
+    const token = blocks ? blockTokenOf(this, offset) : undefined;
     const isTaken = outbox.deadLetter(
       {
         ...this.#placeOf(offset),

@@ -106,6 +106,8 @@ export interface ModelMessage
   dueMs: number;
   isDated: boolean;
   /** Set while it is a dead letter that waits for outbox capacity. It then counts as delayed. */
+  /** Set by a reject whose dead letter blocks its key. */
+  blocksKey?: boolean;
   parked?: { readonly reason: DeathReason; readonly deliveryCount: number } | undefined;
   /** The key by which it is scheduled, if that is its debounced value instead of `key`. */
   orderKey?: string | undefined;

@@ -667,9 +667,10 @@ export class ModelPartition {
     this.history.acked({ offset: message.offset, atMs, index });
   }
 
-  reject(message: ModelMessage): void {
+  reject(message: ModelMessage, blocksKey = false): void {
     this.#host.count("queue: messages rejected");
     if (!isDeadLetterQueue(this.queue, this.settings)) {
+      message.blocksKey = blocksKey && this.#host.level >= 7;
       this.#die(message, "rejected", message.deliveryCount);
     } else if (this.#host.level >= 7 && !this.settings.discardDeadLetters) this.fail(message);
     else this.#become(message, "dropped");
@@ -949,7 +950,8 @@ export class ModelPartition {
     this.#become(message, "dead");
     const { deadLetterTopic, deadLetterForward } = this.settings;
     if (
-      reason === "maxDeliveries" && this.#isStrictlyOrdered && this.keys.has(message.offset) &&
+      (reason === "maxDeliveries" || message.blocksKey) && this.#isStrictlyOrdered &&
+      this.keys.has(message.offset) &&
       !deadLetterTopic && !deadLetterForward
     ) {
       const token = `flowmq-blocks-key/${this.id}/${message.offset}/${this.#host.nowMs}`;

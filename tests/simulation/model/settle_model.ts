@@ -214,7 +214,7 @@ export class SettleModel {
     const { operation, delayMs, leaseMs } = command;
     this.#host.count("queue: messages settled with an expired lease");
     if (operation === SettleOperation.ack) return partition.ack(waiting);
-    if (operation === SettleOperation.reject) return partition.reject(waiting);
+    if (operation === SettleOperation.reject) return partition.reject(waiting, command.blocksKey);
     if (operation === SettleOperation.extend) return partition.leaseAgain(waiting, leaseMs);
     const waitMs = operation === SettleOperation.return ? delayMs ?? 0 : delayMs;
     if (waitMs !== undefined) partition.postpone(waiting, waitMs);
@@ -228,7 +228,7 @@ export class SettleModel {
         this.#host.count("queue: messages nacked");
         return partition.fail(held, command.delayMs);
       case SettleOperation.reject:
-        return partition.reject(held);
+        return partition.reject(held, command.blocksKey);
       case SettleOperation.extend: {
         this.#host.count("queue: leases extended");
         const { lease } = held;

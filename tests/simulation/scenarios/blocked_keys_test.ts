@@ -5,6 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import * as z from "npm:zod@4";
 import { partitionOfKey } from "../../../lib/wire/mod.ts";
 import { type CreateQueueOptions, ErrorCode, type Queue } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
@@ -157,5 +158,30 @@ Deno.test("a queue that its blocked keys have filled accepts their redrive", asy
   const ofBob = (city: string) => ["Rome", "Oslo"].includes(city);
   assertEquals(cities.filter(ofBob), ["Rome", "Oslo"]);
   assertEquals(cities.filter((city) => !ofBob(city)), ["London", "Paris", "Bern", "Riga"]);
+  await stage.end();
+});
+
+Deno.test("a message that fails a reader's schema blocks its key until its redrive", async () => {
+  const stage = new ScenarioHarness(1, { shards: 3 });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
+  const queue = client.queue("orders");
+  const outdated = client.queue("orders", { schema: z.object({ event: z.literal("shipped") }) });
+  const readers: (() => Promise<unknown>)[] = [
+    () => outdated.work(() => {}, { drain: true, onFailure: () => {} }),
+    () => outdated.receive({ waitMs: 500 }),
+  ];
+  for (const [order, read] of readers.entries()) {
+    for (const event of ["paid", "shipped"]) {
+      await stage.wait(queue.publish({ order, event }, { key: KEY }));
+    }
+    await stage.wait(read());
+    await stage.pass(2_000);
+    await stage.wait(queue.redriveDeadLetters());
+    await stage.pass(2_000);
+    const values: unknown[] = [];
+    await stage.wait(queue.work((job) => void values.push(job.value), { drain: true }));
+    assertEquals(values, [{ order, event: "paid" }, { order, event: "shipped" }]);
+  }
   await stage.end();
 });
