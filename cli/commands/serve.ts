@@ -182,6 +182,10 @@ export const nodeSettings = withVariables({
     help: "Reject publishes to a missing queue instead of creating it. Use flowmq queue add.",
   }),
   ...securityFlags,
+  insecure: switchFlag({
+    help: "Allow ports beyond loopback without TLS or credentials, for a private network or " +
+      "behind a proxy that ends TLS.",
+  }),
   logFormat: choiceFlag(logFormats, {
     help: "The format of log lines on stderr.",
     default: "text",
@@ -350,6 +354,7 @@ export const serve = defineCommand({
       log: logger,
       adminRequest: () => findAdminRequest(values.data, logger),
       ...security,
+      insecure: values.insecure,
       waitsFor(missing) {
         const nodes = missing.join(", ");
         // Report ready to systemd although the cluster has not bootstrapped. A deployment that

@@ -185,6 +185,8 @@ export interface NodeConfig {
   readonly peerTls?: Renewable<PeerTls>;
   /** Peers without the same secret are rejected. */
   readonly peerSecret?: string;
+  /** Allows ports beyond loopback without TLS or credentials. @default {false} */
+  readonly insecure?: boolean;
   /** Observes shard internals, for checkers and traces. */
   readonly observer?: ShardObserver;
 }
