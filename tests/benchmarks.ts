@@ -17,6 +17,7 @@ export const BENCHMARKS: Readonly<Record<string, Tool>> = {
   ),
   outbox: script("The outbox relay with PostgreSQL and SQLite", "tests/outbox/bench.ts"),
   definitions: script("Applying a definitions file (--queues N)", "tests/definitions/bench.ts"),
+  parsers: script("Each parser at and above its limit", "tests/speed/parsers/main.ts"),
 };
 
 const USAGE = `Usage: deno task bench [NAME] [flags]
