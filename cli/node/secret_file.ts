@@ -5,10 +5,17 @@
  */
 
 import { decodeText } from "../../lib/text/decode_text.ts";
-import { fileFailure } from "../terminal/describe_error.ts";
+import { type InputLimit, readFileWithin } from "../terminal/bounded_input.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { mountOf } from "./mounts.ts";
 import { dirname, exists } from "../terminal/paths.ts";
+
+/** The largest such file is a bundle of all public CAs, which has about 250 KiB. */
+export const SECRET_LIMIT: InputLimit = {
+  bytesMax: 4 * 1024 * 1024,
+  kind: "a secret or PEM file",
+  fix: "check the path",
+};
 
 /**
  * Reads a text file that the user has named.
@@ -22,23 +29,7 @@ export function readFile(path: string): string {
 
 /** Reads a file that the user has named, without decoding it. */
 export function readBytes(path: string): Uint8Array {
-  try {
-    return Deno.readFileSync(path);
-  } catch (error) {
-    const note = error instanceof Deno.errors.PermissionDenied ? ownerNote(path) : "";
-    throw new UsageError(`cannot read ${path}: ${fileFailure(error)}${note}`);
-  }
-}
-
-/** Adds the file's owner to a permission error, because that is hard to see in a container. */
-function ownerNote(path: string): string {
-  try {
-    const [owner, own] = [Deno.statSync(path).uid, Deno.uid()];
-    return owner === own ? "" : ` (it is owned by user ${owner}, and this process runs as user ` +
-      `${own})`;
-  } catch {
-    return "";
-  }
+  return readFileWithin(path, SECRET_LIMIT);
 }
 
 /**

@@ -6,6 +6,7 @@
 
 import { decodeText } from "../../../lib/text/decode_text.ts";
 import { type LineFinding, parseText } from "../../definitions/document.ts";
+import { DEFINITIONS_LIMIT } from "../../definitions/limits.ts";
 import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
 import { isManagementUrl, readManagementApi } from "../../definitions/rabbitmq/management_api.ts";
 import {
@@ -16,7 +17,8 @@ import {
 } from "../../definitions/rabbitmq/mod.ts";
 import type { RabbitMqAccess } from "../../definitions/rabbitmq/access.ts";
 import { readDefinitions, type SecretSource } from "../../definitions/read_file.ts";
-import { readFile, readSecret } from "../../node/secret_file.ts";
+import { readSecret } from "../../node/secret_file.ts";
+import { readFileWithin, readStreamWithin } from "../../terminal/bounded_input.ts";
 import { dirname, resolve } from "../../terminal/paths.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 
@@ -82,13 +84,17 @@ export async function readInput(
     return imported(convertRabbitMq(value, { choices, withUsers: withUser }), { name, locate });
   }
   const isStdin = path === "-";
-  const text = isStdin
-    ? decodeText(await new Response(terminal.stdin).bytes(), "stdin")
-    : readFile(path);
+  const name = isStdin ? "stdin" : path;
+  const text = decodeText(
+    isStdin
+      ? await readStreamWithin(terminal.stdin, name, DEFINITIONS_LIMIT)
+      : readFileWithin(path, DEFINITIONS_LIMIT),
+    name,
+  );
   const { value, problems: syntaxErrors, isComplete, impliedVersion, lastLine, locate } = parseText(
     text,
   );
-  const input = { name: isStdin ? "stdin" : path, locate };
+  const input = { name, locate };
   if (syntaxErrors.length > 0) {
     return { ...input, definitions: {}, problems: syntaxErrors, unmapped: [] };
   }
