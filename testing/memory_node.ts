@@ -56,6 +56,8 @@ export async function startMemoryNode(clock: TestClock): Promise<MemoryNode> {
     dataDirectory: "/data",
     listen: ADDRESS,
     peerListen: peerAddress,
+    // Its listeners bind no socket.
+    insecure: true,
     // Small segments and frequent snapshots free the memory of acked messages early.
     storage: { segmentBytesMax: MIB, reserveBytes: 0, sparesMax: 0 },
     // The test broker is never restarted, so a last snapshot would only delay its close.

@@ -307,6 +307,18 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
   assertEquals(offences, []);
 });
 
+Deno.test("a node binds ports only where it checks their security", () => {
+  const binds = /\blistenOn\(|runtime\.listen\(/;
+  const paths = ["broker", "http", "amqp"].flatMap((folder) => sources(folder))
+    .filter((path) => binds.test(withoutComments(Deno.readTextFileSync(root + path))));
+  assertEquals(paths.sort(), [
+    "server/broker/common/listen_error.ts",
+    "server/broker/node/node.ts",
+    // A thread repeats the hosts and the TLS of the ports that the node has checked.
+    "server/broker/threads/shard_thread.ts",
+  ]);
+});
+
 Deno.test("the client reports invalid arguments with lib/wire/format/argument_errors.ts", () => {
   const paths = ["client", "wire"].flatMap(sources)
     .filter((path) => /new (Type|Range)Error\(/.test(Deno.readTextFileSync(root + path)));

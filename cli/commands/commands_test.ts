@@ -190,6 +190,7 @@ Deno.test("flowmq serve reports an address that it cannot bind, and the flag to 
       const words = ["--listen", "--peer"].map((one) =>
         `${one}=${one === flag ? address : "127.0.0.1:0"}`
       );
+      words.push("--insecure");
       const { code, stderr } = await flowmq(["serve", `--data=${directory}`, ...words]);
       assertEquals(code, ExitCode.addressInUse);
       assertEquals(stderr, [

@@ -13,6 +13,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
 import { membersOf } from "../node/node_addressing.ts";
+import { unsecuredPortProblem } from "../node/node_ports.ts";
 import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { nodeSettings } from "./serve.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
@@ -39,6 +40,41 @@ function amqpProblems({ settings }: ConfigFile): ConfigProblem[] {
   return problem === undefined ? [] : [{ line: plaintext.line, name: "amqp-plaintext", problem }];
 }
 
+/** Reports a port that the node would refuse to open. The named files are not read. */
+function securityProblems({ settings }: ConfigFile): ConfigProblem[] {
+  const values = resolveFlagValues(nodeSettings, settings);
+  const hasFolder = (values.secureDir ?? values.joinTokenFile) !== undefined ||
+    mayExist(`${values.data}/secure`);
+  // A file that all nodes share has no `node`, so it is checked as that of the first one.
+  const own = values.cluster?.find(({ id }) => id === values.node) ?? values.cluster?.[0];
+  const nodeId = own?.id ?? values.node;
+  const given = { has: (key: string): boolean => key === "node" || settings.has(key) };
+  const place = { nodeId, ...membersOf({ ...values, node: nodeId }, given) };
+  const problem = unsecuredPortProblem(
+    { ...values, ...place },
+    {
+      insecure: values.insecure,
+      hasTls: hasFolder || values.tlsCert !== undefined,
+      // An existing cluster may have users.
+      hasClientCredential: hasFolder || mayExist(`${values.data}/meta`) ||
+        (values.adminTokenFile ?? values.tlsClientCa) !== undefined,
+      hasPeerTls: hasFolder || values.peerTlsCert !== undefined,
+      hasPeerSecret: hasFolder || values.peerSecretFile !== undefined,
+    },
+  );
+  return problem === undefined ? [] : [{ line: 1, name: "insecure", problem }];
+}
+
+/** Only the node's user can look into its data directory, so other errors prove nothing. */
+function mayExist(path: string): boolean {
+  try {
+    Deno.statSync(path);
+    return true;
+  } catch (error) {
+    return !(error instanceof Deno.errors.NotFound);
+  }
+}
+
 export const configCheck = defineCommand({
   name: "config check",
   summary: "Validate a config file for flowmq serve",
@@ -46,6 +82,8 @@ export const configCheck = defineCommand({
   description: [
     "Parses the file as a node would, and reports the first syntax error, or else every invalid setting, with its line and a fix. Does " +
     "not start a node, and reads no environment variable except FLOWMQ_CONFIG.",
+    "A port beyond loopback needs TLS and a credential. To check a file on another machine than " +
+    "the node's, set secure-dir in it.",
   ],
   positionals: [{ name: "FILE", help: "The config file. Defaults to --config.", optional: true }],
   flags: { ...configFlags, json: jsonFlag },
@@ -61,6 +99,8 @@ export const configCheck = defineCommand({
     const file = readConfig(path, nodeSettings);
     const { settings } = file;
     const problems = [...file.problems, ...membershipProblems(file), ...amqpProblems(file)];
+    // A misspelled setting may be the one that secures the node.
+    if (problems.length === 0) problems.push(...securityProblems(file));
     const warnings = unexpandedVariableWarnings(nodeSettings, settings);
     const verdict = (problems.length === 0 ? "no errors" : formatMany(problems.length, "error")) +
       (warnings.length === 0 ? "" : `, ${formatMany(warnings.length, "warning")}`);

@@ -300,7 +300,7 @@ Deno.test("flowmq config check reports all errors, or that there are none", asyn
     assertEquals(serving.code, ExitCode.usage);
     assertMatch(serving.stderr.join(), /:1: unknown setting lisen; did you mean listen\?$/);
   });
-  await withFile('cluster = ["1=a:1"]', async (path) => {
+  await withFile('cluster = ["1=localhost:1"]', async (path) => {
     const terminal = new MemoryTerminal({ variables: { FLOWMQ_CONFIG: path } });
     const { code, stdout, stderr } = await flowmq(["config", "check"], terminal);
     assertEquals([code, stdout], [ExitCode.ok, `${path}: 1 setting, no errors\n`]);
@@ -313,7 +313,7 @@ Deno.test("flowmq config check reports all errors, or that there are none", asyn
       ['amqp = "a:2"', /no errors/],
     ] as const
   ) {
-    await withFile(`${other}\namqp-plaintext = "a:1"`, async (path) => {
+    await withFile(`${other}\namqp-plaintext = "a:1"\ninsecure = true`, async (path) => {
       assertMatch((await flowmq(["config", "check", path])).stdout, problem);
     });
   }
@@ -374,8 +374,28 @@ Deno.test("the config files in the docs are valid", async () => {
   const files = [...page.matchAll(/```toml\n(.*?)```/gs)].map(([, text]) => text!);
   assert(files.length > 0);
   for (const file of files) {
-    await withFile(file, async (path) => {
+    await withFile(file.replace('"/var/lib/flowmq"', '"data"'), async (path) => {
+      // The manual installs the node's folder first.
+      Deno.mkdirSync(path.replace("flowmq.toml", "data/secure"), { recursive: true });
       assertEquals((await flowmq(["config", "check", path])).code, ExitCode.ok);
+    });
+  }
+});
+
+Deno.test("flowmq config check applies the rule for ports beyond loopback", async () => {
+  const listen = 'data = "data"\nlisten = "192.0.2.1:7400"\n';
+  const tls = 'tls-cert = "c"\ntls-key = "k"\n';
+  const cases: [string, RegExp][] = [
+    [listen, /--listen 192.0.2.1:7400 .* lacks TLS and authentication.*secure init.*--insecure/],
+    [listen + tls, /lacks authentication/],
+    ['cluster = ["4=a:1", "5=b:1"]', /--peer a:1 .*--nodes a,b /],
+    [`${listen}${tls}admin-token-file = "t"`, /no errors/],
+    [`${listen}secure-dir = "s"`, /no errors/],
+    [`${listen}insecure = true`, /no errors/],
+  ];
+  for (const [text, expected] of cases) {
+    await withFile(text, async (path) => {
+      assertMatch((await flowmq(["config", "check", path])).stdout, expected);
     });
   }
 });

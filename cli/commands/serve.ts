@@ -40,6 +40,8 @@ import { bootstrapDelayMs, resolveAddressing } from "../node/node_addressing.ts"
 import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { keepFreedMemory, sendDatagram } from "../../lib/runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
+import { unsecuredPortProblem } from "../node/node_ports.ts";
+import { protectionOf } from "../../server/broker/listeners/port_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";
 import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
@@ -285,6 +287,8 @@ export const serve = defineCommand({
     "Prints one line on stdout when it is ready, logs to stderr, and shuts down gracefully " +
     "on Ctrl-C or SIGTERM. A publish is confirmed once the message is on disk on a majority " +
     "of the nodes.",
+    "Every port beyond loopback needs TLS and a credential, or the node does not start. " +
+    "flowmq secure init creates both.",
     "A three-node cluster tolerates the loss of one node, and a five-node cluster the loss " +
     "of two. A new cluster waits until all its nodes have started. A node whose disk was " +
     "replaced or damaged recovers its data from the others automatically. To try a cluster " +
@@ -295,8 +299,8 @@ export const serve = defineCommand({
   examples: {
     "flowmq serve": "Run a single node, with its data in ./flowmq-data.",
     "flowmq serve --node 1 --listen 10.0.0.1:7400 --data /var/lib/flowmq \\\n      --cluster 1=10.0.0.1:7402,2=10.0.0.2:7402,3=10.0.0.3:7402":
-      "Run the first of three nodes. The others differ only in --node and --listen.",
-    "flowmq serve --listen 10.0.0.4:7400 --join 10.0.0.1 --data /var/lib/flowmq":
+      "Run the first of three nodes, with its folder from flowmq secure init in /var/lib/flowmq/secure.",
+    "flowmq serve --listen 10.0.0.4:7400 --join 10.0.0.1 --join-token-file join.token":
       "Add a node to an existing cluster.",
     "flowmq serve --config /etc/flowmq/flowmq.toml":
       "Read settings from a file. flowmq config print lists them all.",
@@ -307,7 +311,8 @@ export const serve = defineCommand({
     const { joinNode, readNodeMeta, RaftTrace, serveNode } = await import(
       "../node/serve_node.ts"
     );
-    let place = resolveAddressing(values, given, readNodeMeta(values.data));
+    const meta = readNodeMeta(values.data);
+    let place = resolveAddressing(values, given, meta);
     if (values.raftTrace !== undefined && values.threads > 1) {
       throw new UsageError("--raft-trace works only with a single thread: omit --threads");
     }
@@ -327,8 +332,11 @@ export const serve = defineCommand({
       logger,
       terminal,
     );
-    const amqpProblem = plaintextAmqpProblem(values, security.tls !== undefined);
-    if (amqpProblem !== undefined) throw new UsageError(amqpProblem);
+    // An existing cluster may have users from `flowmq user add`. The node stops if it has none.
+    const protection = protectionOf({ ...security, insecure: values.insecure }, meta !== undefined);
+    const problem = plaintextAmqpProblem(values, protection.hasTls) ??
+      unsecuredPortProblem({ ...values, ...place }, protection);
+    if (problem !== undefined) throw new UsageError(problem);
     if (place.nodeId === 0) {
       const hasJoined = await joinNode(values, place, { ...security, login, log: logger }, ended);
       if (!hasJoined) return ExitCode.ok;

@@ -5,18 +5,12 @@
  */
 
 import type { ListenError } from "../../server/broker/mod.ts";
-import type { Address } from "../../lib/runtime/runtime.ts";
+import type { NodePort } from "../../server/broker/listeners/port_security.ts";
 import { formatAddress } from "../../lib/runtime/address.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 
 const HTTP_PORT_DEFAULT = 7401;
-
-/** An address and the flag it came from. */
-export interface ListenTarget {
-  readonly flag: string;
-  readonly address: Address;
-}
 
 function reasonOf({ cause, message }: ListenError): string {
   if (cause instanceof Deno.errors.AddrInUse) return "it is in use by another program";
@@ -27,9 +21,9 @@ function reasonOf({ cause, message }: ListenError): string {
 
 export function listenFailure(
   error: ListenError,
-  targets: readonly ListenTarget[],
+  ports: readonly NodePort[],
 ): CommandError {
-  const flag = targets.find(({ address }) => address === error.address)!.flag;
+  const flag = ports.find(({ address }) => address === error.address)!.name;
   const isHttpDefault = flag !== "--http" && error.address.port === HTTP_PORT_DEFAULT &&
     error.cause instanceof Deno.errors.AddrInUse;
   const hint = isHttpDefault

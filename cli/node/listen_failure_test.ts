@@ -7,7 +7,7 @@ Deno.test("listenFailure() names the flag of an address that is in use", () => {
   const address = { hostname: "10.0.0.1", port: 7400 };
   const told = (cause: Error) => {
     const { message, exitCode } = listenFailure(new ListenError(address, cause), [
-      { flag: "--listen", address },
+      { kind: "client", name: "--listen", address },
     ]);
     return [message, exitCode];
   };

@@ -27,7 +27,7 @@ import { version } from "../../format/release/version.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/address.ts";
 import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
-import type { Address, Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import type { Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
@@ -42,7 +42,9 @@ import { CommandError, UsageError } from "../terminal/failures.ts";
 import { type AmqpSettings, openAmqpPort } from "../ports/amqp_port.ts";
 import { HttpPort, type HttpSettings } from "../ports/http_port.ts";
 import { hostsOf, isValidForHost } from "./certificates.ts";
-import { listenFailure, type ListenTarget } from "./listen_failure.ts";
+import { listenFailure } from "./listen_failure.ts";
+import { nodePorts, type PortSettings } from "./node_ports.ts";
+import type { NodePort } from "../../server/broker/listeners/port_security.ts";
 import { heapFlag } from "../../lib/runtime/platforms/v8_flags.ts";
 import { openFilesWanted } from "./open_files.ts";
 import { formatReadyLine } from "./ready_line.ts";
@@ -75,26 +77,18 @@ interface JoinCredentials extends Pick<NodeConfig, "tls" | "peerTls" | "peerSecr
  * @throws {CommandError} If the cluster rejects the node.
  */
 export async function joinNode(
-  { data: dataDirectory, join = [], listen, http, noHttp, amqp, amqpPlaintext }: {
+  values: Omit<PortSettings, "peerListen"> & {
     readonly data: string;
     readonly join?: readonly string[] | undefined;
-    readonly listen: Address;
-    readonly http: Address | undefined;
-    readonly noHttp: boolean;
-    readonly amqp?: Address | undefined;
-    readonly amqpPlaintext?: Address | undefined;
   },
   { cluster, peerListen }: NodeAddressing,
   access: JoinCredentials,
   ended: AbortSignal,
 ): Promise<boolean> {
+  const { data: dataDirectory, join = [] } = values;
   const members = join.map(parseAddress);
   const [{ peerAddress }] = cluster as [NodeAddressing["cluster"][number]];
-  const targets = listenTargets({ listen, peerListen }, noHttp ? undefined : http, {
-    listen: amqp,
-    listenPlaintext: amqpPlaintext,
-  });
-  await checkBeforeJoin(targets, peerAddress.hostname, access);
+  await checkBeforeJoin(nodePorts({ ...values, peerListen }), peerAddress.hostname, access);
   try {
     await joinCluster({ dataDirectory, members, peerAddress, ...access }, denoNodeRuntime(), ended);
     return true;
@@ -118,7 +112,7 @@ export async function joinNode(
  * @throws {CommandError} If an address is taken, or the certificate is for another host.
  */
 async function checkBeforeJoin(
-  targets: readonly ListenTarget[],
+  targets: readonly NodePort[],
   host: string,
   { peerTls }: Pick<NodeConfig, "peerTls">,
 ): Promise<void> {
@@ -276,22 +270,14 @@ async function start(
     if (interrupted.aborted) return undefined;
     if (isIdentityConflict(error)) throw identityFailure(error);
     if (!(error instanceof ListenError)) throw error;
-    throw listenFailure(error, listenTargets(config, context.http.listen, context.amqp));
+    const ports = nodePorts({
+      ...config,
+      http: context.http.listen,
+      amqp: context.amqp.listen,
+      amqpPlaintext: context.amqp.listenPlaintext,
+    });
+    throw listenFailure(error, ports);
   }
-}
-
-function listenTargets(
-  { listen, peerListen }: Pick<NodeConfig, "listen" | "peerListen">,
-  http: Address | undefined,
-  amqp: AmqpSettings,
-): ListenTarget[] {
-  return Object.entries({
-    "--listen": listen,
-    "--peer": peerListen,
-    "--http": http,
-    "--amqp": amqp.listen,
-    "--amqp-plaintext": amqp.listenPlaintext,
-  }).flatMap(([flag, address]) => address === undefined ? [] : { flag, address });
 }
 
 function isIdentityConflict(

@@ -40,9 +40,12 @@ export function isWildcard({ hostname }: Address): boolean {
   return /^[0:.]+$/.test(hostname);
 }
 
-/** Whether an address is reachable only from the same machine. */
+/**
+ * Whether an address is reachable only from the same machine. Host names other than `localhost` do
+ * not count, because they can resolve to any address.
+ */
 export function isLoopback({ hostname }: Address): boolean {
-  return /^(127\.|::1$|localhost$)/.test(hostname);
+  return /^(127(\.\d{1,3}){3}|::1|localhost)$/.test(hostname);
 }
 
 /**

@@ -68,7 +68,8 @@ export class IsolatedNetworks implements AsyncDisposable {
   readonly adapt = (settings: LocalNodeSettings): LocalNodeSettings => {
     const { path, args } = settings.program;
     const [first, ...others] = this.inside(settings.id);
-    return { ...settings, program: { path: first!, args: [...others, path, ...args] } };
+    const program = { path: first!, args: [...others, path, ...args] };
+    return { ...settings, program, serveArguments: [...settings.serveArguments, "--insecure"] };
   };
 
   /**

@@ -288,6 +288,8 @@ export class SimulatedNode {
       dataDirectory: DATA_DIRECTORY,
       listen: { hostname: this.machine.name, port: CLIENT_PORT },
       peerListen: { hostname: this.machine.name, port: PEER_PORT },
+      // The simulated network has no TLS.
+      insecure: true,
       shards: shardCount,
       threads: this.#threads(random),
       storage: settings.storage,

@@ -93,6 +93,7 @@ export class Clone {
       // No client uses this port.
       listen: { hostname: this.machine.name, port: 7410 },
       peerListen: this.member.peerAddress,
+      insecure: true,
       storage: settings.storage,
       raft: settings.raft,
       limits: settings.limits,

@@ -135,7 +135,10 @@ interface Waiting {
 }
 
 /** Sends cluster-internal requests to shard leaders. */
-export type ClusterClient = Omit<InternalClient, keyof ClientLink | "setUser" | "closeSession">;
+export type ClusterClient = Omit<
+  InternalClient,
+  keyof ClientLink | "setUser" | "hasNoUsers" | "closeSession"
+>;
 
 /** The timeout of a request, after which the caller retries. */
 const TIMEOUT_MS = 5_000;
@@ -339,6 +342,12 @@ export class InternalClient implements ClientLink {
     throw new Error(
       reply.kind === "error" ? reply.message : `Unexpected response from shard 0: ${reply.kind}`,
     );
+  }
+
+  /** Whether the leader of shard 0 confirms that the cluster has no users. */
+  async hasNoUsers(): Promise<boolean> {
+    const reply = await this.#call(0, { kind: "listUsers" }).catch(() => undefined);
+    return reply?.kind === "userList" && reply.users.length === 0;
   }
 
   /**

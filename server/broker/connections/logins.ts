@@ -9,7 +9,7 @@ import { hostOf } from "../listeners/port.ts";
 import { IMPORTED_ADMIN, passwordOf } from "../../../format/users.ts";
 import type { AccessKey } from "../../queue/mod.ts";
 import { type ParsedPermission, parsePermission } from "../../../format/rules/permissions.ts";
-import { formatAddress, isLoopback } from "../../../lib/runtime/address.ts";
+import { isLoopback } from "../../../lib/runtime/address.ts";
 import type { Address, Clock } from "../../../lib/runtime/runtime.ts";
 import { sleep } from "../../../lib/runtime/waiting.ts";
 import type { ReplyOf } from "../../../lib/wire/mod.ts";
@@ -92,10 +92,14 @@ export type ClientLogins = Pick<Logins, "hashOf" | "accepts" | "userOf" | "denia
 export class Logins {
   /** Failed logins since the node started. */
   failed = 0;
+  /**
+   * Set if a port beyond loopback has no other credential than those of the users. The node then
+   * accepts no client while it has no users, whether they are not loaded yet or do not exist.
+   */
+  needsUsers = false;
   readonly #host: LoginsHost;
   readonly #throttle: LogThrottle;
   readonly #passwords: PasswordLogins;
-  #hasWarned = false;
 
   constructor(host: LoginsHost) {
     this.#host = host;
@@ -123,27 +127,10 @@ export class Logins {
     const { adminTokenHash } = this.#host;
     const first = this.#host.userShard();
     if (first === undefined || first.machine.access.isOpen) {
-      return adminTokenHash === undefined || tokenHash === adminTokenHash;
+      return adminTokenHash === undefined ? !this.needsUsers : tokenHash === adminTokenHash;
     }
     const isPeer = tokenHash !== undefined && tokenHash === this.#host.peerLogin?.tokenHash;
     return isPeer || this.userOf(tokenHash) !== undefined;
-  }
-
-  /**
-   * Warns once if the node is exposed without authentication. Call periodically, because the node
-   * must first learn whether there are users.
-   */
-  warnIfOpen(): void {
-    const { address, log } = this.#host;
-    if (this.#hasWarned || !this.isCurrent) return;
-    this.#hasWarned = true;
-    if (!this.isExposed) return;
-    log.warn(
-      "Authentication is off: anyone who can reach this node can read and change every queue. " +
-        "Enable it with flowmq user add NAME --allow admin, or set up a new cluster with " +
-        "flowmq secure init",
-      { listen: formatAddress(address) },
-    );
   }
 
   /** Whether this node's copy of the users is up to date, or nearly so. */

@@ -197,21 +197,20 @@ Deno.test("a node whose users may be stale returns a retryable error for unknown
   assertEquals([denial.value?.name, logins.failed], ["noLeader", 0]);
 });
 
-Deno.test("a node warns once if remote clients have full access", () => {
-  const open = node();
-  for (let i = 0; i < 3; i++) open.logins.warnIfOpen();
-  assertEquals(open.warnings.length, 1);
-  assertMatch(open.warnings[0]![0], /flowmq user add NAME --allow admin/);
-
-  const closed = node();
-  // Until it has a leader, it may simply not have the users yet.
-  Object.assign(closed.shard, { leading: false, leader: 0 });
-  closed.logins.warnIfOpen();
-  closed.addUser("ann", "a");
-  Object.assign(closed.shard, { leader: 2 });
-  const others = [closed, node({ hostname: "127.0.0.1" }), node({ hostname: "::1" })];
-  for (const { logins } of others) logins.warnIfOpen();
-  assertEquals(others.map(({ warnings }) => warnings), [[], [], []]);
+Deno.test("a node that needs users accepts no client until it has loaded them", async () => {
+  const { clock, logins, shards, addUser } = node();
+  logins.needsUsers = true;
+  const accepted = () => [undefined, hashToken("a")].map((hash) => logins.accepts(hash));
+  const shard = shards.pop()!;
+  assertEquals(accepted(), [false, false]);
+  shards.push(shard);
+  assertEquals(accepted(), [false, false]);
+  const key = outcomeOf(logins.findKey(undefined, "10.0.0.1:1"));
+  const login = outcomeOf(logins.authenticate("guest", "guest", "10.0.0.1:1"));
+  await clock.advance(1_000);
+  assertEquals([key.value, (login.value as Denial).name], [NO_KEY, "loginFailed"]);
+  addUser("ann", "a");
+  assertEquals(accepted(), [false, true]);
 });
 
 Deno.test("whoAmI returns the client's user and permissions", () => {

@@ -27,11 +27,13 @@ export interface AdminsHost extends Pick<NodeConfig, "adminTokenHash" | "adminRe
   readonly nodeId: NodeId;
   /** The shard that stores the users, once it is open. */
   userShard(): { readonly machine: Pick<ShardMachine, "access"> } | undefined;
-  readonly logins: Pick<Logins, "isCurrent">;
-  readonly client: Pick<InternalClient, "setUser">;
+  readonly logins: Pick<Logins, "isCurrent" | "needsUsers">;
+  readonly client: Pick<InternalClient, "setUser" | "hasNoUsers">;
   readonly clusterClock: WallClock;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Stops the node. */
+  end(reason: Error): void;
 }
 
 type Users = ShardMachine["access"];
@@ -45,6 +47,10 @@ const DAY_MS = 24 * 60 * 60 * 1_000;
 const WARN_MS = 14 * DAY_MS;
 
 const RECOVERY_HINT = "create a new token by running flowmq secure admin on a node's machine";
+
+const NO_USERS = "A port is beyond loopback, but the cluster has no users. Start the node with " +
+  "--admin-token-file, whose token flowmq secure init creates. On a private network, you can " +
+  "add --insecure instead";
 
 export class Admins {
   readonly #host: AdminsHost;
@@ -115,13 +121,17 @@ export class Admins {
   }
 
   async #serve(users: Users): Promise<void> {
-    const { adminTokenHash, adminRequest, clusterClock, log } = this.#host;
+    const { adminTokenHash, adminRequest, logins, client, clusterClock, log, end } = this.#host;
+    // Such a node would never accept a client. The leader decides, because a replica may lag.
+    if (users.isOpen && logins.needsUsers && await client.hasNoUsers()) {
+      return end(new Error(NO_USERS));
+    }
     const request = adminRequest?.();
     if (request === undefined) return;
     const { tokenHash } = request;
     if (users.isOpen) {
       // Keep the request pending until the first admin has been created.
-      if (adminTokenHash !== undefined) return;
+      if (adminTokenHash !== undefined || logins.needsUsers) return;
       log.warn("Ignoring the new admin token: the cluster has no users, so authentication is off");
     } else if (users.login(tokenHash, clusterClock.now()) === undefined) {
       await this.#addToken(tokenHash, users.list());

@@ -21,6 +21,8 @@ function node(settings: { readonly adminTokenHash?: string } = {}) {
   apply({ kind: "raiseLevel", level: 1 });
   const here = {
     isCurrent: true,
+    needsUsers: false,
+    leaderHasUsers: false,
     isBroken: false,
     request: undefined as string | undefined,
     failures: 0,
@@ -37,7 +39,9 @@ function node(settings: { readonly adminTokenHash?: string } = {}) {
     },
     userShard: () => ({ machine }),
     logins: here,
+    end: ({ message }) => record(`end: ${message}`),
     client: {
+      hasNoUsers: () => Promise.resolve(!here.leaderHasUsers),
       setUser(request) {
         userChanges.push(request);
         if (here.failures-- > 0) return Promise.reject(new Error("There is no leader"));
@@ -181,4 +185,14 @@ Deno.test("a node started with an invalid admin token logs that once", async () 
   usual.make("admin", ["admin"], hash("a"));
   await usual.check();
   assertEquals(usual.log, []);
+});
+
+Deno.test("a node that needs users stops only once the leader confirms that there are none", async () => {
+  const { log, here, check } = node();
+  Object.assign(here, { needsUsers: true, leaderHasUsers: true });
+  await check();
+  assertEquals(log.length, 0);
+  here.leaderHasUsers = false;
+  await check();
+  assertMatch(log.join(), /^end: .*no users.*--admin-token-file.*--insecure/);
 });

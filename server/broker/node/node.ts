@@ -31,6 +31,7 @@ import { type Logger, silentLogger } from "../common/logger.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { version } from "../../../format/release/version.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
+import { checkPorts, needsUsers } from "../listeners/port_security.ts";
 import type { BufferPool } from "../listeners/buffer_pool.ts";
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";
 import type { Logins } from "../connections/logins.ts";
@@ -80,7 +81,7 @@ const LEVEL_CHECK_MS = 250;
  * @param signal Aborts the wait for the initial members of a new cluster.
  * @param onListening Called once clients can request the node's status, before the shards are
  *   opened.
- * @throws {TypeError} If the configuration is inconsistent.
+ * @throws {TypeError} If the configuration is inconsistent, or leaves a port unsecured.
  * @throws {RangeError} If a setting is out of its range.
  * @throws {DataDirectoryLockedError} If another process uses the data directory.
  * @throws {DataDirectoryMismatchError} If the directory belongs to another cluster or node.
@@ -98,6 +99,10 @@ export async function startNodeOn(
   onListening?: (node: RunningNode) => Promise<void>,
 ): Promise<RunningNode> {
   checkConfig(config);
+  checkPorts([
+    { name: "The client port", address: config.listen, kind: "client" },
+    { name: "The peer port", address: config.peerListen, kind: "peer" },
+  ], config);
   const listeners: Listener[] = [];
   let node: Node | undefined;
   let directory: DataDirectory | undefined;
@@ -340,8 +345,9 @@ class Node implements RunningNode {
     });
     this.#report = requests.report;
     const userShard = () => thread.userShard;
-    this.#admins = new Admins({ ...config, userShard, logins, client, clusterClock, clock, log });
     const end = (reason: Error) => failure.end(reason);
+    const services = { userShard, logins, client, clusterClock, clock, log, end };
+    this.#admins = new Admins({ ...config, ...services });
     this.#split = new ClusterSplit({
       nodeId,
       members,
@@ -378,7 +384,7 @@ class Node implements RunningNode {
     onListening?: (node: RunningNode) => Promise<void>,
   ): Promise<void> {
     const { clock, random } = this.#runtime;
-    const { clients, logins, rounds, announcer } = this.#thread;
+    const { clients, rounds, announcer } = this.#thread;
     const { damage, restoredFiles } = this.#directory;
     for (const path of restoredFiles) this.#log.error(FILE_REPLACED, { path });
     if (damage !== undefined) {
@@ -389,7 +395,6 @@ class Node implements RunningNode {
     await onListening?.(this);
     rounds.every(ADMIN_CHECK_MS, () => this.#admins.check());
     this.#thread.watchConnections(() => {
-      logins.warnIfOpen();
       if (this.#isReady) this.#threads?.serve(this.shardCount);
     });
     // A blank disk may belong to a removed node. Peers report that, and the wait must then be
@@ -514,8 +519,11 @@ class Node implements RunningNode {
   }
 
   listen(name: string, address: Address, protocol: Protocol, options: PortOptions = {}): OpenPort {
-    const { tls = this.#config.tls } = options;
-    const listener = listenOn(this.#runtime, address, tls === "off" ? undefined : tls, options);
+    const tls = options.tls === "off" ? undefined : options.tls ?? this.#config.tls;
+    const config = { ...this.#config, tls };
+    checkPorts([{ name: `The ${name} port`, address, kind: "client" }], config);
+    if (needsUsers(address, config)) this.#thread.logins.needsUsers = true;
+    const listener = listenOn(this.#runtime, address, tls, options);
     return this.#thread.ports.open(name, listener, protocol);
   }
 

@@ -326,6 +326,7 @@ Deno.test("an oversized structured request is rejected without closing the conne
 Deno.test("a node on a wildcard address advertises the address that the client connected to", async () => {
   await using cluster = await TestCluster.startOnDisk(1, {
     listen: { hostname: "0.0.0.0", port: 0 },
+    insecure: true,
   });
   const address = { hostname: "127.0.0.1", port: cluster.address(1).port };
   using client = await TestClient.connect(address);

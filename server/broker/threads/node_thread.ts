@@ -43,6 +43,7 @@ import { TimeShares } from "../common/slices.ts";
 import { version } from "../../../format/release/version.ts";
 import { AuditLog } from "../connections/audit_log.ts";
 import { ClientListener } from "../connections/client_listener.ts";
+import { needsUsers } from "../listeners/port_security.ts";
 import { Logins } from "../connections/logins.ts";
 import { Relays } from "../connections/relay.ts";
 import type { RelayEnds, RelayHost } from "../connections/relay_host.ts";
@@ -287,6 +288,7 @@ export class NodeThread {
       peerLogin,
       address,
     });
+    this.logins.needsUsers = needsUsers(config.listen, config);
     const audit = new AuditLog({
       kinds: AUDITED_KINDS,
       router,
