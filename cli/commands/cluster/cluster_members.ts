@@ -345,7 +345,7 @@ function instructions(
     throw new CommandError(
       `node ${first!.id} is unreachable from other machines: restart it with ` +
         `--listen HOST:7400 --peer HOST:${PEER_PORT}, where HOST is its name or IP address, ` +
-        "and then run this command again",
+        "and with its folder from flowmq secure init. Then run this command again",
       ExitCode.refused,
     );
   }
@@ -368,6 +368,7 @@ function instructions(
     ...(port === PEER_PORT ? [] : [`--peer ${address}`]),
     `--join ${known.slice(0, 3).join(",")}`,
     ...(isSecured ? ["--join-token-file join.token"] : []),
+    ...(isSecured || isLoopback({ hostname, port }) ? [] : ["--insecure"]),
   ];
   return [
     ...(isClientPort

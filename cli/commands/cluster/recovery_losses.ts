@@ -15,7 +15,7 @@ import { dirname, exists } from "../../terminal/paths.ts";
 import { formatCount, formatMany } from "../../terminal/format.ts";
 
 const NO_USERS = " No user remains: if the node had any, start it with --admin-token-file, " +
-  "or it accepts every client.";
+  "which creates an admin.";
 
 /** A corrupt log from which a shard resumes. */
 interface CorruptSource extends Corruption, Pick<Survivor, "node" | "directory"> {
