@@ -61,6 +61,8 @@ async function fill(folder: string, contents: DebianPackage): Promise<void> {
   await Deno.chmod(folder, 0o755);
   await put("usr/bin/flowmq", await Deno.readFile(contents.executable), 0o755);
   await put("usr/lib/systemd/system/flowmq.service", await own("packaging/flowmq.service"));
+  // The image is built from this package.
+  await put("usr/share/flowmq/container.sh", await own("packaging/container.sh"), 0o755);
   await put("etc/flowmq/flowmq.toml", await own("packaging/flowmq.toml"));
   await put(
     "usr/share/bash-completion/completions/flowmq",

@@ -28,7 +28,8 @@ const TEMPLATES = ["services", "disruption-budget", "rbac", "scripts", "stateful
   .map((name) => `templates/${name}.yaml`);
 
 const SOURCES = [
-  ...["Chart.yaml", "values.yaml", "files/start.sh", "files/stop.sh", "templates/_helpers.tpl"],
+  ...["Chart.yaml", "values.yaml", "templates/_helpers.tpl"],
+  ...["secure", "start", "stop"].map((name) => `files/${name}.sh`),
   ...TEMPLATES,
 ];
 
@@ -41,22 +42,13 @@ const HEADER = `\
 #   kubectl wait statefulset flowmq --for jsonpath='{.status.readyReplicas}'=3 --timeout 10m
 #   kubectl delete configmap flowmq-bootstrap
 #
-# Clients in the same namespace connect to flowmq-client:7400, or to port 7401 for HTTP and SQS.
-# For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5672, and add that port to the Service flowmq-client.
+# The pods create the Secret flowmq-secure, with the CA certificate (ca.pem) and the first admin token:
 #
-# By default there is no authentication. To enable it and TLS, set \`scheme: HTTPS\` in the three probes, and run this
-# before the first start, with your namespace in place of \`default\`:
+#   kubectl exec flowmq-0 -- cat /secure/admin.token
 #
-#   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
-#   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
+# Clients in the same namespace connect with TLS to flowmq-client:7400, or to port 7401 for HTTP and SQS.
+# For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5671, and add that port to the Service flowmq-client.
 `;
-
-/** The manifest has no values, so there the Secret's existence enables TLS. */
-const SECURE_VOLUME = [
-  "emptyDir: {}",
-  "# 288 is 0440: for the group of the node.\n          " +
-  "secret: { secretName: flowmq-secure, optional: true, defaultMode: 288 }",
-] as const;
 
 /** Returns the manifest for the rendered templates. */
 export function manifestOf(rendered: string): string {
@@ -71,7 +63,7 @@ export async function renderChart(): Promise<string> {
   const only = TEMPLATES.map((name) => `--show-only=${name}`);
   const text = await runProgram("helm", ["template", "flowmq", chartPath, ...only]);
   return `${
-    text.replace(...SECURE_VOLUME).replaceAll(/^# Source: .*\n/gm, "").replaceAll(
+    text.replaceAll(/^# Source: .*\n/gm, "").replaceAll(
       / +$|\n+(?=\n---)/gm,
       "",
     ).trim()

@@ -53,12 +53,15 @@ case "${1:-} ${2:-}" in
     sudo apt-get install -y "$files/flowmq_$(dpkg --print-architecture).deb"
     try /usr/bin/flowmq
     sudo systemctl start flowmq
-    /usr/bin/flowmq cluster status
+    sudo /usr/bin/flowmq cluster status --secure-dir /var/lib/flowmq/secure
     ;;
   image*)
     docker build --tag tried --file "$root/packaging/Dockerfile" "$files"
     docker run --rm --volume "$root/packaging:/packaging:ro" --entrypoint bash tried \
-      /packaging/try.sh flowmq
+      /packaging/try.sh /usr/bin/flowmq
+    container=$(docker run --detach --rm tried)
+    docker exec "$container" sh -c 'for _ in $(seq 30); do flowmq cluster status && exit; sleep 1; done; exit 1'
+    docker stop "$container"
     ;;
   *)
     echo "Usage: try_release.sh executable PLATFORM | portable | debian | image" >&2

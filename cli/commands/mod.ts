@@ -22,6 +22,7 @@ import { clusterFork } from "./cluster/cluster_fork.ts";
 import { clusterRecover } from "./cluster/cluster_recover.ts";
 import { clusterStatus } from "./cluster/cluster_status.ts";
 import { upgradeCommands } from "./cluster/cluster_upgrade.ts";
+import { kubernetesSecure } from "./cluster/kubernetes_secure.ts";
 import { kubernetesStop } from "./cluster/kubernetes_stop.ts";
 import { completion } from "./completion.ts";
 import { connectionCommands } from "./cluster/connection.ts";
@@ -62,6 +63,7 @@ import { restore } from "./cluster/restore.ts";
 import { secureCommands } from "./secure.ts";
 import { secureAdmin } from "./secure_admin.ts";
 import { secureJoinToken } from "./secure_join.ts";
+import { securePrepare } from "./secure_prepare.ts";
 import { serve } from "./serve.ts";
 import { simulate } from "./simulate.ts";
 import { sub } from "./queue/sub.ts";
@@ -159,5 +161,7 @@ export const commandSections: readonly HelpSection[] = [
 export const commands: readonly Command[] = [
   ...commandSections.flatMap((section) => section.commands),
   benchRole,
+  kubernetesSecure,
   kubernetesStop,
+  securePrepare,
 ];

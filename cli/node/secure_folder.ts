@@ -53,17 +53,8 @@ export async function makeNodeFolders(
   folder: string,
   nodes: readonly (readonly string[])[],
 ): Promise<NodeFolders> {
-  makeSecretFolder(folder);
-  if (!exists(`${folder}/${ca}`)) {
-    const authority = await createAuthority();
-    // Write the certificate last. A key without one has signed nothing and is safe to replace.
-    writeSecret(`${folder}/${caKey}`, authority.key);
-    writeSecret(`${folder}/${ca}`, authority.cert);
-  }
   const isFirstRun = !exists(`${folder}/${adminToken}`);
-  for (const name of [peerSecret, adminToken]) {
-    if (!exists(`${folder}/${name}`)) writeSecret(`${folder}/${name}`, `${makeToken()}\n`);
-  }
+  await makeAdminFolder(folder);
   const made: string[] = [];
   const renewed: string[] = [];
   for (const hosts of nodes) {
@@ -81,6 +72,33 @@ export async function makeNodeFolders(
     renewed.push(own);
   }
   return { made, renewed };
+}
+
+/**
+ * Creates one folder that serves both the admin and the nodes, or completes it after an
+ * interruption. Always issues a new certificate, for `hosts` and those of the previous one.
+ *
+ * @throws {UsageError} If the CA in the folder cannot sign.
+ */
+export async function makeSharedFolder(folder: string, hosts: readonly string[]): Promise<void> {
+  await makeAdminFolder(folder);
+  const path = `${folder}/${cert}`;
+  const known = exists(path) ? await hostsOf(readCertificates(path)[0]!) : [];
+  await reissue(folder, folder, (authority) => createCertificate(authority, [...hosts, ...known]));
+}
+
+/** Creates the CA, the peer secret and the admin token, unless they exist. */
+async function makeAdminFolder(folder: string): Promise<void> {
+  makeSecretFolder(folder);
+  if (!exists(`${folder}/${ca}`)) {
+    const authority = await createAuthority();
+    // Write the certificate last. A key without one has signed nothing and is safe to replace.
+    writeSecret(`${folder}/${caKey}`, authority.key);
+    writeSecret(`${folder}/${ca}`, authority.cert);
+  }
+  for (const name of [peerSecret, adminToken]) {
+    if (!exists(`${folder}/${name}`)) writeSecret(`${folder}/${name}`, `${makeToken()}\n`);
+  }
 }
 
 /** File contents by file name. */
@@ -134,8 +152,8 @@ export function tokenIn(secret: string): string | undefined {
  * @throws {UsageError} If the CA in the folder cannot sign.
  */
 export async function renewCertificates(folder: string): Promise<string[]> {
-  const renewed = [...Deno.readDirSync(folder)].map(({ name }) => `${folder}/${name}`)
-    .filter((own) => exists(`${own}/${cert}`)).sort();
+  const inside = [...Deno.readDirSync(folder)].map(({ name }) => `${folder}/${name}`);
+  const renewed = [folder, ...inside].filter((own) => exists(`${own}/${cert}`)).sort();
   for (const own of renewed) {
     const [old] = readCertificates(`${own}/${cert}`);
     await reissue(folder, own, (authority) => renewCertificate(authority, old!));

@@ -1,5 +1,5 @@
 # Scales the Deployment `worker` with the waiting and running jobs of the queue `orders`, without
-# Prometheus. The Secret `flowmq-keda` has the keys `username` and `password`. See docs/operations/kubernetes.md#autoscaling-workers-with-keda.
+# Prometheus. The Secret `flowmq-keda` has its credentials. See docs/operations/kubernetes.md#autoscaling-workers-with-keda.
 apiVersion: keda.sh/v1alpha1
 kind: TriggerAuthentication
 metadata:
@@ -8,9 +8,8 @@ spec:
   secretTargetRef:
     - { parameter: username, name: flowmq-keda, key: username }
     - { parameter: password, name: flowmq-keda, key: password }
-    # For a secured cluster:
-    # - { parameter: tls, name: flowmq-keda, key: tls }
-    # - { parameter: ca, name: flowmq-keda, key: ca }
+    - { parameter: tls, name: flowmq-keda, key: tls }
+    - { parameter: ca, name: flowmq-keda, key: ca }
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -28,8 +27,8 @@ spec:
       metadata:
         # Over AMQP, the scaler cannot see running jobs, and stops busy workers.
         protocol: http
-        # A secured cluster needs https://, and the two commented parameters above.
-        host: http://flowmq-client.default.svc:7401
+        # For a cluster without TLS, use http://, and remove `tls` and `ca` above.
+        host: https://flowmq-client.default.svc:7401
         vhostName: /
         queueName: orders
         # The rate modes stop busy workers, or never reach zero.

@@ -6,16 +6,14 @@
 #   kubectl wait statefulset flowmq --for jsonpath='{.status.readyReplicas}'=3 --timeout 10m
 #   kubectl delete configmap flowmq-bootstrap
 #
-# Clients in the same namespace connect to flowmq-client:7400, or to port 7401 for HTTP and SQS.
-# For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5672, and add that port to the Service flowmq-client.
+# The pods create the Secret flowmq-secure, with the CA certificate (ca.pem) and the first admin token:
 #
-# By default there is no authentication. To enable it and TLS, set `scheme: HTTPS` in the three probes, and run this
-# before the first start, with your namespace in place of `default`:
+#   kubectl exec flowmq-0 -- cat /secure/admin.token
 #
-#   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
-#   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
+# Clients in the same namespace connect with TLS to flowmq-client:7400, or to port 7401 for HTTP and SQS.
+# For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5671, and add that port to the Service flowmq-client.
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (fda146c8ae59a513).
+# Generated from deploy/helm/flowmq by `deno task manifest` (7cf5a5e9c4d2c022).
 ---
 apiVersion: v1
 kind: Service
@@ -70,6 +68,10 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [flowmq]
     verbs: [get]
+  # The pods of a new cluster create its Secret. They cannot read or change any Secret through the API.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -88,11 +90,25 @@ kind: ConfigMap
 metadata:
   name: flowmq
 data:
+  secure.sh: |
+    # Only a new cluster gets new secrets. They would lock out the clients and the other nodes of an existing one.
+    if [ -e /secure/peer.secret ] || [ -e /data/node/meta ] || [ "${ALLOW_BOOTSTRAP:-}" != true ]; then exit 0; fi
+    exec flowmq kubernetes secure "${POD_NAME%-*}"
   start.sh: |
     set -eu
     set_name=${POD_NAME%-*} ordinal=${POD_NAME##*-}
     host_of() { echo "$set_name-$1.$set_name.$POD_NAMESPACE.svc"; }
 
+    if [ -n "${FLOWMQ_SECURE_DIR:-}" ] && [ ! -e /secure/peer.secret ]; then
+      if [ -e /data/node/meta ]; then
+        echo "This node has data, but the Secret $set_name-secure is missing. Restore it, or if the cluster has no TLS, see docs/operations/kubernetes.md#clusters-without-tls." >&2
+        exit 2
+      fi
+      echo "Waiting for the Secret $set_name-secure. The pods create it if they may start a new cluster: see docs/operations/kubernetes.md#bootstrap." >&2
+      # As process 1, the shell would ignore the signal.
+      trap 'exit 0' TERM
+      until [ -e /secure/peer.secret ]; do sleep 1; done
+    fi
     # A removed node cannot return, so its pod joins as a new node. The old data is kept: after a mistaken recovery,
     # it may be the only copy of some messages.
     if grep -qs '"standing":"removed"' /data/node/meta; then
@@ -116,7 +132,6 @@ data:
         fi
       fi
     fi
-    if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
     if [ -e /data/single ]; then
       set -- --node 1 --cluster "1=$(host_of 0):7402"
     elif [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
@@ -135,7 +150,6 @@ data:
     exec flowmq serve --data /data/node --listen "$any:7400" --advertise "$(host_of "$ordinal"):7400" \
       --http "$any:7401" --peer "$any:7402" --trust-peers "$@"
   stop.sh: |
-    if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
     exec flowmq kubernetes stop "$POD_NAME"
 ---
 apiVersion: apps/v1
@@ -153,6 +167,9 @@ spec:
   template:
     metadata:
       labels: { app: flowmq }
+      annotations:
+        # Otherwise kubectl exec and kubectl logs print which container they chose.
+        kubectl.kubernetes.io/default-container: flowmq
     spec:
       serviceAccountName: flowmq
       # A leaving node waits until its shards are handed over. Any other stop takes seconds.
@@ -181,6 +198,31 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: flowmq }
+      initContainers:
+        - name: secure
+          image: ghcr.io/OWNER/NAME:0.8.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          command: [sh, /scripts/secure.sh]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: ALLOW_BOOTSTRAP
+              valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: allow, optional: true } }
+          resources:
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          volumeMounts:
+            - { name: data, mountPath: /data, readOnly: true }
+            - { name: scripts, mountPath: /scripts }
+            - { name: secure, mountPath: /secure, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
       containers:
         - name: flowmq
           image: ghcr.io/OWNER/NAME:0.8.0
@@ -203,6 +245,7 @@ spec:
               valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: nodes, optional: true } }
             # Overrides the image's /data, so that commands run with kubectl exec find the data.
             - { name: FLOWMQ_DATA, value: /data/node }
+            - { name: FLOWMQ_SECURE_DIR, value: /secure }
           ports:
             - { name: clients, containerPort: 7400 }
             - { name: http, containerPort: 7401 }
@@ -212,19 +255,19 @@ spec:
               exec: { command: [sh, /scripts/stop.sh] }
           # /livez may take 5 s. Without a grace period of its own, a failed probe would wait as long as the pod's.
           startupProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTP }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 90
             terminationGracePeriodSeconds: 30
           livenessProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTP }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 30
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: HTTP }
+            httpGet: { path: /readyz, port: http, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
           # The node reads its memory limit from here. Raise it if flowmq_state_bytes nears its limit.
@@ -241,6 +284,8 @@ spec:
       volumes:
         - name: scripts
           configMap: { name: flowmq }
+        - name: tmp
+          emptyDir: { medium: Memory }
         - name: secure
           # 288 is 0440: for the group of the node.
           secret: { secretName: flowmq-secure, optional: true, defaultMode: 288 }

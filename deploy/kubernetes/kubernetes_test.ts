@@ -103,13 +103,38 @@ Deno.test({
 
       // The pod returns after its node was removed by a scale-down to one replica.
       await Deno.writeTextFile(`${directory}/data/node/meta`, 'x\n{"a":1,"standing":"removed"}\n');
-      await Deno.mkdir(`${directory}/secure`);
-      await Deno.writeTextFile(`${directory}/secure/ca.pem`, "");
-      assertEquals(await start("mq-1"), `/secure${usual(1)} ${join}`);
-      assertEquals(await start("mq-1"), `/secure${usual(1)} ${join}`);
+      assertEquals(await start("mq-1"), `${usual(1)} ${join}`);
+      assertEquals(await start("mq-1"), `${usual(1)} ${join}`);
       const names = [...Deno.readDirSync(`${directory}/data`)].map(({ name }) => name).sort();
       assertMatch(names.join(), /^joins,removed-\w+$/);
       assertMatch(await Deno.readTextFile(`${directory}/data/${names[1]}/node/meta`), /"removed"/);
+    }),
+});
+
+Deno.test({
+  name: "only the pods of a new cluster create the Secret, and a pod with data needs it",
+  ignore: Deno.build.os === "windows",
+  fn: () =>
+    withDirectory(async (directory) => {
+      await Deno.writeTextFile(`${directory}/flowmq`, '#!/bin/sh\necho "$*"\n', { mode: 0o755 });
+      const run = async (name: string, allowsBootstrap: string): Promise<string> => {
+        const { code, stdout, stderr } = await new Deno.Command("sh", {
+          args: ["-c", scripts[name]!.replaceAll(/\/(data|secure)\b/g, `${directory}/$1`)],
+          env: {
+            PATH: `${directory}:${Deno.env.get("PATH")}`,
+            POD_NAME: "mq-1",
+            ALLOW_BOOTSTRAP: allowsBootstrap,
+            FLOWMQ_SECURE_DIR: "/secure",
+          },
+        }).output();
+        return `${code} ${new TextDecoder().decode(code === 0 ? stdout : stderr)}`.trim();
+      };
+      assertEquals(await run("secure.sh", "true"), "0 kubernetes secure mq");
+      assertEquals(await run("secure.sh", ""), "0");
+      await Deno.mkdir(`${directory}/data/node`, { recursive: true });
+      await Deno.writeTextFile(`${directory}/data/node/meta`, '{"standing":"member"}');
+      assertEquals(await run("secure.sh", "true"), "0");
+      assertMatch(await run("start.sh", "true"), /^2 .* the Secret mq-secure is missing/);
     }),
 });
 
@@ -166,18 +191,40 @@ Deno.test("a stopping pod removes its node only on a scale-down, and not on a sc
     assertEquals((await client.cluster.nodes()).map(({ nodeId }) => nodeId), [1, 2, 3]);
   }));
 
-Deno.test("the certificate that the manifest describes covers the pods and both Services", () =>
+Deno.test("a new cluster's Secret covers the pods and both Services, and is never replaced", () =>
   withDirectory(async (directory) => {
-    const text = await Deno.readTextFile(path);
-    const [, nodes] = /secure init --nodes '(.+)'/.exec(text)!;
-    const [, folder] = /--from-file 'flowmq-secure\/(.+)'/.exec(text)!;
-    await flowmq(["secure", "init", "--nodes", nodes!, "--out", `${directory}/out`]);
-    const { subjectAltName = "" } = new X509Certificate(
-      await Deno.readTextFile(`${directory}/out/${folder}/node.pem`),
-    );
-    for (
-      const name of ["*.flowmq.default.svc", "flowmq", "flowmq-client", "flowmq-client.default.svc"]
-    ) {
-      assert(subjectAltName.split(", ").includes(`DNS:${name}`), `${name} in ${subjectAltName}`);
+    const hostname = ownHost();
+    const authority = await createAuthority();
+    const { cert, key } = await createCertificate(authority, [hostname]);
+    const statuses = [201, 409, 403];
+    const posted: { metadata: object; stringData: Record<string, string> }[] = [];
+    const options = { hostname, port: 0, cert, key, onListen() {} };
+    await using api = Deno.serve(options, async (request) => {
+      assertEquals(new URL(request.url).pathname, "/api/v1/namespaces/shop/secrets");
+      posted.push(await request.json());
+      return Response.json({}, { status: statuses.shift()! });
+    });
+    const files = { "ca.crt": authority.cert, token: "secret", namespace: "shop" };
+    for (const [name, text] of Object.entries(files)) {
+      await Deno.writeTextFile(`${directory}/${name}`, text);
+    }
+    const variables = {
+      KUBERNETES_SERVICE_HOST: hostname,
+      KUBERNETES_SERVICE_PORT: `${api.addr.port}`,
+    };
+    const words = ["kubernetes", "secure", "mq", "--service-account", directory];
+    const secure = () => flowmq(words, new MemoryTerminal({ variables }));
+    const stdout = "The first admin token is in the Secret mq-secure\n";
+    assertEquals(await secure(), { code: ExitCode.ok, stdout, stderr: [] });
+    assertEquals(await secure(), { code: ExitCode.ok, stdout, stderr: [] });
+    assertMatch((await secure()).stderr.join(), /cannot create the Secret mq-secure: 403/);
+
+    const { metadata, stringData } = posted[0]!;
+    assertEquals(metadata, { name: "mq-secure" });
+    const certificate = new X509Certificate(stringData["node.pem"]!);
+    assert(certificate.checkIssued(new X509Certificate(stringData["ca.pem"]!)));
+    const names = certificate.subjectAltName!.split(", ");
+    for (const name of ["*.mq.shop.svc", "mq", "mq-client", "mq-client.shop.svc"]) {
+      assert(names.includes(`DNS:${name}`), `${name} in ${names}`);
     }
   }));

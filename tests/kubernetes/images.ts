@@ -15,6 +15,9 @@ export const RCLONE_IMAGE = "localhost/rclone:test";
 
 const PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
+/** The image of the last release does not have this script. */
+const CONTAINER_SCRIPT = `${repositoryRoot}packaging/container.sh`;
+
 interface Image {
   readonly name: string;
   /** A shell script that creates the image's own files in its working directory. */
@@ -32,6 +35,7 @@ function flowmqImage(tag: string, executable: string): Image {
     name: `${IMAGE_REPOSITORY}:${tag}`,
     // A pod's root is read-only, so a self-extracting build must unpack itself into the image.
     install: `install -D ${executable} usr/bin/flowmq; mkdir data; chown ${setting("USER")} data
+      ${tag === "released" ? "" : `install -D ${CONTAINER_SCRIPT} usr/local/bin/flowmq`}
       mkdir -p -m 1777 var/tmp
       unshare --mount sh -c 'mount --bind var/tmp /var/tmp &&
         setpriv --reuid=${user} --regid=${group} --clear-groups env -i HOME=/ usr/bin/flowmq version'`,

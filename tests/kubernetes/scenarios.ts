@@ -72,27 +72,94 @@ async function templates(cluster: KubernetesCluster): Promise<void> {
   await assertRejects(() => render("replica=5"), Error, "replica");
   // A Secret that exists early, or after a rollback, must not enable TLS.
   assertEquals((await render("tls.enabled=false")).includes("mq-flowmq-secure"), false);
-  await assertRejects(() => render("tls.secretName=mine"), Error, "tls.enabled is false");
-  await assertRejects(() => render("backup.enabled=true"), Error, "backup.destination is empty");
-  await assertRejects(() => render("definitions.content.users[0].name=a"), Error, "have users");
-  const monitoring = await render("monitoring.enabled=true");
+  const open = (values: string): Promise<string> => render(`tls.enabled=false,${values}`);
+  await assertRejects(() => open("tls.secretName=mine"), Error, "tls.enabled is false");
+  assertEquals((await render("bootstrap=false")).includes("resources: [secrets]"), false);
+  await assertRejects(() => open("backup.enabled=true"), Error, "backup.destination is empty");
+  await assertRejects(() => open("definitions.content.users[0].name=a"), Error, "have users");
+  const monitoring = await render("monitoring.enabled=true,monitoring.token.secretName=tokens");
   assertMatch(monitoring, /targetLabel: job, replacement: "shop\/mq-flowmq"/);
   assertEquals(new Set(monitoring.match(/job="[^"]*"/g)), new Set(['job="shop/mq-flowmq"']));
 }
 
-/** The plain manifest of the last release, upgraded with `kubectl apply`. */
+/** The manual's edit of the manifest for a cluster without TLS, as a sed script. */
+const STAY_OPEN = /^sed '(.+)' flowmq.yaml/m.exec(
+  Deno.readTextFileSync(`${repositoryRoot}docs/operations/kubernetes.md`),
+)![1]!;
+
+function apply(mq: Installation, path: string, tag: string, edit = ""): Promise<string> {
+  const image = `s|ghcr.io/OWNER/NAME:.*|${IMAGE_REPOSITORY}:${tag}|`;
+  return mq.kubectl(`apply -f <(sed '${image}; ${edit}' ${path})`);
+}
+
+/** Reads the credentials that the pods have created. */
+async function useCreatedSecret(mq: Installation): Promise<string> {
+  const read = (name: string): Promise<string> =>
+    mq.kubectl(`exec ${mq.name}-0 -- cat /secure/${name}`);
+  await mq.kubectl(`rollout status statefulset ${mq.name}`);
+  const ca = await read("ca.pem");
+  mq.access = { token: await read("admin.token"), tls: { caCerts: [ca] } };
+  return ca;
+}
+
+/** Fails unless the cluster serves its admin, rejects other clients, and has logged no secret. */
+async function assertSecured(mq: Installation): Promise<void> {
+  await useCreatedSecret(mq);
+  await mq.settled(3);
+  const { token, tls } = mq.access;
+  await assertRejects(() => connect(mq.host, { connectTimeoutMs: 2_000 }));
+  await assertRejects(() => connect(mq.host, { tls: tls! }), Error, "token");
+  const logs = await mq.kubectl(`logs --all-containers --tail=-1 -l app=${mq.name}`);
+  assertMatch(logs, /first admin token is in the Secret flowmq-secure/);
+  const peerSecret = await mq.kubectl(`exec ${mq.name}-0 -- cat /secure/peer.secret`);
+  assertEquals([token!, peerSecret, "PRIVATE KEY"].filter((one) => logs.includes(one)), []);
+}
+
+/** The chart and the manifest with their defaults, which secure a new cluster. */
+async function defaults(cluster: KubernetesCluster): Promise<void> {
+  const mq = await Installation.prepare(cluster, "defaults", "flowmq");
+  await cluster.run(`echo '${JSON.stringify(baseValues)}' >defaults.yaml`);
+  const install = `upgrade flowmq ${chartPath} --install -f defaults.yaml`;
+  const startMs = performance.now();
+  assertMatch(await mq.helm(`${install} --wait --timeout 5m`), /cat \/secure\/admin.token/);
+  console.log(`  the chart is ready after ${Math.round((performance.now() - startMs) / 1_000)} s`);
+  await assertSecured(mq);
+  await mq.helm(install);
+  assertEquals((await mq.kubectl("get role flowmq --output yaml")).includes("secrets"), false);
+  await mq.remove();
+
+  const plain = await Installation.prepare(cluster, "plain-defaults", "flowmq");
+  await plain.kubectl("create configmap flowmq-bootstrap --from-literal allow=true");
+  await apply(plain, manifestPath, "current");
+  await assertSecured(plain);
+  await plain.remove();
+  console.log("  the chart and the manifest are secured");
+
+  const open = await Installation.prepare(cluster, "open", "flowmq");
+  await open.helm(`${install} --set tls.enabled=false,replicas=1`);
+  await open.settled(1);
+  await assertRejects(() => open.helm(install), Error, "would be locked out");
+  await open.remove();
+  console.log("  an open release refuses the defaults");
+}
+
+/** The open manifest of the last release, upgraded with `kubectl apply`. */
 async function manifest(cluster: KubernetesCluster): Promise<void> {
   const mq = await Installation.prepare(cluster, "plain", "flowmq");
-  const apply = (path: string, tag: string): Promise<string> =>
-    mq.kubectl(`apply -f <(sed 's|ghcr.io/OWNER/NAME:.*|${IMAGE_REPOSITORY}:${tag}|' ${path})`);
   await mq.kubectl("create configmap flowmq-bootstrap --from-literal allow=true");
-  await apply(`${latestRelease.root}deploy/kubernetes/flowmq.yaml`, "released");
+  await apply(mq, `${latestRelease.root}deploy/kubernetes/flowmq.yaml`, "released");
   await mq.settled(3);
   await mq.kubectl("delete configmap flowmq-bootstrap");
   await mq.fillBacklog();
   const load = await Load.start(mq.host, {});
+  await load.step("the first upgraded pod refuses to lock the clients out", async () => {
+    await apply(mq, manifestPath, "current");
+    await cluster.retry("kubectl --namespace plain logs flowmq-2 | grep clusters-without-tls");
+    assertEquals(await mq.kubectl("get secrets --output name"), "");
+  });
   await load.step(`rolling upgrade from ${latestRelease.version}`, async () => {
-    await apply(manifestPath, "current");
+    await apply(mq, manifestPath, "current", STAY_OPEN);
+    await mq.kubectl("delete pod flowmq-2");
     await mq.settled(3);
     await mq.withClient((client) =>
       until("the upgrade is finalized", async () => {
@@ -110,7 +177,6 @@ async function manifest(cluster: KubernetesCluster): Promise<void> {
 async function chart(cluster: KubernetesCluster): Promise<void> {
   const mq = await Installation.prepare(cluster, "shop", "shop-flowmq");
   await cluster.run("kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted");
-  await mq.kubectl(`create secret generic shop-flowmq-secure --from-file '${await secure(mq)}'`);
   const tokens = { app: makeToken(), backup: makeToken() };
   await createSecret(mq, "tokens", tokens);
   await createSecret(mq, "rclone", await startS3(cluster));
@@ -119,7 +185,6 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
   };
   const values = {
     ...baseValues,
-    tls: { enabled: true },
     amqp: { enabled: true, plaintext: true },
     definitions: {
       secretName: "tokens",
@@ -147,6 +212,7 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
     await mq.helm(
       `upgrade shop shop --install --wait --timeout 9m --set flowmq.replicas=${replicas} ${more}`,
     );
+    await useCreatedSecret(mq);
     await mq.settled(replicas);
   };
 
@@ -159,7 +225,7 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
     {
       publisherUrl: `amqps://${login}:5671?heartbeat=10`,
       consumerUrl: `amqp://${login}:5672?heartbeat=10`,
-      ca: await cluster.run("cat shop-secure/ca.pem"),
+      ca: await useCreatedSecret(mq),
     },
   );
   await load.step("backup", async () => {
@@ -258,7 +324,7 @@ async function single(cluster: KubernetesCluster): Promise<void> {
   await mq.helm("rollback flowmq 1");
   assertEquals(await allowsBootstrap(mq), false);
   await assertRejects(
-    () => mq.helm(`upgrade flowmq ${chartPath} --set replicas=1`),
+    () => mq.helm(`upgrade flowmq ${chartPath} --set replicas=1,tls.enabled=false`),
     Error,
     "uses TLS",
   );
@@ -277,6 +343,7 @@ async function single(cluster: KubernetesCluster): Promise<void> {
 
 export const scenarios: Readonly<Record<string, (cluster: KubernetesCluster) => Promise<void>>> = {
   templates,
+  defaults,
   manifest,
   chart,
   single,

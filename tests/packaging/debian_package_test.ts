@@ -42,6 +42,7 @@ Deno.test({
         "-rw-r--r-- root/root /usr/share/fish/vendor_completions.d/flowmq.fish",
         "-rw-r--r-- root/root /usr/share/zsh/vendor-completions/_flowmq",
         "-rwxr-xr-x root/root /usr/bin/flowmq",
+        "-rwxr-xr-x root/root /usr/share/flowmq/container.sh",
       ]);
       assertEquals(
         await runProgram("dpkg-deb", ["--info", path, "conffiles"]),
@@ -100,7 +101,7 @@ Deno.test({
       );
       // `systemd-analyze` requires the executable to exist, so point the unit at Deno.
       const path = `${folder}/flowmq.service`;
-      await Deno.writeTextFile(path, unit.replace("/usr/bin/flowmq", Deno.execPath()));
+      await Deno.writeTextFile(path, unit.replaceAll("/usr/bin/flowmq", Deno.execPath()));
       const { success, stderr } = await new Deno.Command("systemd-analyze", {
         args: ["verify", path],
       }).output();

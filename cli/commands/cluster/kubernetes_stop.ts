@@ -17,8 +17,7 @@ import { isForbidden } from "../../../client/internal.ts";
 import { type ClientFlagValues, withClient } from "../../messages/cluster_client.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
-import { pathFlag } from "../../flags/flags.ts";
-import { readFile, readSecret } from "../../node/secret_file.ts";
+import { readSecret } from "../../node/secret_file.ts";
 import { SecureFile } from "../../node/secure_folder.ts";
 import { exists } from "../../terminal/paths.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
@@ -26,9 +25,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
-
-/** Timeout for the Kubernetes API request. */
-const API_TIMEOUT_MS = 10_000;
+import { type KubernetesApi, kubernetesApi, serviceAccountFlag } from "./kubernetes_api.ts";
 
 const RETRY_MS = 2_000;
 
@@ -41,25 +38,16 @@ export const kubernetesStop = clusterCommand({
     "StatefulSet still includes this pod, or was scaled to zero.",
   ],
   positionals: [{ name: "POD", help: "The name of the pod." }],
-  flags: {
-    serviceAccount: pathFlag({
-      valueName: "DIR",
-      help: "The service account directory, with the credentials for reading the StatefulSet.",
-      default: "/var/run/secrets/kubernetes.io/serviceaccount",
-    }),
-  },
+  flags: { serviceAccount: serviceAccountFlag },
   examples: { "flowmq kubernetes stop flowmq-3": "Run this inside pod flowmq-3." },
 
   async answer({ flags, positionals: [pod = ""] }, _withCluster, terminal) {
     const { serviceAccount, timeout, server } = flags;
     const [, set, ordinal] = /^(.+)-(\d+)$/.exec(pod) ?? [];
     if (set === undefined) throw new UsageError(`${pod} is not the name of a StatefulSet pod`);
-    const [host = "", port = ""] = ["HOST", "PORT"].map((name) =>
-      terminal.environment(`KUBERNETES_SERVICE_${name}`)
-    );
-    const api = `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
+    const api = kubernetesApi(serviceAccount, terminal);
     for (;; await sleep(RETRY_MS, terminal.interrupted, terminal.clock)) {
-      const wanted = await desiredReplicas(api, set, serviceAccount);
+      const wanted = await desiredReplicas(api, set);
       if (wanted === 0 || Number(ordinal) < wanted) {
         return { json: { pod, wanted, removed: false }, text: `${pod} stays a member` };
       }
@@ -109,24 +97,12 @@ async function withPeerLogin<T>(
 }
 
 /** Returns the desired replica count of a StatefulSet, or 0 if it is being deleted. */
-async function desiredReplicas(api: string, set: string, serviceAccount: string): Promise<number> {
-  const [ca, token, namespace] = ["ca.crt", "token", "namespace"].map((name) =>
-    readFile(`${serviceAccount}/${name}`).trim()
-  );
-  using client = Deno.createHttpClient({ caCerts: [ca!] });
-  const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${set}/scale`;
+async function desiredReplicas(api: KubernetesApi, set: string): Promise<number> {
+  const path = `/apis/apps/v1/namespaces/${api.namespace}/statefulsets/${set}/scale`;
   try {
-    const response = await fetch(`${api}${path}`, {
-      client,
-      headers: { authorization: `Bearer ${token}` },
-      signal: AbortSignal.timeout(API_TIMEOUT_MS),
-    });
-    const text = await response.text();
-    if (response.status === 404) return 0;
-    if (!response.ok) throw new Error(`${response.status} ${text.slice(0, 200)}`);
+    const scale = await api.request(path, 404) as { spec: { replicas?: number } } | undefined;
     // Kubernetes omits fields that are 0.
-    const { spec } = JSON.parse(text) as { spec: { replicas?: number } };
-    return spec.replicas ?? 0;
+    return scale?.spec.replicas ?? 0;
   } catch (error) {
     throw new CommandError(
       `cannot get the replica count of ${set} from Kubernetes, so the node stays a member: ${

@@ -53,15 +53,17 @@ podSecurityContext:
 
 # TLS and authentication, for clients and between the nodes.
 tls:
-  enabled: false
-  # An existing Secret with a node's files from `flowmq secure init`. Default: NAME-secure.
+  # false runs the nodes with --insecure: every pod that can reach them has full access.
+  enabled: true
+  # An existing Secret with a node's files from `flowmq secure init`. Default: NAME-secure, which the pods of a new
+  # cluster create.
   secretName: ""
   # An existing Secret with tls.crt, tls.key and ca.crt, as from cert-manager. The first Secret then needs only
   # peer.secret and admin.token.
   certificateSecretName: ""
 
 amqp:
-  # Serve RabbitMQ clients: on port 5672, or with TLS on 5671.
+  # Serve RabbitMQ clients: on port 5671, or without TLS on 5672.
   enabled: false
   # With TLS, also serve unencrypted AMQP on 5672.
   plaintext: false

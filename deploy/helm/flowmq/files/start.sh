@@ -2,6 +2,16 @@ set -eu
 set_name=${POD_NAME%-*} ordinal=${POD_NAME##*-}
 host_of() { echo "$set_name-$1.$set_name.$POD_NAMESPACE.svc"; }
 
+if [ -n "${FLOWMQ_SECURE_DIR:-}" ] && [ ! -e /secure/peer.secret ]; then
+  if [ -e /data/node/meta ]; then
+    echo "This node has data, but the Secret $set_name-secure is missing. Restore it, or if the cluster has no TLS, see docs/operations/kubernetes.md#clusters-without-tls." >&2
+    exit 2
+  fi
+  echo "Waiting for the Secret $set_name-secure. The pods create it if they may start a new cluster: see docs/operations/kubernetes.md#bootstrap." >&2
+  # As process 1, the shell would ignore the signal.
+  trap 'exit 0' TERM
+  until [ -e /secure/peer.secret ]; do sleep 1; done
+fi
 # A removed node cannot return, so its pod joins as a new node. The old data is kept: after a mistaken recovery,
 # it may be the only copy of some messages.
 if grep -qs '"standing":"removed"' /data/node/meta; then
@@ -25,7 +35,6 @@ if [ ! -e /data/node/meta ]; then
     fi
   fi
 fi
-if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
 if [ -e /data/single ]; then
   set -- --node 1 --cluster "1=$(host_of 0):7402"
 elif [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then

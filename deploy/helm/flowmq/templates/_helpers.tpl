@@ -37,6 +37,11 @@
 {{ .Values.tls.secretName | default (printf "%s-secure" (include "flowmq.name" .)) }}
 {{- end }}
 
+{{/* Not empty if the pods of a new cluster create that Secret. */}}
+{{- define "flowmq.createsSecret" -}}
+{{- if and .Values.tls.enabled (not .Values.tls.secretName) }}true{{ end -}}
+{{- end }}
+
 {{/* The Secret and key of the CA certificate, as YAML. */}}
 {{- define "flowmq.ca" -}}
 {{- with .Values.tls.certificateSecretName -}}

@@ -14,6 +14,12 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [{{ $name }}]
     verbs: [get]
+  {{- if and (include "flowmq.createsSecret" .) (eq (include "flowmq.allowsBootstrap" .) "true") }}
+  # The pods of a new cluster create its Secret. They cannot read or change any Secret through the API.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [create]
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -3,6 +3,8 @@ kind: ConfigMap
 metadata:
   name: {{ include "flowmq.name" . }}
 data:
+  secure.sh: |
+    {{- .Files.Get "files/secure.sh" | trim | nindent 4 }}
   start.sh: |
     {{- .Files.Get "files/start.sh" | trim | nindent 4 }}
   stop.sh: |

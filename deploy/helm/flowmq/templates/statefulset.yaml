@@ -8,6 +8,10 @@
 {{- if and (not .Values.tls.enabled) (contains "\"scheme\":\"HTTPS\"" $running) -}}
 {{- fail "The running cluster uses TLS, but tls.enabled is false. Pass your values again, with -f or --reuse-values." -}}
 {{- end -}}
+{{- $createsSecret := include "flowmq.createsSecret" . -}}
+{{- if and $createsSecret (contains "\"scheme\":\"HTTP\"" $running) -}}
+{{- fail "The running cluster has no TLS, and its clients would be locked out. Set tls.enabled to false to keep it open, or secure it: see docs/operations/kubernetes.md#clusters-without-tls." -}}
+{{- end -}}
 {{- if and .Values.amqp.plaintext (not .Values.amqp.enabled) -}}
 {{- fail "amqp.plaintext is true, but amqp.enabled is false. Set it to true." -}}
 {{- end -}}
@@ -26,10 +30,12 @@ spec:
   template:
     metadata:
       labels: {{ include "flowmq.selector" . }}
-      {{- with .Values.podAnnotations }}
       annotations:
+        # Otherwise kubectl exec and kubectl logs print which container they chose.
+        kubectl.kubernetes.io/default-container: flowmq
+        {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- end }}
     spec:
       serviceAccountName: {{ $name }}
       # A leaving node waits until its shards are handed over. Any other stop takes seconds.
@@ -56,6 +62,24 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{ include "flowmq.selector" . }}
+      {{- if $createsSecret }}
+      initContainers:
+        - name: secure
+          {{- include "flowmq.container" . | nindent 10 }}
+          command: [sh, /scripts/secure.sh]
+          env:
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: ALLOW_BOOTSTRAP
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-bootstrap, key: allow, optional: true } }
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /data, readOnly: true }
+            - { name: scripts, mountPath: /scripts }
+            - { name: secure, mountPath: /secure, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      {{- end }}
       containers:
         - name: flowmq
           {{- include "flowmq.container" . | nindent 10 }}
@@ -75,6 +99,8 @@ spec:
             - { name: FLOWMQ_DATA, value: /data/node }
             {{- if .Values.tls.enabled }}
             - { name: FLOWMQ_SECURE_DIR, value: /secure }
+            {{- else }}
+            - { name: FLOWMQ_INSECURE, value: "true" }
             {{- end }}
             {{- range $amqpPorts }}
             - { name: {{ .variable }}, value: "0.0.0.0:{{ .port }}" }
@@ -119,6 +145,10 @@ spec:
       volumes:
         - name: scripts
           configMap: { name: {{ $name }} }
+        {{- if $createsSecret }}
+        - name: tmp
+          emptyDir: { medium: Memory }
+        {{- end }}
         - name: secure
           {{- if not .Values.tls.enabled }}
           emptyDir: {}
@@ -135,11 +165,13 @@ spec:
                     - { key: tls.key, path: node.key }
               - secret:
                   name: {{ include "flowmq.secureSecret" $ }}
+                  optional: {{ not (empty $createsSecret) }}
                   items:
                     - { key: peer.secret, path: peer.secret }
                     - { key: admin.token, path: admin.token }
           {{- else }}
-          secret: { secretName: {{ include "flowmq.secureSecret" . }}, defaultMode: 288 }
+          # 288 is 0440: for the group of the node.
+          secret: { secretName: {{ include "flowmq.secureSecret" . }}, optional: {{ not (empty $createsSecret) }}, defaultMode: 288 }
           {{- end }}
   volumeClaimTemplates:
     - metadata:
