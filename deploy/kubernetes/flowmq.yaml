@@ -13,7 +13,7 @@
 # Clients in the same namespace connect with TLS to flowmq-client:7400, or to port 7401 for HTTP and SQS.
 # For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5671, and add that port to the Service flowmq-client.
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (7cf5a5e9c4d2c022).
+# Generated from deploy/helm/flowmq by `deno task manifest` (e44b4f8881fdca3e).
 ---
 apiVersion: v1
 kind: Service

@@ -65,7 +65,7 @@ tls:
 amqp:
   # Serve RabbitMQ clients: on port 5671, or without TLS on 5672.
   enabled: false
-  # With TLS, also serve unencrypted AMQP on 5672.
+  # With TLS, also serve unencrypted AMQP on 5672. For that, the nodes run with --insecure.
   plaintext: false
 
 # A Job that runs `flowmq definitions apply`.

@@ -99,7 +99,8 @@ spec:
             - { name: FLOWMQ_DATA, value: /data/node }
             {{- if .Values.tls.enabled }}
             - { name: FLOWMQ_SECURE_DIR, value: /secure }
-            {{- else }}
+            {{- end }}
+            {{- if or (not .Values.tls.enabled) .Values.amqp.plaintext }}
             - { name: FLOWMQ_INSECURE, value: "true" }
             {{- end }}
             {{- range $amqpPorts }}
