@@ -28,6 +28,7 @@ import { formatAddress, isWildcard, parseAddress } from "../../lib/runtime/addre
 import { HEAP_MIB_MAX } from "../../lib/runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import type { Listener, NodeRuntime } from "../../lib/runtime/runtime.ts";
+import { NoUsersError } from "../../server/broker/node/admins.ts";
 import { joinCluster, JoinRefusedError } from "../../server/broker/node/join.ts";
 import type { AmqpServer } from "../../server/ports/amqp/mod.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
@@ -177,6 +178,7 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
       await node.stop();
       return ExitCode.ok;
     }
+    if (failure instanceof NoUsersError) throw new UsageError(failure.message);
     if (isIdentityConflict(failure)) throw identityFailure(failure);
     if (!(failure instanceof RestartError)) {
       // Memory and disk may have diverged, so skip the graceful stop, which would write more.

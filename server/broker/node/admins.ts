@@ -48,9 +48,18 @@ const WARN_MS = 14 * DAY_MS;
 
 const RECOVERY_HINT = "create a new token by running flowmq secure admin on a node's machine";
 
-const NO_USERS = "A port is beyond loopback, but the cluster has no users. Start the node with " +
-  "--admin-token-file, whose token flowmq secure init creates. On a private network, you can " +
-  "add --insecure instead";
+/** A port beyond loopback has no credential, because it relied on users that do not exist. */
+export class NoUsersError extends Error {
+  override name = "NoUsersError";
+
+  constructor() {
+    super(
+      "a port is beyond loopback, but the cluster has no users. Create a token with flowmq secure " +
+        "init, and pass flowmq-secure/admin.token with --admin-token-file. On a private network, " +
+        "you can add --insecure instead",
+    );
+  }
+}
 
 export class Admins {
   readonly #host: AdminsHost;
@@ -124,7 +133,7 @@ export class Admins {
     const { adminTokenHash, adminRequest, logins, client, clusterClock, log, end } = this.#host;
     // Such a node would never accept a client. The leader decides, because a replica may lag.
     if (users.isOpen && logins.needsUsers && await client.hasNoUsers()) {
-      return end(new Error(NO_USERS));
+      return end(new NoUsersError());
     }
     const request = adminRequest?.();
     if (request === undefined) return;
