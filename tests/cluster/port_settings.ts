@@ -47,10 +47,9 @@ const ATTRIBUTES = {
   DeduplicationScope: "messageGroup",
   FifoThroughputLimit: "perMessageGroupId",
   KmsDataKeyReusePeriodSeconds: "600",
-  KmsMasterKeyId: "alias/orders",
   MaximumMessageSize: "2048",
   Policy: '{"Version":"2012-10-17"}',
-  RedriveAllowPolicy: '{"redrivePermission":"denyAll"}',
+  RedriveAllowPolicy: '{"redrivePermission":"allowAll"}',
   RedrivePolicy:
     '{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:failed.fifo","maxReceiveCount":3}',
 };

@@ -107,7 +107,7 @@ Deno.test("queue attributes map to queue settings", async () => {
     MessageRetentionPeriod: "604800",
     QueueArn: "arn:aws:sqs:us-east-1:000000000000:orders",
     ReceiveMessageWaitTimeSeconds: "10",
-    SqsManagedSseEnabled: "true",
+    SqsManagedSseEnabled: "false",
     VisibilityTimeout: "20",
   };
   assertEquals(await attributesOf(url, QueueUrl), made);
@@ -125,11 +125,6 @@ Deno.test("queue attributes map to queue settings", async () => {
     maxDeliveries: 0,
     backoffFirstMs: 0,
   });
-
-  const key = { KmsMasterKeyId: "testKeyId", KmsDataKeyReusePeriodSeconds: "6000" };
-  await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes: key });
-  const encrypted = { ...made, ...changes, ...key, SqsManagedSseEnabled: "false" };
-  assertEquals(await attributesOf(url, QueueUrl), encrypted);
 
   const some = { QueueUrl, AttributeNames: ["QueueArn", "Policy"] };
   assertEquals(await sqs(url, "GetQueueAttributes", some), {
@@ -250,12 +245,11 @@ Deno.test("all attributes that tools set round-trip", async () => {
       ...own,
       DelaySeconds: "900",
       KmsDataKeyReusePeriodSeconds: "300",
-      KmsMasterKeyId: "alias/aws/sqs",
       MaximumMessageSize: "1024",
       MessageRetentionPeriod: "1209600",
       Policy: '{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sqs:*"}]}',
       ReceiveMessageWaitTimeSeconds: "20",
-      RedriveAllowPolicy: '{"redrivePermission": "denyAll"}',
+      RedriveAllowPolicy: '{"redrivePermission": "allowAll"}',
       RedrivePolicy: `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead${end}",` +
         '"maxReceiveCount":1000}',
       SqsManagedSseEnabled: "false",
@@ -273,18 +267,13 @@ Deno.test("all attributes that tools set round-trip", async () => {
     await sqs(url, "SetQueueAttributes", { ...changed, Attributes: written });
     assertObjectMatch(await attributesOf(url, changed["QueueUrl"]), written);
 
-    // Tools clear an attribute with an empty value, then select the other kind of encryption.
+    // Tools clear an attribute with an empty value.
     const away = ["KmsMasterKeyId", "Policy", "RedriveAllowPolicy", "RedrivePolicy"];
     const Attributes = Object.fromEntries(away.map((name) => [name, ""]));
     await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes });
     const left = await attributesOf(url, QueueUrl);
     assertEquals(away.filter((name) => name in left), []);
     assertEquals(left["SqsManagedSseEnabled"], "false");
-    const managed = { SqsManagedSseEnabled: "true" };
-    for (const Attributes of [{ KmsMasterKeyId: "a" }, managed]) {
-      await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes });
-      assertObjectMatch(await attributesOf(url, QueueUrl), Attributes);
-    }
   }
 });
 
@@ -499,7 +488,7 @@ Deno.test("queues created through other APIs are visible through SQS", async () 
     ReceiveMessageWaitTimeSeconds: "0",
     RedrivePolicy: '{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:eu/orders.dead",' +
       '"maxReceiveCount":45}',
-    SqsManagedSseEnabled: "true",
+    SqsManagedSseEnabled: "false",
     VisibilityTimeout: "2",
   });
   // Writing back the returned attributes changes nothing.
@@ -648,15 +637,60 @@ Deno.test("CreateQueue accepts booleans in any case, and its own name as an attr
   assertEquals((await requestJson(node.url, "CreateQueue", renamed)).status, 400);
 });
 
-Deno.test("a repeated CreateQueue compares policies as JSON, and knows the KMS default", async () => {
+Deno.test("a repeated CreateQueue compares policies as JSON", async () => {
   await using node = await HttpNode.start();
   const create = async (Attributes: object) =>
     (await requestJson(node.url, "CreateQueue", { QueueName: "a", Attributes })).status;
-  assertEquals(await create({ KmsMasterKeyId: "k", Policy: '{"Id":"x","Statement":[]}' }), 200);
-  assertEquals(await create({ KmsDataKeyReusePeriodSeconds: "300" }), 200);
+  assertEquals(await create({ Policy: '{"Id":"x","Statement":[]}' }), 200);
   assertEquals(await create({ Policy: '{ "Statement": [],\n "Id": "x" }' }), 200);
   assertEquals(await create({ Policy: '{"Id":"y","Statement":[]}' }), 400);
   assertEquals(await create({ Policy: "" }), 400);
+});
+
+const ALLOW = { Sid: "a", Effect: "Allow", Action: "sqs:SendMessage" };
+const DENY = { Sid: "d", Effect: "Deny", Action: "sqs:ReceiveMessage" };
+
+Deno.test("a request for encryption or for a policy that denies is rejected", async () => {
+  await using node = await HttpNode.start();
+  const { QueueUrl } = await sqs(node.url, "CreateQueue", { QueueName: "orders" });
+  const cases: readonly [name: string, value: string, reason: string][] = [
+    ["KmsMasterKeyId", "alias/aws/sqs", "does not encrypt"],
+    ["SqsManagedSseEnabled", "True", "does not encrypt"],
+    ["Policy", JSON.stringify({ Statement: [ALLOW, DENY] }), "does not enforce"],
+    ["Policy", JSON.stringify({ Statement: DENY }), "does not enforce"],
+    ["RedriveAllowPolicy", '{"redrivePermission":"denyAll"}', "allowAll"],
+    ["RedriveAllowPolicy", '{"redrivePermission":"byQueue","sourceQueueArns":[]}', "allowAll"],
+  ];
+  for (const [name, value, reason] of cases) {
+    for (const action of ["CreateQueue", "SetQueueAttributes"]) {
+      const input = { QueueName: "new", QueueUrl, Attributes: { [name]: value } };
+      const { status, body } = await requestJson(node.url, action, input);
+      assertEquals([status, body["__type"]], [400, "com.amazonaws.sqs#InvalidAttributeValue"]);
+      assertStringIncludes(`${body["message"]}`, reason);
+    }
+  }
+  assertEquals(await sqs(node.url, "ListQueues"), { QueueUrls: [QueueUrl] });
+});
+
+Deno.test("a queue that has stored a key or a denial keeps it, and does not report it", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const sqsAttributes = {
+    KmsMasterKeyId: "alias/orders",
+    Policy: JSON.stringify({ Statement: [ALLOW, DENY] }),
+    RedriveAllowPolicy: '{"redrivePermission":"denyAll"}',
+    SqsManagedSseEnabled: "true",
+  };
+  await client.createQueue("orders", { sqsAttributes });
+  const Attributes = {
+    Policy: JSON.stringify({ Statement: [ALLOW] }),
+    SqsManagedSseEnabled: "false",
+  };
+  const input = { QueueUrl: "orders", AttributeNames: Object.keys(sqsAttributes) };
+  assertEquals(await sqs(node.url, "GetQueueAttributes", input), { Attributes });
+  // The corrected declaration matches the queue.
+  await sqs(node.url, "CreateQueue", { QueueName: "orders", Attributes });
+  assertEquals((await client.queue("orders").info()).settings.sqsAttributes, sqsAttributes);
 });
 
 Deno.test("a RedrivePolicy keeps the account and region of its ARN", async () => {

@@ -160,6 +160,19 @@ export function withNewDefaults(state: State): State {
   return { ...state, queues: Object.fromEntries(queues) };
 }
 
+/** The results of `probePorts()`. SQS reports neither encryption nor a policy that denies. */
+export function expectedPorts(ports: Facts): Facts {
+  const isAbsent = (value: unknown): boolean => value === undefined;
+  return mapValues(ports, (result) => {
+    if (!isObject(result) || !isObject(result["Attributes"])) return result;
+    const Attributes = mapValues(result["Attributes"], (value, name) => {
+      if (name === "SqsManagedSseEnabled") return "false";
+      return name === "KmsMasterKeyId" || `${value}`.includes("denyAll") ? isAbsent : value;
+    });
+    return { ...result, Attributes };
+  });
+}
+
 /** The results of `probePorts()` after a restore. An SQS message ID names the new partition. */
 export function restoredPorts(ports: Facts): Facts {
   const sqsMessages = (ports["sqsMessages"] as Facts[]).map((one) => without(one, "MessageId"));

@@ -55,10 +55,11 @@ export async function fillPorts(ports: Ports, level: number, prefix: string): Pr
       DeduplicationScope: "messageGroup",
       FifoThroughputLimit: "perMessageGroupId",
       KmsDataKeyReusePeriodSeconds: "600",
-      KmsMasterKeyId: "alias/orders",
       MaximumMessageSize: "2048",
       Policy: '{"Version":"2012-10-17"}',
-      RedriveAllowPolicy: '{"redrivePermission":"denyAll"}',
+      // Releases with level 7 reject the protections that they do not provide.
+      ...level < 7 && { KmsMasterKeyId: "alias/orders" },
+      RedriveAllowPolicy: JSON.stringify({ redrivePermission: level < 7 ? "denyAll" : "allowAll" }),
       RedrivePolicy: JSON.stringify({ deadLetterTargetArn, maxReceiveCount: 3 }),
     },
   });

@@ -14,6 +14,7 @@ import { until } from "../waiting.ts";
 import { SECRETS } from "./definitions.ts";
 import {
   assertRecorded,
+  expectedPorts,
   expectedProbes,
   expectedState,
   firstDefaults,
@@ -60,7 +61,8 @@ for (const { version, level, fixture: fixtureOf } of archives) {
 
   const assertPorts = async (cluster: ReopenedCluster, ports: Fixture["ports"]): Promise<void> => {
     for (const [prefix, recorded] of Object.entries(ports ?? {})) {
-      assertRecorded(await cluster.withPorts((urls) => probePorts(urls, level, prefix)), recorded);
+      const actual = await cluster.withPorts((urls) => probePorts(urls, level, prefix));
+      assertRecorded(actual, expectedPorts(recorded));
     }
   };
 

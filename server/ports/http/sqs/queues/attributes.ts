@@ -13,10 +13,17 @@ import {
   checkBoolean,
   checkEnum,
   checkNumber,
-  checkObject,
   isSameObject,
 } from "./attribute_values.ts";
 import { isFifo } from "./fifo.ts";
+import {
+  allowsAllSources,
+  checkKmsKey,
+  checkManagedEncryption,
+  checkPolicy,
+  checkRedriveAllowPolicy,
+  withoutDenials,
+} from "./protections.ts";
 import {
   checkRedrivePolicy,
   isSameRedrivePolicy,
@@ -108,8 +115,6 @@ export function messageBytesMaxOf(settings: QueueSettings): number {
   return messageBytesMax === given + UNCOUNTED_BYTES ? given : messageBytesMax;
 }
 
-const POLICY: Attribute = { ...storedAttribute(checkObject), isEquivalent: isSameObject };
-
 const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   ApproximateNumberOfMessages: countAttribute("ready"),
   ApproximateNumberOfMessagesDelayed: countAttribute("delayed"),
@@ -128,13 +133,9 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
     settings: () => ({}),
   },
   FifoThroughputLimit: storedFifoAttribute("perQueue", "perMessageGroupId"),
-  KmsDataKeyReusePeriodSeconds: {
-    check: checkNumber(60, 86_400),
-    show: (queue, name) =>
-      showStored(queue, name) ??
-        (showStored(queue, "KmsMasterKeyId") === undefined ? undefined : "300"),
-  },
-  KmsMasterKeyId: storedAttribute((text) => text),
+  // Tools send this period without a key, and wait until they read it back.
+  KmsDataKeyReusePeriodSeconds: storedAttribute(checkNumber(60, 86_400)),
+  KmsMasterKeyId: { show: () => undefined, check: checkKmsKey },
   LastModifiedTimestamp: { show: showStored },
   MaximumMessageSize: {
     isAlsoStored: true,
@@ -146,10 +147,21 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
     },
   },
   MessageRetentionPeriod: inSeconds("ttlMs", 60, 1_209_600),
-  Policy: POLICY,
+  Policy: {
+    show: (queue, name) => withoutDenials(showStored(queue, name)),
+    check: checkPolicy,
+    isEquivalent: isSameObject,
+  },
   QueueArn: { show: ({ name, arnOf }) => arnOf(name) },
   ReceiveMessageWaitTimeSeconds: inSeconds("receiveWaitMs", 0, 20),
-  RedriveAllowPolicy: POLICY,
+  RedriveAllowPolicy: {
+    show(queue, name) {
+      const stored = showStored(queue, name);
+      return allowsAllSources(stored) ? stored : undefined;
+    },
+    check: checkRedriveAllowPolicy,
+    isEquivalent: isSameObject,
+  },
   RedrivePolicy: {
     isAlsoStored: true,
     show: (queue, name) => showRedrivePolicy(queue, showStored(queue, name) ?? "", queue.arnOf),
@@ -161,14 +173,7 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
       return { deadLetterQueue, maxDeliveries, forDeadLetters: false };
     },
   },
-  SqsManagedSseEnabled: {
-    check: checkBoolean,
-    // The two kinds of encryption are mutually exclusive.
-    show: (queue, name) =>
-      showStored(queue, "KmsMasterKeyId") === undefined
-        ? showStored(queue, name) ?? "true"
-        : "false",
-  },
+  SqsManagedSseEnabled: { show: () => "false", check: checkManagedEncryption },
   VisibilityTimeout: inSeconds("leaseMs", 0, 43_200, 100),
 };
 
@@ -254,9 +259,6 @@ export function changeOf(attributes: Attributes, nowMs: number): QueueChange {
     Object.assign(settings, settingsFor?.(value));
     if (isKept) stored[name] = value === "" ? null : value;
   }
-  // Enabling one kind of encryption implicitly disables the other.
-  const isManaged = attributes["SqsManagedSseEnabled"] === "true";
-  if (isManaged && !attributes["KmsMasterKeyId"]) stored["KmsMasterKeyId"] = null;
   return { settings, stored };
 }
 

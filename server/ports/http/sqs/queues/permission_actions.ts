@@ -12,9 +12,7 @@ import { badValue, missing, type SqsError } from "../protocol/errors.ts";
 import { readObject } from "./attribute_values.ts";
 import { changeOf } from "./attributes.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";
-
-/** An unvalidated policy. */
-type Policy = Readonly<Record<string, unknown>>;
+import { type Policy, statementsOf, withoutDenials } from "./protections.ts";
 
 export const permissionActions = {
   async AddPermission(call) {
@@ -51,12 +49,7 @@ export const permissionActions = {
 } satisfies Partial<Operations>;
 
 function policyOf({ settings }: QueueInfo): Policy | undefined {
-  return readObject(sqsAttribute(settings, "Policy") ?? "");
-}
-
-/** A single statement need not be wrapped in a list. */
-function statementsOf({ Statement }: Policy): readonly ({ readonly Sid?: unknown } | null)[] {
-  return [Statement ?? []].flat();
+  return readObject(withoutDenials(sqsAttribute(settings, "Policy")) ?? "");
 }
 
 async function setPolicy(call: Call, policy: Policy | undefined): Promise<void> {
