@@ -57,6 +57,8 @@ export function closestWord(typed: string, known: Iterable<string>): string | un
   let bestDistance = Math.max(1, Math.floor(word.length / 3)) + 1;
   for (const candidate of known) {
     const name = candidate.replace(/^-+/, "").toLowerCase();
+    // The distance is at least the difference in length, so a long input costs nothing.
+    if (word.length - name.length >= bestDistance) continue;
     const distance = word.length >= 2 && name.startsWith(word) ? 0.5 : editDistance(word, name);
     if (distance < bestDistance) {
       best = candidate;

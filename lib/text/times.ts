@@ -25,7 +25,8 @@ const UNIT_NAMES: Readonly<Record<Unit, RegExp>> = {
   w: /^(w|wks?|weeks?)$/i,
 };
 
-const PART = /(\d+(?:\.\d+)?|\.\d+)\s*([a-zµ]+)/gi;
+/** The lookbehind avoids a new attempt at each digit of a number, which takes quadratic time. */
+const PART = /((?<!\d)\d+(?:\.\d+)?|\.\d+)\s*([a-zµ]+)/gi;
 
 /**
  * Parses a duration such as `500ms`, `2.5s`, `10min`, `1h30m`, `1 hour`, `1w` or `PT5M`. Zero needs

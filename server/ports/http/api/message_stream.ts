@@ -18,7 +18,7 @@ import { describeProblem, problemResponse, RequestError } from "../common/proble
 import type { Problem } from "../common/shapes.ts";
 import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { isProxied } from "../common/public_url.ts";
-import { readLines } from "../common/body.ts";
+import { parseJsonPart, readLines } from "../common/body.ts";
 import { type LineProblem, LineResults } from "../common/line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { HttpResponse } from "../common/response.ts";
@@ -157,7 +157,7 @@ class MessageStream {
       if (bytes[0]! >= 0xfe) throw new InvalidTextError("the line", "is UTF-16");
       const text = decodeText(bytes, "the line");
       if (text.trim() === "") return;
-      const message = publishedMessage(JSON.parse(text));
+      const message = publishedMessage(parseJsonPart(text, "the line"));
       const options = withProperties(message, this.options);
       void this.#store(client, this.#add(number, bytes.length), message.body, options);
     } catch (error) {

@@ -29,9 +29,8 @@ import {
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { problem } from "../common/shapes.ts";
-import { readBytes } from "../common/body.ts";
+import { admitValues, readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
-import { countValues } from "../../../../lib/text/lossless_json.ts";
 import { decodePathSegment } from "../../../../lib/text/path_segment.ts";
 import { decodeText } from "../../../../lib/text/decode_text.ts";
 import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
@@ -181,7 +180,7 @@ export function operation<
         await readBytes(request, jsonBytesMax ?? httpLimits.jsonBytesMax),
         "The request body",
       );
-      if (text.length > 2 * FREE_VALUES) await admitValues(text, request, host);
+      if (text !== "") await admitValues(text, request, host);
       const body = json === undefined ? undefined : parseBody(text, json.shape);
       const path: Record<string, string> = {};
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
@@ -277,35 +276,6 @@ async function hasBody(request: HttpRequest): Promise<boolean> {
   if (length > EMPTY_JSON_BYTES_MAX) return true;
   const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax), "The request body");
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
-}
-
-/** The memory of a parsed value, with what a handler builds from it. */
-const VALUE_BYTES = 192;
-
-/** A few acks need no buffers, and a full batch of them does not wait behind large uploads. */
-const FREE_VALUES = 256;
-const UPLOAD_VALUES = 4 * httpLimits.messagesMax;
-
-/** Charges a JSON body before it is parsed, because small values take many times their length. */
-async function admitValues(text: string, request: HttpRequest, host: HttpHost): Promise<void> {
-  const { jsonValuesMax } = httpLimits;
-  const count = countValues(text);
-  if (count > jsonValuesMax) {
-    throw new RequestError(
-      `The request body has ${count} JSON values, and the limit is ${jsonValuesMax}. ` +
-        "Send a large result as a string",
-      "messageTooLarge",
-      413,
-    );
-  }
-  // Any valid body must fit into an idle port.
-  const bytes = Math.min(
-    (count - FREE_VALUES) * VALUE_BYTES,
-    host.bufferBytes / 2 - 2 * text.length,
-  );
-  if (bytes <= 0) return;
-  if (count > UPLOAD_VALUES) await request.reserve?.(bytes);
-  else request.hold?.(bytes);
 }
 
 function parseBody(text: string, shape: Shape): unknown {

@@ -23,7 +23,8 @@ export interface Parameter<T> {
   /**
    * Parses a value.
    *
-   * @param before The previous value, if the parameter is repeated.
+   * @param before The previous value, if the parameter is repeated. It is extended in place,
+   *   because copies would take quadratic time.
    * @throws {SyntaxError} With the reason why the value is invalid.
    */
   read(text: string, before: T | undefined): T;
@@ -47,7 +48,10 @@ export function texts(description: string): Parameter<readonly string[]> {
   return {
     description,
     schema: { type: "array", items: { type: "string" } },
-    read: (text, before = []) => [...before, text],
+    read(text, before = []) {
+      (before as string[]).push(text);
+      return before;
+    },
   };
 }
 
@@ -148,7 +152,7 @@ export function headers(description: string): Parameter<Readonly<Record<string, 
     schema: { type: "array", items: { type: "string", pattern: "^[^:]+:" } },
     read(text, before) {
       const at = text.indexOf(":");
-      if (at > 0) return { ...before, [text.slice(0, at).trim()]: text.slice(at + 1).trim() };
+      if (at > 0) return withEntry(before, [text.slice(0, at).trim(), text.slice(at + 1).trim()]);
       throw new SyntaxError("expected NAME:VALUE");
     },
   };
@@ -159,8 +163,26 @@ export function tags(description: string): Parameter<Readonly<Record<string, str
   return {
     description,
     schema: { type: "array", items: { type: "string", pattern: "^[^=]+=" } },
-    read: (text, before) => ({ ...before, ...Object.fromEntries([parseTag(text)]) }),
+    read: (text, before) => withEntry(before, parseTag(text)),
   };
+}
+
+function withEntry(
+  map: Readonly<Record<string, string>> = {},
+  [name, value]: readonly [string, string],
+): Readonly<Record<string, string>> {
+  if (Object.hasOwn(map, name)) throw repeatedError(name);
+  // An assignment would drop the name `__proto__`.
+  return Object.defineProperty(map, name, {
+    value,
+    enumerable: true,
+    writable: true,
+    configurable: true,
+  });
+}
+
+function repeatedError(name: string): SyntaxError {
+  return new SyntaxError(`it would replace an earlier ${name}, so remove one of them`);
 }
 
 /**
@@ -194,18 +216,11 @@ export function readQuery<P extends Parameters>(
     try {
       const before = values[name];
       values[name] = parameter.read(value, before);
-      if (before !== undefined && sizeOf(before) === sizeOf(values[name])) {
-        throw new SyntaxError(`it would replace an earlier ${name}, so remove one of them`);
-      }
+      if (before !== undefined && parameter.schema["type"] !== "array") throw repeatedError(name);
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
       throw new RequestError(`Invalid query parameter ${name}=${value}: ${error.message}`);
     }
   }
   return values as ValuesOf<P>;
-}
-
-function sizeOf(value: unknown): number {
-  if (Array.isArray(value)) return value.length;
-  return typeof value === "object" ? Object.keys(value!).length : 1;
 }

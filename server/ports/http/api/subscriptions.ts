@@ -7,6 +7,7 @@
 import type { Subscription, Topic, WaitOptions } from "../../../../client/mod.ts";
 import { describeFilter } from "../../../../lib/text/subscriptions.ts";
 import { boolean, omit } from "../common/json_schema.ts";
+import { parseJsonPart } from "../common/body.ts";
 import { RequestError } from "../common/problem.ts";
 import * as shapes from "../common/topic_shapes.ts";
 import { json, jsonBody, jsonResponseSpec, operation } from "./operation.ts";
@@ -74,7 +75,7 @@ async function pageOf(
 function readCursor(cursor: string): Subscription {
   try {
     const json = new TextDecoder().decode(Uint8Array.fromBase64(cursor, BASE64_URL));
-    return shapes.subscription(JSON.parse(json), "cursor");
+    return shapes.subscription(parseJsonPart(json, "The cursor"), "cursor");
   } catch {
     throw new RequestError(`Invalid cursor ${cursor}: pass the cursor of the previous page`);
   }

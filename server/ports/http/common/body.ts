@@ -1,10 +1,13 @@
 /**
- * Reads request bodies, within the limits on size, time and memory.
+ * Reads request bodies, within the limits on size, time and memory, and limits the values that
+ * the port parses from them.
  *
  * @module
  */
 
-import type { HttpRequest } from "./host.ts";
+import { countValues } from "../../../../lib/text/lossless_json.ts";
+import type { HttpHost, HttpRequest } from "./host.ts";
+import { httpLimits } from "./limits.ts";
 import { LimitError, RequestError } from "./problem.ts";
 
 /** Once this much of a body has arrived, memory for its whole `Content-Length` is reserved. */
@@ -90,6 +93,64 @@ export async function* readLines(
 /** A chunk may be a `Buffer`, whose own `indexOf()` is a slow loop in JavaScript. */
 function lineEnd(chunk: Uint8Array, from: number): number {
   return Uint8Array.prototype.indexOf.call(chunk, 10, from);
+}
+
+/** The memory of a parsed value, with what a handler builds from it. */
+const VALUE_BYTES = 192;
+
+/** A few acks need no buffers, and a full batch of them does not wait behind large uploads. */
+const FREE_VALUES = 256;
+const UPLOAD_VALUES = 4 * httpLimits.messagesMax;
+
+/**
+ * Limits and charges the values of a body before it is parsed, because small values take many times
+ * their length.
+ *
+ * @param count Counts the values in the format of the body.
+ * @throws {RequestError} If they are too many, or do not fit into the port's memory.
+ */
+export async function admitValues(
+  text: string,
+  request: HttpRequest,
+  host: HttpHost,
+  valuesMax: number = httpLimits.jsonValuesMax,
+  count: (text: string) => number = countValues,
+): Promise<void> {
+  if (text.length <= 2 * FREE_VALUES) return;
+  const values = count(text);
+  checkValueCount(values, "The request body", valuesMax);
+  // Any valid body must fit into an idle port.
+  const bytes = Math.min(
+    (values - FREE_VALUES) * VALUE_BYTES,
+    host.bufferBytes / 2 - 2 * text.length,
+  );
+  if (bytes <= 0) return;
+  if (values > UPLOAD_VALUES) await request.reserve?.(bytes);
+  else request.hold?.(bytes);
+}
+
+/**
+ * Parses JSON that is a part of a request, such as a line or a cursor, within the same limit.
+ *
+ * @param source Names the text in the error.
+ * @throws {RequestError | SyntaxError} If it has too many values, or is not JSON.
+ */
+export function parseJsonPart(
+  text: string,
+  source: string,
+  valuesMax: number = httpLimits.jsonValuesMax,
+): unknown {
+  if (text.length >= valuesMax) checkValueCount(countValues(text), source, valuesMax);
+  return JSON.parse(text);
+}
+
+function checkValueCount(count: number, source: string, max: number): void {
+  if (count <= max) return;
+  throw new RequestError(
+    `${source} has ${count} values, and the limit is ${max}. Send fewer, or send data as a string`,
+    "messageTooLarge",
+    413,
+  );
 }
 
 type Memory = Pick<HttpRequest, "hold" | "reserve">;

@@ -13,6 +13,10 @@ export const httpLimits = {
   settleBytesMax: 4 * 1024 * 1024,
   /** The most values in a JSON body, because parsing them blocks the thread. */
   jsonValuesMax: 128 * 1024,
+  /** The same for the JSON or the form of an SQS request. A full batch has about 500. */
+  sqsValuesMax: 8 * 1024,
+  /** The same for a policy in an SQS attribute. It also bounds the recursion that compares two. */
+  policyValuesMax: 1_024,
   /** The most messages that one request can receive, peek or settle. */
   messagesMax: 1_000,
   /** The maximum long-poll time, which is below typical proxy timeouts. */

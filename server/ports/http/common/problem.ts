@@ -10,6 +10,7 @@ import { messageOf } from "../../../../lib/runtime/thrown.ts";
 import { InvalidTextError } from "../../../../lib/text/decode_text.ts";
 import { isArgumentError } from "../../../../lib/wire/format/argument_errors.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../../../lib/wire/format/error_codes.ts";
+import { errorMessageLengthMax } from "../../../../lib/wire/format/limits.ts";
 import { type HttpRequest, pathOf } from "./host.ts";
 import type { Problem } from "./shapes.ts";
 
@@ -220,7 +221,14 @@ export function requestProblem({ status, errorName, message, resource }: Request
 }
 
 function problem(status: number, name: ErrorName, detail: string): Problem {
-  return { title: TITLES[status]!, status, detail, code: ErrorCode[name], name };
+  return { title: TITLES[status]!, status, detail: abridged(detail), code: ErrorCode[name], name };
+}
+
+/** Cuts the middle out of a long error message, where it quotes input. The reason is at an end. */
+export function abridged(message: string): string {
+  if (message.length <= errorMessageLengthMax) return message;
+  const kept = errorMessageLengthMax / 8;
+  return `${message.slice(0, kept)}…${message.slice(-kept)}`.toWellFormed();
 }
 
 /**

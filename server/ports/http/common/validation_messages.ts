@@ -17,31 +17,28 @@ interface SchemaError {
 interface Params {
   readonly type?: string | readonly string[];
   readonly requiredProperties?: readonly string[];
-  readonly additionalProperties?: readonly string[];
   readonly allowedValues?: readonly unknown[];
   readonly limit?: number;
 }
 
 /** Returns one phrase per problem in a request body, such as `[0].operation is required`. */
 export function describeBodyErrors(errors: readonly SchemaError[]): string[] {
-  // A "boolean" error repeats the "additionalProperties" error of its parent.
-  const specific = errors.filter(({ keyword }) => keyword !== "boolean");
-  const isReported = (path: string): boolean =>
-    specific.some(({ instancePath }) => `${instancePath}/`.startsWith(`${path}/`));
-  return specific.flatMap((error) => {
-    const { requiredProperties, additionalProperties } = error.params as Params;
-    const pathOf = (name: string): string =>
-      `${error.instancePath}/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`;
-    if (requiredProperties !== undefined) {
-      return requiredProperties.map((name) => `${fieldName(pathOf(name))} is required`);
+  // Each unknown field has a "boolean" error. The "additionalProperties" error of their parent
+  // repeats them, but is missing if the validator has stopped at its limit of errors.
+  const unknown = errors.filter(({ keyword }) => keyword === "boolean");
+  return errors.flatMap((error) => {
+    if (error === unknown[0]) {
+      const names = unknown.map(({ instancePath }) => fieldName(instancePath));
+      return `unknown field${names.length === 1 ? "" : "s"} ${names.join(", ")}`;
     }
-    if (additionalProperties === undefined) {
+    if (error.keyword === "boolean" || error.keyword === "additionalProperties") return [];
+    const { requiredProperties } = error.params as Params;
+    if (requiredProperties === undefined) {
       return `${fieldName(error.instancePath)} ${requirementOf(error)}`;
     }
-    // In a map, such as `tags`, the validator also lists the keys of invalid values here.
-    const unknown = additionalProperties.map(pathOf).filter((path) => !isReported(path));
-    if (unknown.length === 0) return [];
-    return `unknown field${unknown.length === 1 ? "" : "s"} ${unknown.map(fieldName).join(", ")}`;
+    return requiredProperties.map((name) =>
+      `${fieldName(`${error.instancePath}/${name}`)} is required`
+    );
   });
 }
 

@@ -25,6 +25,11 @@ Deno.test("describeBodyErrors() names the field and its requirement", () => {
     [[{ operation, count: 0 }], "[0].count must be at least 1"],
     [[{ operation, tags: { a: 1 } }], "[0].tags.a must be a string"],
     [[{ operation, a: 1, b: 2 }], "unknown fields [0].a, [0].b"],
+    [[{ operation, "a/b~": 1 }], "unknown field [0].a/b~"],
+    [
+      [{ operation, ...Object.fromEntries([..."abcdefghij"].map((name) => [name, 1])) }],
+      "unknown fields [0].a, [0].b, [0].c, [0].d, [0].e, [0].f, [0].g, [0].h",
+    ],
   ];
   for (const [body, reason] of cases) {
     assertEquals(describeBodyErrors(validator.Errors(body)[1]), [reason]);

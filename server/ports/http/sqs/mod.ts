@@ -10,12 +10,19 @@
 import type { Handler, HttpHost, HttpRequest, Sender } from "../common/host.ts";
 import { RETRY_AFTER_S } from "../common/problem.ts";
 import { pathOf } from "../common/host.ts";
-import { readBytes } from "../common/body.ts";
+import { admitValues, readBytes } from "../common/body.ts";
+import { httpLimits } from "../common/limits.ts";
 import { callerOf, signerOf } from "./protocol/caller.ts";
 import { Call, type Operations } from "./protocol/call.ts";
 import { missing, SqsError, sqsErrorOf } from "./protocol/errors.ts";
 import { jsonActionOf, jsonError, jsonResponse, readJsonInput } from "./protocol/json_protocol.ts";
-import { readForm, readQueryInput, xmlError, xmlResponse } from "./protocol/query_protocol.ts";
+import {
+  countFields,
+  readForm,
+  readQueryInput,
+  xmlError,
+  xmlResponse,
+} from "./protocol/query_protocol.ts";
 import { type ActionName, ACTIONS, shapeOf } from "./protocol/shapes.ts";
 import type { TextResponse } from "../common/response.ts";
 import { messageActions } from "./messages/mod.ts";
@@ -25,6 +32,8 @@ import { queueActions } from "./queues/mod.ts";
 
 /** Escaping can expand a character sixfold in JSON and ninefold in a form. */
 const ESCAPED_MAX = 9;
+
+const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Creates the request handler. */
 export function sqsHandler(host: HttpHost): Handler<TextResponse> {
@@ -48,10 +57,15 @@ async function handleRequest(
     if (signer.key === undefined) await host.clientFor(request);
     else request.claimUser?.(signer.key.user);
     const body = await readBytes(request, host.messageBytesMax * ESCAPED_MAX);
-    const form = isJson ? undefined : readForm(new URL(request.url).search.slice(1), body);
+    const text = decodeBody(body, isJson);
+    const query = isJson ? "" : new URL(request.url).search.slice(1);
+    const { sqsValuesMax } = httpLimits;
+    if (isJson) await admitValues(text, request, host, sqsValuesMax);
+    else await admitValues(`${text}&${query}`, request, host, sqsValuesMax, countFields);
+    const form = isJson ? undefined : readForm(query, text);
     const action = knownAction(jsonAction ?? form!.get("Action"), signer.signature?.service);
     const caller = await callerOf(signer, action, request, body, host, from);
-    const input = isJson ? readJsonInput(action, body) : readQueryInput(action, form!);
+    const input = isJson ? readJsonInput(action, text) : readQueryInput(action, form!);
     checkRequiredParameters(action, input, pathOf(request));
     await using own = isAdministrative(action)
       ? await host.ownClientFor(request, caller.token)
@@ -63,6 +77,15 @@ async function handleRequest(
     return isJson ? jsonResponse(output, requestId) : xmlResponse(action, output, requestId);
   } catch (error) {
     return errorResponse(error);
+  }
+}
+
+function decodeBody(body: Uint8Array, isJson: boolean): string {
+  try {
+    return decoder.decode(body);
+  } catch {
+    const code = isJson ? "SerializationException" : "MalformedQueryString";
+    throw new SqsError(code, "The request body is not valid UTF-8.");
   }
 }
 

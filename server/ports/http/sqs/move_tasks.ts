@@ -25,6 +25,7 @@ import { badValue, SqsError } from "./protocol/errors.ts";
 import { queueNameOfArn } from "./protocol/queue_url.ts";
 import { isFifoName } from "./queues/fifo.ts";
 import { findQueue, someQueue } from "./queues/find_queues.ts";
+import { readGivenObject } from "./queues/attribute_values.ts";
 
 /** The maximum move rate per second, and the maximum number of tasks in a response. */
 const RATE_MAX = 500;
@@ -144,7 +145,7 @@ function handleOf(task: Task): string {
 function taskOf(handle: string): Task {
   try {
     const text = new TextDecoder().decode(Uint8Array.fromBase64(handle));
-    const { taskId, sourceArn } = JSON.parse(text);
+    const { taskId, sourceArn } = readGivenObject(text, "TaskHandle") ?? {};
     if (typeof taskId === "string" && typeof sourceArn === "string") return { taskId, sourceArn };
   } catch {
     // Not a handle that FlowMQ issued.

@@ -34,7 +34,7 @@ export function requestUrl(
   }
   host ||= localAddress;
   // A URL cannot hold the zone of a link-local IPv6 address.
-  if (host.startsWith("[")) host = host.replace(/%[\w.%-]+\]/, "]");
+  if (host.startsWith("[")) host = host.replace(/^([^%]*)%[\w.%-]+\]/, "$1]");
   if (host !== lastValidHost) {
     if (!AUTHORITY.test(host) || !URL.canParse(`http://${host}/`)) {
       throw new LimitError(

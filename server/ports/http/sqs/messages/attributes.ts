@@ -35,7 +35,7 @@ const NAME = /^(?!\.|(?:aws|amazon)\.)(?!.*\.(?:\.|$))[\w.-]{1,256}$/i;
 const TYPE = /^(String|Number|Binary)(\..+)?$/s;
 const TYPE_MAX = 256;
 
-const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i;
+const NUMBER = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d{1,3})?$/i;
 
 /** An attribute in the form that the digest needs. */
 interface Value {

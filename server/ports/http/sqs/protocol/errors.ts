@@ -8,7 +8,7 @@ import type { HttpRequest } from "../../common/host.ts";
 import type { Logger } from "../../../../broker/mod.ts";
 import { inPortTerms, type PortTerms } from "../../../../../lib/text/policy_terms.ts";
 import type { ErrorName } from "../../../../../lib/wire/format/error_codes.ts";
-import { describeProblem } from "../../common/problem.ts";
+import { abridged, describeProblem } from "../../common/problem.ts";
 
 /** The names in the JSON protocol of the error codes that differ from the query protocol. */
 const JSON_TYPES: Readonly<Record<string, string>> = {
@@ -54,9 +54,9 @@ export class SqsError extends Error {
     message: string,
     readonly status = 400,
     /** The message in the query protocol. */
-    readonly queryMessage: string = message,
+    readonly queryMessage: string = abridged(message),
   ) {
-    super(message);
+    super(abridged(message));
   }
 
   /** The code in the JSON protocol. */

@@ -14,8 +14,6 @@ const TYPE = "application/x-amz-json-1.0";
 
 const TARGET = "AmazonSQS.";
 
-const decoder = new TextDecoder("utf-8", { fatal: true });
-
 /** The requested action; `undefined` if the request does not use the JSON protocol. */
 export function jsonActionOf({ headers }: HttpRequest): string | undefined {
   const target = headers.get("x-amz-target");
@@ -23,14 +21,14 @@ export function jsonActionOf({ headers }: HttpRequest): string | undefined {
 }
 
 /**
- * Parses the input of a request.
+ * Parses the input of a request whose values were admitted.
  *
  * @throws {SqsError} If the input is malformed.
  */
-export function readJsonInput(action: ActionName, body: Uint8Array): Record<string, unknown> {
+export function readJsonInput(action: ActionName, body: string): Record<string, unknown> {
   let value: unknown = {};
   try {
-    if (body.length > 0) value = JSON.parse(decoder.decode(body));
+    if (body.length > 0) value = JSON.parse(body);
   } catch {
     throw new SqsError("SerializationException", "The request body is not valid UTF-8 JSON.");
   }

@@ -8,7 +8,7 @@ import { publicUrlOf } from "../../common/public_url.ts";
 import { queueNameOf, queueUrl } from "./queue_url.ts";
 
 function formOf(members: Record<string, string>) {
-  return readForm(`${new URLSearchParams(members)}`, new Uint8Array());
+  return readForm(`${new URLSearchParams(members)}`, "");
 }
 
 Deno.test("the query and JSON protocols parse to the same input", () => {
@@ -35,12 +35,12 @@ Deno.test("the query and JSON protocols parse to the same input", () => {
     ],
   };
   assertEquals(readQueryInput("SendMessageBatch", form), json);
-  const body = new TextEncoder().encode(JSON.stringify(json));
+  const body = JSON.stringify(json);
   assertEquals(readJsonInput("SendMessageBatch", body), json);
 });
 
 Deno.test("values of the wrong type are rejected by name", () => {
-  const body = new TextEncoder().encode('{"Entries":[{"Id":5}]}');
+  const body = '{"Entries":[{"Id":5}]}';
   const error = assertThrows(() => readJsonInput("DeleteMessageBatch", body), SqsError);
   assertEquals(
     error.message,
@@ -49,15 +49,13 @@ Deno.test("values of the wrong type are rejected by name", () => {
 });
 
 Deno.test("numbers in JSON can be strings", () => {
-  const read = (MaxResults: unknown) =>
-    readJsonInput("ListQueues", new TextEncoder().encode(JSON.stringify({ MaxResults })));
+  const read = (MaxResults: unknown) => readJsonInput("ListQueues", JSON.stringify({ MaxResults }));
   assertEquals(read("10"), { MaxResults: 10 });
   for (const bad of ["", "1e3", 1.5, true]) assertThrows(() => read(bad), SqsError, "MaxResults");
 });
 
 Deno.test("a form can name the only item of a list or a map without a number", () => {
-  const read = (action: ActionName, form: string) =>
-    readQueryInput(action, readForm(form, new Uint8Array()));
+  const read = (action: ActionName, form: string) => readQueryInput(action, readForm(form, ""));
   assertEquals(read("GetQueueAttributes", "AttributeName=All"), { AttributeNames: ["All"] });
   assertEquals(read("SetQueueAttributes", "Attribute.Name=DelaySeconds&Attribute.Value=5"), {
     Attributes: { DelaySeconds: "5" },
@@ -67,13 +65,12 @@ Deno.test("a form can name the only item of a list or a map without a number", (
 });
 
 Deno.test("form items are read whatever their numbers are", () => {
-  const form = readForm("AttributeName.7=c&AttributeName.0=a&AttributeName.2=b", new Uint8Array());
+  const form = readForm("AttributeName.7=c&AttributeName.0=a&AttributeName.2=b", "");
   assertEquals(readQueryInput("GetQueueAttributes", form), { AttributeNames: ["a", "b", "c"] });
 });
 
 Deno.test("a form preserves its characters or is rejected", () => {
-  const read = (query: string, body: string) =>
-    readForm(query, new TextEncoder().encode(body)).get("MessageBody");
+  const read = (query: string, body: string) => readForm(query, body).get("MessageBody");
   assertEquals(read("MessageBody=t%C3%A9+%26", "Action=SendMessage"), "t\u00e9 &");
   assertEquals(read("", "MessageBody=%EF%BF%BD"), "\ufffd");
   assertThrows(() => read("", "MessageBody=%FF"), SqsError, "UTF-8");

@@ -25,15 +25,21 @@ export interface Form extends Pick<URLSearchParams, "get"> {
   numbersOf(list: string): ReadonlySet<string> | undefined;
 }
 
+/** Counts the fields of a form without parsing it. */
+export function countFields(form: string): number {
+  let count = 1;
+  for (let at = form.indexOf("&"); at !== -1; at = form.indexOf("&", at + 1)) count++;
+  return count;
+}
+
 /**
  * Reads a form from the query of a URL and from the body: some clients use one, some the other, and
  * some both.
  *
  * @throws {SqsError} If it is not in UTF-8.
  */
-export function readForm(query: string, body: Uint8Array): Form {
+export function readForm(query: string, text: string): Form {
   try {
-    const text = new TextDecoder("utf-8", { fatal: true }).decode(body);
     const form = new Map<string, string>();
     for (const part of [text, query]) {
       for (const [name, value] of new URLSearchParams(part)) form.getOrInsert(name, value);

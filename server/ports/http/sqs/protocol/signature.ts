@@ -42,7 +42,8 @@ const PARTS = {
   signature: /[ ,]Signature=([^ ,]+)/,
 };
 
-const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]+)\/([\w-]+)\/aws4_request)$/;
+/** The region and the service are limited, because the cache of signing keys keeps them. */
+const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]{1,255})\/([\w-]{1,255})\/aws4_request)$/;
 
 /** Header names (tokens of RFC 9110), separated by semicolons. */
 const HEADER_NAMES = /^[\w!#$%&'*+.^`|~-]+(;[\w!#$%&'*+.^`|~-]+)*$/;
@@ -131,6 +132,8 @@ export function isSignedWith(
   body: Uint8Array,
 ): boolean {
   const names = signature.headers.split(";");
+  // Each repetition of a name would copy its header into the canonical request again.
+  if (new Set(names.map((name) => name.toLowerCase())).size < names.length) return false;
   // In the JSON protocol this header selects the action, so it must be signed.
   if (request.headers.has("x-amz-target") && !names.includes("x-amz-target")) return false;
   const key = signingKey(secret, signature.scope);

@@ -6,6 +6,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { isJsonObject } from "../../../../../lib/runtime/realms.ts";
+import { parseJsonPart } from "../../common/body.ts";
+import { httpLimits } from "../../common/limits.ts";
 import { SqsError } from "../protocol/errors.ts";
 
 /** The error for an invalid attribute value. */
@@ -43,16 +45,30 @@ export function isSameObject(one: string, other: string): boolean {
 
 /** A JSON object or an empty string, preserved verbatim. */
 export function checkObject(text: string, name: string): string {
-  if (text === "" || readObject(text) !== undefined) return text;
+  if (text === "" || readGivenObject(text, name) !== undefined) return text;
   throw badAttribute(name);
 }
 
-/** Parses a JSON object; `undefined` if the text is not one. */
-export function readObject(text: string): Record<string, unknown> | undefined {
+/**
+ * Parses a JSON object in a request parameter; `undefined` if the text is not one.
+ *
+ * @throws {RequestError} If it has too many values.
+ */
+export function readGivenObject(text: string, name: string): Record<string, unknown> | undefined {
+  return readObject(text, name, httpLimits.policyValuesMax);
+}
+
+/** Like {@linkcode readGivenObject}, for a stored attribute, which is too short for the limit. */
+export function readObject(
+  text: string,
+  name = "The attribute",
+  valuesMax?: number,
+): Record<string, unknown> | undefined {
   try {
-    const value: unknown = JSON.parse(text);
+    const value = parseJsonPart(text, name, valuesMax);
     return isJsonObject(value) ? value : undefined;
-  } catch {
-    return undefined;
+  } catch (error) {
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
   }
 }

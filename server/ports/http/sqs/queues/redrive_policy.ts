@@ -8,7 +8,7 @@ import type { QueueInfo, QueueSettings } from "../../../../../client/mod.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../../../../../format/queue_name.ts";
 import { badValue, type SqsError } from "../protocol/errors.ts";
 import { queueNameOfArn } from "../protocol/queue_url.ts";
-import { badAttribute, readObject } from "./attribute_values.ts";
+import { badAttribute, readGivenObject, readObject } from "./attribute_values.ts";
 import { describeRoute } from "../../../../../format/rules/dead_letter_route.ts";
 
 /** The queue settings that a policy maps to. */
@@ -26,7 +26,7 @@ const RECEIVES_MAX = 1_000;
  * @throws {SqsError} If the policy is invalid.
  */
 export function readRedrivePolicy(text: string): RedrivePolicy {
-  const policy = readObject(text);
+  const policy = readGivenObject(text, "RedrivePolicy");
   if (policy === undefined) {
     throw badAttribute("RedrivePolicy", "Redrive policy is not a valid JSON map.");
   }
@@ -35,10 +35,14 @@ export function readRedrivePolicy(text: string): RedrivePolicy {
     throw badPolicy(text, `Redrive policy does not contain mandatory attribute: ${name}.`);
   }
   const { maxReceiveCount, deadLetterTargetArn } = policy;
-  const maxDeliveries = Number(maxReceiveCount);
+  // Converting an object to a number throws if it has a member named `toString`.
+  const given = typeof maxReceiveCount === "object"
+    ? JSON.stringify(maxReceiveCount)
+    : maxReceiveCount;
+  const maxDeliveries = Number(given);
   if (!Number.isInteger(maxDeliveries) || maxDeliveries < 1 || maxDeliveries > RECEIVES_MAX) {
     const range = `valid values are from 1 to ${RECEIVES_MAX} both inclusive`;
-    throw badPolicy(text, `Invalid value for maxReceiveCount: ${maxReceiveCount}, ${range}.`);
+    throw badPolicy(text, `Invalid value for maxReceiveCount: ${given}, ${range}.`);
   }
   if (typeof deadLetterTargetArn !== "string") {
     throw badPolicy(text, "Invalid value for deadLetterTargetArn.");
