@@ -215,12 +215,15 @@ Deno.test("a second restore does not abort a running one", () =>
     assertEquals([code, (await first.list()).restorations.length], [ExitCode.refused, 1]);
   }));
 
-Deno.test("backup --queue rejects a pattern without a match, and includes dead-letter queues", () =>
+Deno.test("backup --queue rejects a pattern without a match, or one that misses a dead-letter queue", () =>
   withBackup(async (call, client, path) => {
     await client.createQueue("jobs", { deadLetterQueue: "failed" });
     const backup = ["backup", `${path}.2`, "--queue", "jobs"];
     assertEquals((await call([...backup, "--queue", "jbos"])).code, ExitCode.notFound);
-    assertMatch((await call(backup)).stdout, / of 2 queues /);
+    const { code, stderr } = await call(backup);
+    assertEquals(code, ExitCode.usage);
+    assertMatch(stderr.join(), /dead letters to queue "failed", .* Add it with --queue/);
+    assertMatch((await call([...backup, "--queue", "failed"])).stdout, / of 2 queues /);
     const { stdout } = await call([
       "restore",
       `${path}.2`,

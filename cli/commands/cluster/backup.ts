@@ -43,7 +43,8 @@ export const backup = clusterCommand({
     "The cluster stays online. The file contains everything confirmed before the backup " +
     "began: queues with their settings and messages, schedules, and the publishers' " +
     "deduplication state. A message in transit between queues is included exactly once. With " +
-    "--queue, the file contains only those queues and their dead letters. Otherwise it also " +
+    "--queue, the file contains only those queues, their QUEUE.dead queues and their policies. " +
+    "Otherwise it also " +
     "contains the users and their token and password hashes. It is compressed, and readable only by you.",
     "The node given by --server reads all data from its own disk. Inspect the file with " +
     "flowmq backup check, and restore it with flowmq restore. Requires the backup permission. " +
@@ -53,8 +54,7 @@ export const backup = clusterCommand({
   flags: {
     queue: textsFlag({
       valueName: "QUEUE",
-      help:
-        "Back up only this queue and its dead letters, or topic:NAME. * matches any characters.",
+      help: "Back up only this queue and QUEUE.dead, or topic:NAME. * matches any characters.",
     }),
     noRecord: switchFlag({
       help: "Do not update the last backup time. Run flowmq backup record-success after an upload.",
@@ -139,8 +139,8 @@ function failOnClosedPipe(cause: unknown): never {
 }
 
 /**
- * Returns the patterns plus the dead-letter queues of the queues that they match. Throws if a
- * pattern matches no queue.
+ * Throws if a pattern matches no queue, or if the patterns miss a dead-letter queue. Such a queue
+ * may hold the dead letters of any queue that ever used it, so it is never added implicitly.
  */
 async function selectQueues(
   client: Client,
@@ -165,13 +165,21 @@ async function selectQueues(
   const isChosen = queueSelector(patterns, all);
   const isNamed = queueSelector(patterns);
   const chosen = all.filter(({ name }) => isChosen(name));
+  const missed = chosen.find(({ name }) => !isNamed(name));
+  if (missed !== undefined) {
+    throw new UsageError(
+      `the selected queues send dead letters to queue ${JSON.stringify(missed.name)}, which may ` +
+        "also hold those of other queues. Add it with --queue, or give them a dead-letter queue " +
+        "of their own with flowmq queue edit",
+    );
+  }
   for (const { name, restoration } of chosen) {
     if (restoration === undefined) continue;
     notes.push(`queue ${JSON.stringify(name)} is being restored, so the backup may not include it`);
   }
   const places = chosen.flatMap(({ partitions }) => partitions);
   return {
-    queues: [...patterns, ...chosen.map(({ name }) => name).filter((name) => !isNamed(name))],
+    queues: patterns,
     neededShards: new Set(places.flatMap(({ shard, movingTo = shard }) => [shard, movingTo])),
   };
 }

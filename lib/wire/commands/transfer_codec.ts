@@ -81,7 +81,8 @@ const consumerOffset = commandHeaderBytes + 24;
 const ackCountOffset = commandHeaderBytes + 28;
 const targetBytesOffset = commandHeaderBytes + 32;
 const resultBytesOffset = commandHeaderBytes + 36;
-const ackListOffset = commandHeaderBytes + 40;
+/** The end of the fixed fields of a `settleAndPublish` command. */
+export const ackListOffset = commandHeaderBytes + 40;
 
 const sourceShardOffset = 2;
 

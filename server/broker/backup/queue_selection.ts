@@ -1,10 +1,18 @@
 /**
- * Filters a shard's state down to selected queues, and removes the users.
+ * Filters a shard's state down to what selected queues reference.
  *
  * @module
  */
 
+import type {
+  CatalogCounters,
+  PartitionContent,
+  PartitionPart,
+  SessionSnapshot,
+  ShardPart,
+} from "../../../format/machine_snapshot.ts";
 import { topicTarget } from "../../../format/topic.ts";
+import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { matches } from "../../../format/rules/glob.ts";
 import {
   deadLetterQueueOf,
@@ -19,6 +27,14 @@ import { PendingCopies } from "./pending_copies.ts";
 
 /** Whether a queue is selected. */
 export type QueueSelector = (queue: string) => boolean;
+
+/** What the selected queues reference in one shard, at the time of its capture. */
+interface Selection {
+  readonly isSelected: QueueSelector;
+  readonly partitionIds: ReadonlySet<number>;
+  /** The names of the policies that apply to the queues or to their future dead-letter queues. */
+  readonly policies: ReadonlySet<string>;
+}
 
 /**
  * Selects queues by names and patterns, in which `*` matches any characters. A queue's `.dead`
@@ -86,17 +102,30 @@ export function findQueueInCutover(
 }
 
 /**
- * Yields the parts that belong to selected queues. The result is still a valid state, apart from
+ * Captures the parts that belong to selected queues. The result is still a valid state, apart from
  * the transfers with `UNSENT_ID`: the copies for selected queues that wait in other queues or
  * topics.
- *
- * @param partitionIds The partitions of the selected queues.
  */
-export function* selectedParts(
-  parts: Iterable<SnapshotPart>,
+export function selectedParts(
+  machine: ShardMachine,
   isSelected: QueueSelector,
-  partitionIds: ReadonlySet<number>,
 ): Generator<SnapshotPart> {
+  const { catalog } = machine;
+  const policies = catalog?.list().filter(({ name }) => isSelected(name))
+    .flatMap(({ name }) => [name, deadLetterQueueOf(name)])
+    .flatMap((name) => catalog.policies.of(name));
+  return filterParts(machine.capture().parts(), {
+    isSelected,
+    partitionIds: partitionsOf(machine, isSelected),
+    policies: new Set(policies?.map(({ name }) => name)),
+  });
+}
+
+function* filterParts(
+  parts: Iterable<SnapshotPart>,
+  selection: Selection,
+): Generator<SnapshotPart> {
+  const { isSelected, partitionIds } = selection;
   let count = 0;
   /** Whether the current parts belong to a selected partition. */
   let isWanted = false;
@@ -113,7 +142,7 @@ export function* selectedParts(
     if (part.kind === "partition") isWanted = partitionIds.has(part.id);
     const chosen = part.kind === "end"
       ? { kind: part.kind, parts: count }
-      : selectedPortion(part, isSelected, partitionIds, isWanted);
+      : selectedPortion(part, selection, isWanted);
     if (chosen === undefined) continue;
     yield chosen;
     count++;
@@ -135,18 +164,18 @@ export function isSelectedTransfer(
 /** The selected portion of a part; `undefined` if there is none. */
 function selectedPortion(
   part: Exclude<SnapshotPart, { kind: "end" }>,
-  isSelected: QueueSelector,
-  partitionIds: ReadonlySet<number>,
+  selection: Selection,
   isWanted: boolean,
 ): SnapshotPart | undefined {
+  const { isSelected, partitionIds, policies } = selection;
   const isInSelectedPartition = ({ partitionId }: { partitionId: number }) =>
     partitionIds.has(partitionId);
   switch (part.kind) {
-    case "shard": {
-      const { access: _, quarantine: __, throttles, ...others } = part;
-      return { ...others, ...throttles && { throttles: throttles.filter(isInSelectedPartition) } };
-    }
+    case "shard":
+      return selectedHeader(part, selection);
     case "users":
+    // A restore resumes no redrive, and a redrive names its user and the queues that it skipped.
+    case "redrives":
     case "moved":
     // Omit the state of moves in progress, because a moving partition is still complete in its
     // source shard.
@@ -171,16 +200,64 @@ function selectedPortion(
       return { ...part, producers: part.producers.filter(isInSelectedPartition) };
     case "schedules":
       return { ...part, schedules: part.schedules.filter(isInSelectedPartition) };
-    case "redrives":
-      return { ...part, redrives: part.redrives.filter(isInSelectedPartition) };
     case "transferMarks":
       return { ...part, marks: part.marks.filter(isInSelectedPartition) };
-    // A restore needs the policies to create missing dead-letter queues within their limits.
     case "policies":
+      return { ...part, policies: part.policies.filter(({ name }) => policies.has(name)) };
     case "sessions":
+      return { ...part, sessions: part.sessions.map((one) => selectedSession(one, partitionIds)) };
     case "outbox":
       return part;
     default:
-      return isWanted ? part : undefined;
+      // A new shard-wide part fails to compile here, so it cannot reach a backup unfiltered.
+      return isWanted ? part satisfies PartitionPart | PartitionContent : undefined;
   }
+}
+
+/** Lists the fields to keep, so that a new field stays out of partial backups. */
+function selectedHeader(part: ShardPart, { isSelected, partitionIds }: Selection): ShardPart {
+  const { kind, version, shard, appliedIndex, timestampMs, tombstones } = part;
+  const { level, calendarAheadMs, tombstoneOffsets, shards, terms } = part;
+  const catalog = part.catalog && withCommonFloor(part.catalog);
+  const retired = part.retired?.filter(({ queueName }) => isSelected(queueName));
+  const throttles = part.throttles?.filter(({ partitionId }) => partitionIds.has(partitionId));
+  const optional = {
+    level,
+    calendarAheadMs,
+    tombstoneOffsets,
+    shards,
+    terms,
+    catalog,
+    retired,
+    throttles,
+  };
+  return {
+    kind,
+    version,
+    shard,
+    appliedIndex,
+    timestampMs,
+    tombstones,
+    ...omitUndefined(optional),
+  };
+}
+
+/** The floors of deleted queues have the hashes of their names, so the highest replaces them. */
+function withCommonFloor({ offsetFloors, ...counters }: CatalogCounters): CatalogCounters {
+  if (offsetFloors === undefined) return counters;
+  const floors = offsetFloors.filter((_, at) => at % 2 === 1);
+  return { ...counters, offsetFloor: Math.max(counters.offsetFloor ?? 0, ...floors) };
+}
+
+/**
+ * A restore continues only the named producers of its partitions, whose names start with the
+ * partition id. It closes every other session, for which numbers are enough.
+ */
+function selectedSession(
+  session: SessionSnapshot,
+  partitionIds: ReadonlySet<number>,
+): SessionSnapshot {
+  const { sessionId, timeoutMs, state, deadlineMs, attachIndex, producer } = session;
+  if (partitionIds.has(Number(producer?.split("/", 1)[0]))) return session;
+  return { sessionId, clientName: "", timeoutMs, state, deadlineMs, attachIndex };
 }

@@ -1,21 +1,12 @@
 import { assertEquals } from "@std/assert";
 import { type PartitionInfo, ShardMachine } from "../../queue/mod.ts";
 import { beginMove, createQueue, ShardOfOne } from "./_testing.ts";
-import {
-  findQueueInCutover,
-  partitionsOf,
-  queueSelector,
-  selectedParts,
-} from "./queue_selection.ts";
+import { findQueueInCutover, queueSelector, selectedParts } from "./queue_selection.ts";
 
 /** Builds a state machine from the selected parts of another. */
 function chosen(machine: ShardMachine, ...patterns: string[]): ShardMachine {
-  const isChosen = queueSelector(patterns);
   const restorer = ShardMachine.restorer({ shard: machine.shard });
-  const parts = machine.capture().parts();
-  for (const part of selectedParts(parts, isChosen, partitionsOf(machine, isChosen))) {
-    restorer.take(part);
-  }
+  for (const part of selectedParts(machine, queueSelector(patterns))) restorer.take(part);
   const left = restorer.finish();
   left.checkInvariants();
   return left;

@@ -10,7 +10,7 @@
 
 import type { ShardMachine, SnapshotPart } from "../../queue/mod.ts";
 import type { Clock } from "../../../lib/runtime/runtime.ts";
-import { type RecordEntry, recordSpans, type ShardStore } from "../../../storage/mod.ts";
+import { encodeRecords, RecordEntry, recordSpans, type ShardStore } from "../../../storage/mod.ts";
 import { concatBytes, emptyBytes, encodePart } from "../../../lib/wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
@@ -23,6 +23,8 @@ import {
   type QueueSelector,
   selectedParts,
 } from "./queue_selection.ts";
+import { EntryReferences } from "./entry_references.ts";
+import { redactedEntry } from "./redacted_entry.ts";
 
 /** The target size of a piece: the data in one response. */
 const PIECE_BYTES = 512 << 10;
@@ -61,7 +63,9 @@ export class StateCapture {
   readonly #shard: RunningShard;
   readonly #log: ReturnType<ShardStore["pinLog"]>;
   readonly #slices: Slices;
-  readonly #live = new LiveSetBuilder();
+  readonly #live: LiveSetBuilder;
+  /** Only for a partial backup. */
+  readonly #references: EntryReferences | undefined;
   readonly #parts: Iterator<SnapshotPart>;
   #entries: Iterator<number> | undefined;
   #entriesRead = 0;
@@ -78,17 +82,18 @@ export class StateCapture {
     this.#slices = new Slices(clock);
     const index = machine.appliedIndex;
     this.#log = store.pinLog(index, machine.lowestLiveEntryIndex() ?? index + 1);
-    const all = machine.capture().parts();
-    const parts = withKeys ? all : partsWithoutKeys(all);
     const users = withKeys || isChosen ? [] : machine.access.list();
     this.omittedKeys =
       users.flatMap(({ tokens }) => tokens.filter((one) => one.accessKeyId)).length;
     const partitionIds = isChosen && partitionsOf(machine, isChosen);
     this.messages = messagesIn(machine, partitionIds);
     this.inTransit = inTransitFrom(machine, isChosen);
-    this.#parts = this.#live.watch(
-      partitionIds === undefined ? parts : selectedParts(parts, isChosen!, partitionIds),
-    );
+    this.#references = isChosen && new EntryReferences();
+    this.#live = new LiveSetBuilder(this.#references?.addMessages);
+    const parts = isChosen
+      ? this.#references!.watch(selectedParts(machine, isChosen))
+      : machine.capture().parts();
+    this.#parts = this.#live.watch(withKeys ? parts : partsWithoutKeys(parts));
   }
 
   /** Whether the capture was released, or its log was replaced. */
@@ -144,12 +149,18 @@ export class StateCapture {
       const { done, value } = this.#entries.next();
       if (done) return { pieces: recordSpans(entries), isAll: true };
       const entry = this.#shard.store.entry(value);
-      entries.push(entry);
+      entries.push(this.#redacted(entry));
       this.#entriesRead++;
       bytes += entry.end - entry.start;
       await this.#slices.step();
     }
     return { pieces: recordSpans(entries), isAll: false };
+  }
+
+  #redacted(entry: RecordEntry): RecordEntry {
+    if (this.#references === undefined) return entry;
+    const data = redactedEntry(entry.data, this.#references.of(entry.index), this.#shard);
+    return data === entry.data ? entry : new RecordEntry(encodeRecords([{ ...entry, data }]), 0);
   }
 }
 

@@ -6,6 +6,7 @@
  */
 
 import { LiveEntries, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
+import type { FoundMessages } from "../../queue/partition/live_entries.ts";
 import {
   type ArchivedSegment,
   estimateLiveBytes,
@@ -31,13 +32,18 @@ const BACKLOG_TIME_FRACTION_MAX = 1 / 50;
 export class LiveSetBuilder {
   readonly set: IndexSet = new IndexSet();
   readonly #partly = new PartlyLiveEntries();
-  readonly #entries = new LiveEntries(
-    (index) => this.set.add(index) || this.#partly.shared.add(index),
-    (index, positions, count) => {
-      this.#partly.add(index, positions, count);
-      this.set.partly = this.#partly;
-    },
-  );
+  readonly #entries: LiveEntries;
+
+  constructor(foundMessages?: FoundMessages) {
+    this.#entries = new LiveEntries(
+      (index) => this.set.add(index) || this.#partly.shared.add(index),
+      (index, positions, count) => {
+        this.#partly.add(index, positions, count);
+        this.set.partly = this.#partly;
+      },
+      foundMessages,
+    );
+  }
 
   /** Yields the parts unchanged, and records the entries that they reference. */
   *watch(parts: Iterable<SnapshotPart>): Generator<SnapshotPart> {

@@ -34,6 +34,9 @@ const PARTLY_SHARE_MAX = 1 / 4;
  */
 type FoundPartly = (entryIndex: number, positions: readonly number[], count: number) => void;
 
+/** Like `FoundPartly`, but for every entry of which a partition needs a message. */
+export type FoundMessages = (entryIndex: number, positions: Set<number>, count: number) => void;
+
 /** The state collected so far from one partition's snapshot parts. */
 interface PartialPartition {
   readonly partition: PartitionPart;
@@ -51,6 +54,7 @@ interface PartialPartition {
 export class LiveEntries {
   readonly #found: (entryIndex: number) => void;
   readonly #foundPartly: FoundPartly | undefined;
+  readonly #foundMessages: FoundMessages | undefined;
   /**
    * Whether partly needed entries are reported. That requires the snapshot parts of a whole shard,
    * because a subset does not show all uses of an entry.
@@ -63,6 +67,7 @@ export class LiveEntries {
   /**
    * `found` is called with the index of each needed entry, unordered and possibly more than once.
    * `foundPartly` follows such a call if only a few of the entry's messages caused it.
+   * `foundMessages` makes the search take time for each message, and not only for each entry.
    *
    * @example
    * ```ts
@@ -76,9 +81,14 @@ export class LiveEntries {
    * assertEquals(found, []);
    * ```
    */
-  constructor(found: (entryIndex: number) => void, foundPartly?: FoundPartly) {
+  constructor(
+    found: (entryIndex: number) => void,
+    foundPartly?: FoundPartly,
+    foundMessages?: FoundMessages,
+  ) {
     this.#found = found;
     this.#foundPartly = foundPartly;
+    this.#foundMessages = foundMessages;
   }
 
   take(part: SnapshotPart): void {
@@ -165,6 +175,8 @@ export class LiveEntries {
     let lastOffset = -1;
     let lastIndex = 0;
     let lookups = 0;
+    const nextFresh = (from: number, end: number): number =>
+      nextOutside(gaps, passed, Math.max(from, freshOffset), end);
     const reportPartly = (end: number): void => {
       const count = end - lastOffset;
       if (PARTLY_SHARE_MAX * count < 1) return;
@@ -175,14 +187,25 @@ export class LiveEntries {
       }
       this.#foundPartly!(lastIndex, positions, count);
     };
+    const reportMessages = (end: number): void => {
+      const positions = new Set<number>();
+      for (let at = known.next(lastOffset, end); at < end; at = known.next(at + 1, end)) {
+        positions.add(at - lastOffset);
+      }
+      for (let at = nextFresh(lastOffset, end); at < end; at = nextFresh(at + 1, end)) {
+        positions.add(at - lastOffset);
+      }
+      lookups += positions.size;
+      this.#foundMessages!(lastIndex, positions, end - lastOffset);
+    };
     /** Reports the previous batch if it is needed, and starts the next one at `offset`. */
     const pass = (offset: number, entryIndex: number) => {
       if (lastOffset >= 0) {
-        const isFresh =
-          nextOutside(gaps, passed, Math.max(lastOffset, freshOffset), offset) < offset;
+        const isFresh = nextFresh(lastOffset, offset) < offset;
         const isNeeded = isFresh || known.next(lastOffset, offset) < offset;
         if (isNeeded) this.#found(lastIndex);
         if (isNeeded && !isFresh && this.#findsPartly) reportPartly(offset);
+        if (isNeeded && this.#foundMessages !== undefined) reportMessages(offset);
       }
       lastOffset = offset;
       lastIndex = entryIndex;
