@@ -23,14 +23,20 @@ export interface CommandOutcome {
 
 /**
  * Runs a command line and captures its exit code and output. Outside virtual time, the command gets
- * a {@linkcode SteppedClock}, so that a stalled machine does not trip its timeouts.
+ * a {@linkcode SteppedClock}, so that a stalled machine does not trip its timeouts. A word
+ * such as `FLOWMQ_TOKEN=x` sets that variable.
  */
 export async function flowmq(
   words: readonly string[],
   terminal = new MemoryTerminal(),
 ): Promise<CommandOutcome> {
   if (VirtualWorld.current === undefined) terminal.clock ??= new SteppedClock();
-  const code = await run(words, terminal);
+  const isVariable = (word: string): boolean => /^FLOWMQ_\w+=/.test(word);
+  for (const word of words.filter(isVariable)) {
+    const at = word.indexOf("=");
+    terminal.setVariable(word.slice(0, at), word.slice(at + 1));
+  }
+  const code = await run(words.filter((word) => !isVariable(word)), terminal);
   return { code, stdout: terminal.stdout.all, stderr: terminal.stderr.lines };
 }
 

@@ -15,8 +15,9 @@ export async function runProgram(
   path: string,
   args: readonly string[],
   cwd: string = repositoryRoot,
+  env: Record<string, string> = {},
 ): Promise<string> {
-  const command = new Deno.Command(path, { args: [...args], cwd, stderr: "inherit" });
+  const command = new Deno.Command(path, { args: [...args], cwd, env, stderr: "inherit" });
   const { success, stdout } = await command.output();
   if (!success) throw new Error(`${path} ${args[0]} failed`);
   return new TextDecoder().decode(stdout);

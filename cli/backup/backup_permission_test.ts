@@ -22,13 +22,13 @@ Deno.test("the backup permission takes a backup with passwords, but without SQS 
       adminKey = (await client.users.add("ann", ["admin"], { sqs: true })).token;
       await client.users.setPassword("shop", passwordHash, { create: true });
       const { token } = await client.users.add("cron", ["backup"]);
-      const { code, stderr } = await call(["backup", `${directory}/cron`, "--token", token]);
+      const { code, stderr } = await call(["backup", `${directory}/cron`, `FLOWMQ_TOKEN=${token}`]);
       assertEquals([code, stderr.length], [ExitCode.ok, 1]);
       assertMatch(stderr[0]!, /lacks 1 SQS key/);
       assertEquals(await secretsIn(`${directory}/cron`), []);
-      await call(["backup", `${directory}/ann`, "--token", adminKey]);
+      await call(["backup", `${directory}/ann`, `FLOWMQ_TOKEN=${adminKey}`]);
       assertEquals(await secretsIn(`${directory}/ann`), [adminKey]);
-      const listed = await call(["token", "ls", "shop", "--json", "--token", adminKey]);
+      const listed = await call(["token", "ls", "shop", "--json", `FLOWMQ_TOKEN=${adminKey}`]);
       assertEquals(JSON.parse(listed.stdout).isPassword, true);
       assertEquals(listed.stdout.includes(passwordHash.slice(-20)), false);
     });

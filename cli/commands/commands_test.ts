@@ -68,7 +68,9 @@ Deno.test("every command's help explains its arguments and flags, and has an exa
       const { variable } = flag;
       const explained = new RegExp(
         RegExp.escape(`${flagForm(key, flag)} ${flag.help}`) +
-          (variable === undefined ? "(?! \\[[^\\]]*FLOWMQ_)" : ` \\[[^\\]]*${variable}\\]`),
+          (variable === undefined || flag.isSecret
+            ? "(?! \\[[^\\]]*FLOWMQ_)"
+            : ` \\[[^\\]]*${variable}\\]`),
       );
       assert(flag.help.length > 0);
       assertMatch(words, explained);

@@ -107,7 +107,7 @@ Deno.test("a flag overrides its variable, which overrides the file, which overri
         return [flags[key as keyof typeof settings], found?.from, found?.place];
       };
       const plain = (text: string) =>
-        parseArguments([`${name}=${text}`], table, () => undefined).flags[
+        flag.isSecret ? text : parseArguments([`${name}=${text}`], table, () => undefined).flags[
           key as keyof typeof settings
         ];
       const [value, from, place] = read([]);
@@ -119,6 +119,7 @@ Deno.test("a flag overrides its variable, which overrides the file, which overri
         key,
       );
       assertEquals(read([], inVariable), [plain(inVariable), "variable", variableName(key)]);
+      if (flag.isSecret) return;
       assertEquals(read([`${name}=${asFlag}`], inVariable), [plain(asFlag), "flag", name]);
     });
   }
@@ -258,18 +259,17 @@ Deno.test("settings round-trip through a config file, and secrets are omitted", 
     "--no-loud",
     "--header=n:1",
     "--header=m:2",
-    "--token=hidden",
-    "--pin=1234",
   ];
-  const { given } = parseArguments(words, table, () => undefined);
+  const secrets: Record<string, string> = { FLOWMQ_TOKEN: "hidden", FLOWMQ_PIN: "1234" };
+  const { given } = parseArguments(words, table, (name) => secrets[name]);
   const text = settingsText(settings, given).join("\n");
   assert(!/hidden|1234/.test(text));
-  assertMatch(text, /^# token = "TEXT" +# secret, from --token$/m);
+  assertMatch(text, /^# token = "TEXT" +# secret, from FLOWMQ_TOKEN$/m);
   assertEquals(settingJson("token", settings.token, given.get("token")), {
     name: "token",
     value: null,
-    from: "flag",
-    place: "--token",
+    from: "variable",
+    place: "FLOWMQ_TOKEN",
   });
   const read = await withFile(text, (path) => loadSettings(path, settings));
   const values = (all: ReadonlyMap<string, ExplicitValue>) =>

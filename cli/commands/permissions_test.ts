@@ -128,7 +128,10 @@ function withUsers(
     }
     await admin.policies.set("qall", { pattern: "q*" });
     tokens.set("nobody", (await admin.users.add("nobody", ["publish=other"])).token);
-    await test(admin, (user, command) => call(`${command} --token ${tokens.get(user) ?? user}`));
+    await test(
+      admin,
+      (user, command) => call(`${command} FLOWMQ_TOKEN=${tokens.get(user) ?? user}`),
+    );
   });
 }
 

@@ -33,10 +33,10 @@ Deno.test("the owner of a node's machine regains admin access after all tokens a
       const [{ code, stdout }] = await Promise.all([admin("--timeout", "1h"), pickedUp()]);
       assertEquals(code, ExitCode.ok);
       const token = stdout.trim();
-      const users = await call(`user ls --token ${token}`);
+      const users = await call(`user ls FLOWMQ_TOKEN=${token}`);
       assertMatch(users.stdout, /^admin +admin +2$/m);
-      assertEquals((await call(`token rm admin lost --token ${token}`)).code, ExitCode.ok);
-      assertEquals((await call("user ls --token lost")).code, ExitCode.refused);
+      assertEquals((await call(`token rm admin lost FLOWMQ_TOKEN=${token}`)).code, ExitCode.ok);
+      assertEquals((await call("user ls FLOWMQ_TOKEN=lost")).code, ExitCode.refused);
 
       await cluster.stopNode(1);
       const early = await admin("--json", "--timeout", "1ms");
@@ -44,7 +44,7 @@ Deno.test("the owner of a node's machine regains admin access after all tokens a
       assertMatch(early.stderr.join(), /has not picked up this token yet/);
       await cluster.startNode(1);
       await pickedUp();
-      const later = await call(`user ls --token ${JSON.parse(early.stdout).token}`);
+      const later = await call(`user ls FLOWMQ_TOKEN=${JSON.parse(early.stdout).token}`);
       assertEquals(later.code, ExitCode.ok);
     }, config);
   }));

@@ -13,9 +13,9 @@ Deno.test("creating the first user enables authentication and authorization", ()
     assertMatch(admin, /^fmq_[\w-]{43}$/);
     const stranger = await call("queue ls");
     assertEquals(stranger.code, ExitCode.refused);
-    assertMatch(stranger.stderr[0]!, /--token/);
+    assertMatch(stranger.stderr[0]!, /--token-file/);
 
-    const as = (token: string, command: string) => call(`${command} --token ${token}`);
+    const as = (token: string, command: string) => call(`${command} FLOWMQ_TOKEN=${token}`);
     const added = await as(admin, "user add shop --allow publish=orders.*,monitor=mails --json");
     const { token: shop, tokens: [{ id }] } = JSON.parse(added.stdout);
     assertEquals((await as(shop, "pub orders.new hello")).code, ExitCode.ok);
@@ -43,7 +43,7 @@ Deno.test("creating the first user enables authentication and authorization", ()
 
 Deno.test("an SQS key is printed as AWS environment variables, and listed by its id", () =>
   withNode(async (call) => {
-    const as = `--token ${(await call("user add ann --allow admin")).stdout.trim()}`;
+    const as = `FLOWMQ_TOKEN=${(await call("user add ann --allow admin")).stdout.trim()}`;
     assertMatch((await call(`user ls ${as}`)).stdout, /tokens\nann +admin +1\n$/);
     const key = (await call(`token add ann --sqs ${as}`)).stdout;
     const [, id, secret] = /^AWS_ACCESS_KEY_ID=(\w{20})\nAWS_SECRET_ACCESS_KEY=(fmq_\S+)\n$/.exec(
@@ -65,7 +65,7 @@ Deno.test("every change that leaves the cluster without a permanent admin causes
     const warningCount = (outcome: { readonly stderr: string[] }) =>
       outcome.stderr.filter((line) => /users can no longer be managed/.test(line)).length;
     const first = await call("user add boss --allow admin --ends 90d --json");
-    const boss = `--token ${JSON.parse(first.stdout).token}`;
+    const boss = `FLOWMQ_TOKEN=${JSON.parse(first.stdout).token}`;
     assertEquals(warningCount(first), 1);
     const ann = await call(`user add ann --allow admin --json ${boss}`);
     const { tokens: [{ id }] } = JSON.parse(ann.stdout);
@@ -82,14 +82,14 @@ Deno.test("every change that leaves the cluster without a permanent admin causes
 Deno.test("flowmq cluster status warns only admins that their last token expires soon", () =>
   withNode(async (call) => {
     const status = async (token: string) => {
-      const { code, stdout } = await call(`cluster status --token ${token}`);
+      const { code, stdout } = await call(`cluster status FLOWMQ_TOKEN=${token}`);
       assertEquals(code, ExitCode.ok);
       return /^Every admin token expires: after .*,/m.test(stdout);
     };
     const boss = (await call("user add boss --allow admin --ends 29d")).stdout.trim();
-    const watch = (await call(`user add watch --allow monitor --token ${boss}`)).stdout.trim();
+    const watch = (await call(`user add watch --allow monitor FLOWMQ_TOKEN=${boss}`)).stdout.trim();
     assertEquals([await status(boss), await status(watch)], [true, false]);
-    await call(`token add boss --ends 31d --token ${boss}`);
+    await call(`token add boss --ends 31d FLOWMQ_TOKEN=${boss}`);
     assertEquals(await status(boss), false);
   }));
 
@@ -99,7 +99,8 @@ Deno.test("flowmq cluster status fails when the renewal of the last admin token 
     const { now } = Date;
     const codeAfter = async (days: number) => {
       Date.now = () => now() + days * 86_400_000;
-      return (await call(`cluster status --token ${token}`).finally(() => Date.now = now)).code;
+      return (await call(`cluster status FLOWMQ_TOKEN=${token}`).finally(() => Date.now = now))
+        .code;
     };
     assertEquals([await codeAfter(13), await codeAfter(15)], [ExitCode.ok, ExitCode.failed]);
   }));
@@ -118,7 +119,7 @@ Deno.test("expired tokens do not block a rotation, and valid ones are never evic
       [tokens.length, tokens.some((one) => one.endsAtMs === nowMs + 1_000)],
       [16, false],
     );
-    const { code, stderr } = await call(`token add boss --token ${token}`);
+    const { code, stderr } = await call(`token add boss FLOWMQ_TOKEN=${token}`);
     assertEquals(code, ExitCode.refused);
     assertMatch(stderr.join(), /at most 16 tokens.*flowmq token rm boss/);
   }));

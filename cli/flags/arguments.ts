@@ -74,7 +74,8 @@ export function flagName(key: string): string {
 /**
  * Returns a flag and its value placeholder, as shown in help.
  *
- * @returns For example `--lease DURATION`, or `--[no-]dead-letter-expired`.
+ * @returns For example `--lease DURATION`, `--[no-]dead-letter-expired`, or `FLOWMQ_TOKEN=TEXT`
+ *   for a secret.
  */
 export function flagForm(key: string, flag: Flag): string {
   switch (flag.kind) {
@@ -84,8 +85,13 @@ export function flagForm(key: string, flag: Flag): string {
       return flagName(key).replace("--", "--[no-]");
     case "value":
     case "list":
-      return `${flagName(key)} ${flag.valueName}`;
+      return `${flag.isSecret ? `${flag.variable}=` : `${flagName(key)} `}${flag.valueName}`;
   }
+}
+
+/** The flags that the command line accepts: all but the secrets. */
+export function commandLineFlags(flags: Flags): [key: string, flag: Flag][] {
+  return Object.entries(flags).filter(([, flag]) => !flag.isSecret);
 }
 
 /** The typed result of `parseArgs`. */
@@ -229,6 +235,12 @@ export function parseArguments<F extends Flags>(
     const name = flagName(key);
     const texts = values.get(name.slice(2));
     if (texts !== undefined) {
+      if (flag.isSecret) {
+        throw new UsageError(
+          `${name} is not accepted, because other users of this machine can see a command line: ` +
+            `pass ${name}-file FILE, or set ${flag.variable}`,
+        );
+      }
       if (texts.at(-1) === "") {
         throw new UsageError(
           `${name} needs a value: ${flagForm(key, flag)} (or ${name}=… if it starts with a dash)`,
@@ -263,7 +275,10 @@ export function parseArguments<F extends Flags>(
     const name = unknown.replace(/=.*$/s, "");
     const hint = foreignFlagHint(name, table.flags);
     const suggestion = name.startsWith("--") && hint === undefined
-      ? closestWord(name, [...Object.keys(table.flags).map(flagName), "--help"])
+      ? closestWord(name, [
+        ...commandLineFlags(table.flags).map(([key]) => flagName(key)),
+        "--help",
+      ])
       : undefined;
     throw new UsageError(
       `unknown flag ${name}` + (hint === undefined ? "" : `: ${hint}`) +

@@ -194,8 +194,8 @@ Deno.test("flagName() and variableName() use the conventional spellings", () => 
 
 Deno.test("parseArguments() prefers a flag over the variable of an alternative flag", () => {
   const flags = withVariables({
-    token: textFlag({ help }),
-    tokenFile: textFlag({ help, insteadOf: "token" }),
+    name: textFlag({ help }),
+    nameFile: textFlag({ help, insteadOf: "name" }),
   });
   const given = (words: string[], variables: Record<string, string>) => {
     const read = parseArguments(
@@ -203,12 +203,12 @@ Deno.test("parseArguments() prefers a flag over the variable of an alternative f
       { name: "test", positionals: [], flags },
       (name) => variables[name],
     );
-    return [read.flags.token, read.flags.tokenFile];
+    return [read.flags.name, read.flags.nameFile];
   };
-  assertEquals(given(["--token=a"], { FLOWMQ_TOKEN_FILE: "b" }), ["a", undefined]);
-  assertEquals(given(["--token-file=b"], { FLOWMQ_TOKEN: "a" }), [undefined, "b"]);
+  assertEquals(given(["--name=a"], { FLOWMQ_NAME_FILE: "b" }), ["a", undefined]);
+  assertEquals(given(["--name-file=b"], { FLOWMQ_NAME: "a" }), [undefined, "b"]);
   assertThrows(
-    () => given(["--token=a", "--token-file=b"], {}),
+    () => given(["--name=a", "--name-file=b"], {}),
     UsageError,
     "are mutually exclusive",
   );

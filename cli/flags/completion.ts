@@ -5,7 +5,7 @@
  * @module
  */
 
-import { flagName } from "./arguments.ts";
+import { commandLineFlags, flagName } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import type { Flag } from "./flags.ts";
 
@@ -45,7 +45,7 @@ function candidatesByPrefix(commands: readonly Command[]): CandidatesByPrefix {
       places.set(place, []);
     }
     places.get(name)!.push(
-      ...Object.entries(flags).flatMap(([key, flag]) => flagCandidates(flagName(key), flag)),
+      ...commandLineFlags(flags).flatMap(([key, flag]) => flagCandidates(flagName(key), flag)),
       { word: "--help", help: "Show help" },
     );
   }

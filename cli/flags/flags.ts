@@ -35,11 +35,14 @@ interface FlagInfo {
   readonly section?: string | undefined;
   /** A one-letter alias: `s` for `-s`. */
   readonly short?: string | undefined;
-  /** Set if the value must never be printed. */
+  /**
+   * Set if the value must never be printed. Only the flag's variable can set it, because the
+   * command line is visible in the process list and in the shell's history.
+   */
   readonly isSecret?: boolean | undefined;
   /**
-   * The key of another flag that supplies the same value, as `--token-file` does for `--token`. If
-   * one is on the command line, the other's environment variable is ignored.
+   * The key of another flag that supplies the same value, as `tokenFile` does for `token`. If one
+   * is on the command line, the other's environment variable is ignored.
    */
   readonly insteadOf?: string | undefined;
 }

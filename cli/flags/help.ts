@@ -68,8 +68,8 @@ function flagTerm(key: string, flag: Flag): string {
 function flagText(flag: Flag): string {
   const notes = [
     ...(flag.defaultText === "" ? [] : [`default ${flag.defaultText}`]),
-    ...(flag.kind === "list" ? ["may be repeated"] : []),
-    ...(flag.variable === undefined ? [] : [flag.variable]),
+    ...(flag.kind === "list" && !flag.isSecret ? ["may be repeated"] : []),
+    ...(flag.variable === undefined || flag.isSecret ? [] : [flag.variable]),
   ];
   return notes.length === 0 ? flag.help : `${flag.help} [${notes.join("; ")}]`;
 }

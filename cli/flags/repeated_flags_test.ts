@@ -17,8 +17,8 @@ Deno.test("a flag that takes one value and is given several is reported", () => 
   );
   assertMatch(problemsOf("user add", "app --allow publish --allow consume"), /with commas$/);
   assertMatch(
-    problemsOf("pub", "jobs x --token a --token b"),
-    /^--token is given 2 times, but takes one value: pass it once$/,
+    problemsOf("pub", "jobs x --key a --key b"),
+    /^--key is given 2 times, but takes one value: pass it once$/,
   );
   assertEquals(problemsOf("pub", "jobs x --key a --key a -H a:1 -H b:2"), "");
 });

@@ -366,7 +366,7 @@ Deno.test("flowmq migrate", async (t) => {
       const { token: admin } = await to.client.users.add("admin", ["admin"]);
       await using client = await to.connect(admin);
       const { token } = await client.users.add("viewer", ["monitor"]);
-      const { code, stderr } = await migrate(`--queue fine --token ${token}`);
+      const { code, stderr } = await migrate(`--queue fine FLOWMQ_TOKEN=${token}`);
       assertEquals([code, await from.drain("fine")], [ExitCode.refused, [0]]);
       assertMatch(stderr[0]!, /lacks the permission publish=fine/);
     },
@@ -383,7 +383,7 @@ Deno.test("migrate does not succeed with a token that sees only some queues", as
   await using admin = await from.connect((await from.client.users.add("root", ["admin"])).token);
   const { token } = await admin.users.add("app", ["consume=calls*"]);
   const migrate = (...flags: string[]) =>
-    flowmq(["migrate", from.url, to.url, "--token", token, ...flags]);
+    flowmq(["migrate", from.url, to.url, `FLOWMQ_TOKEN=${token}`, ...flags]);
   for (const flags of [[], ["--dry-run"], ["--queue", "c*"]]) {
     const { code, stderr } = await migrate(...flags);
     assertEquals(code, ExitCode.refused);

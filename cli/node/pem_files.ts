@@ -7,7 +7,7 @@
 
 import { certificatesIn, formatPem, pemBlocks } from "../../lib/runtime/pem.ts";
 import { UsageError } from "../terminal/failures.ts";
-import { readBytes, readFile, readSecret } from "./secret_file.ts";
+import { readBytes, readFile, readSecretLines } from "./secret_file.ts";
 
 /**
  * Returns each certificate in a file as a separate PEM string.
@@ -24,7 +24,7 @@ export function readCertificates(path: string): string[] {
  * @throws {UsageError} If there is no unencrypted key, or other users can read the file.
  */
 export function readKey(path: string): string {
-  const [key] = readPem(path, readSecret, "private key", (text) => {
+  const [key] = readPem(path, readSecretLines, "private key", (text) => {
     return pemBlocks(text).filter(({ label }) => label.endsWith("PRIVATE KEY")).map((block) => {
       // The legacy encryption format is marked by a `Proc-Type` header instead of its label.
       const isEncrypted = block.label.startsWith("ENCRYPTED") || block.body.startsWith("Proc-Type");

@@ -32,13 +32,38 @@ export function readBytes(path: string): Uint8Array {
   return readFileWithin(path, SECRET_LIMIT);
 }
 
+/** What a file can have besides its secret. All of it would become part of the secret. */
+const SURPLUS: readonly (readonly [pattern: RegExp, cause: string])[] = [
+  [/^#\s|^#.*\n|\n#/, "has a comment"],
+  [/\n/, "has more than one line"],
+  [/[\p{Cc}\uFEFF\uFFFD]/u, "has a control or replacement character"],
+  [/^(export |set |\$env:)?[A-Z][A-Z\d_]*(TOKEN|SECRET|PASSWORD|KEY) *=./, "starts with NAME="],
+  [/^["'“‘].*["'”’]$/, "has quotes around its text"],
+];
+
 /**
- * Reads a secret and trims surrounding whitespace.
+ * Reads a token, password or other secret of one line. No error repeats the file's text.
  *
- * @throws {UsageError} If the file cannot be read, or other users can read it.
+ * @throws {UsageError} As {@linkcode readSecretLines}, or if the file has more than the secret.
  */
 export function readSecret(path: string): string {
-  const text = readFile(path).trim();
+  const text = readSecretLines(path);
+  const [, cause] = SURPLUS.find(([pattern]) => pattern.test(text)) ?? [];
+  if (cause === undefined) return text;
+  throw new UsageError(`${path} ${cause}: it must contain only the secret, on one line`);
+}
+
+/**
+ * Reads a secret file of any number of lines, such as a private key, without surrounding
+ * whitespace. Its lines end with LF.
+ *
+ * @throws {UsageError} If the file is empty or cannot be read, or other users can read it.
+ */
+export function readSecretLines(path: string): string {
+  if (/^(fmq_|whsec_)[\w+/=-]{20,}$/.test(path) && !exists(path)) {
+    throw new UsageError("a secret was given in place of a path: save it in a file, and name that");
+  }
+  const text = readFile(path).trim().replaceAll(/\r\n?/g, "\n");
   checkOwnerOnlyAccess(path);
   if (text === "") throw new UsageError(`no secret found in ${path}: the file is empty`);
   return text;

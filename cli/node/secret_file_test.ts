@@ -27,6 +27,52 @@ Deno.test("a secret that is not UTF-8 is rejected instead of changed", () =>
     assertThrows(() => readSecret(path), InvalidTextError, `${path} is not valid UTF-8`);
   }));
 
+Deno.test("a file with more than the secret is rejected, and the error omits its text", () =>
+  withDirectory(async (directory) => {
+    const path = `${directory}/token`;
+    const causes = {
+      '"private" \r\n': "has quotes around its text",
+      "'private'": "has quotes around its text",
+      "FLOWMQ_TOKEN=private": "starts with NAME=",
+      'export SHOP_PASSWORD="private"': "starts with NAME=",
+      "# of the shop\nprivate\n": "has a comment",
+      "# private": "has a comment",
+      "private\nprivate\n": "has more than one line",
+      "private\rprivate": "has more than one line",
+      "private\x1a": "has a control or replacement character",
+      "priv\uFFFDte": "has a control or replacement character",
+    };
+    for (const [text, cause] of Object.entries(causes)) {
+      await Deno.writeTextFile(path, text, { mode: 0o600 });
+      assertEquals(
+        assertThrows(() => readSecret(path), UsageError).message,
+        `${path} ${cause}: it must contain only the secret, on one line`,
+      );
+    }
+    await Deno.writeTextFile(path, "a\0b\0");
+    assertThrows(() => readSecret(path), InvalidTextError, `${path} has NUL bytes`);
+    await Deno.truncate(path, 2 ** 30);
+    assertThrows(() => readSecret(path), Error, `${path} is larger than`);
+  }));
+
+Deno.test("a BOM and CRLF do not change a secret, and neither does its punctuation", () =>
+  withDirectory(async (directory) => {
+    const path = `${directory}/password`;
+    for (const secret of ["Grüße 1", "#a1", 'a"b"', "QUJD==", "a=b"]) {
+      const marked = `\uFEFF${secret}\r\n`;
+      const utf16 = Uint16Array.from(marked, (character) => character.charCodeAt(0));
+      for (const bytes of [new TextEncoder().encode(marked), new Uint8Array(utf16.buffer)]) {
+        await Deno.writeFile(path, bytes, { mode: 0o600 });
+        assertEquals(readSecret(path), secret);
+      }
+    }
+  }));
+
+Deno.test("a token that is given in place of its file is not repeated", () => {
+  const { message } = assertThrows(() => readSecret(`fmq_${"x".repeat(43)}`), UsageError);
+  assertEquals(message.includes("fmq_"), false);
+});
+
 Deno.test("secrets are accepted with the file modes of containers, Windows and system users", () =>
   withDirectory(async (directory) => {
     const folder = await Deno.realPath(directory);

@@ -75,7 +75,7 @@ export class MemoryTerminal implements Terminal {
   readonly stderr = new MemoryOutput();
   clock: Clock | undefined;
   readonly #controller = new AbortController();
-  readonly #variables: Readonly<Record<string, string>>;
+  readonly #variables: Record<string, string>;
 
   constructor(
     options: {
@@ -94,11 +94,15 @@ export class MemoryTerminal implements Terminal {
     );
     this.stdout = new MemoryOutput(options.isTerminal);
     this.clock = options.clock;
-    this.#variables = options.variables ?? {};
+    this.#variables = { ...options.variables };
   }
 
   environment(name: string): string | undefined {
     return this.#variables[name];
+  }
+
+  setVariable(name: string, value: string): void {
+    this.#variables[name] = value;
   }
 
   variableNames(): string[] {

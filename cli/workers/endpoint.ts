@@ -9,7 +9,7 @@ import { choiceFlag, type FlagValues, pathFlag, textFlag, textsFlag } from "../f
 import { parseHeader } from "../flags/flag_values.ts";
 import { variableName, withVariables } from "../flags/variables.ts";
 import { readCertificates } from "../node/pem_files.ts";
-import { readSecret } from "../node/secret_file.ts";
+import { readSecretLines } from "../node/secret_file.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { parseSigningKeys } from "./webhook_signature.ts";
@@ -87,9 +87,11 @@ export function endpointOf(
 ): Endpoint {
   const { postSecret, postSecretFile, postHeader, postHeaderFile, postCa } = values;
   const url = parseUrl(address);
-  const secrets = postSecretFile === undefined ? postSecret : readSecret(postSecretFile);
+  const secrets = postSecretFile === undefined ? postSecret : readSecretLines(postSecretFile);
   if (secrets === undefined) rejectEmptySecretVariables(terminal);
-  const fileLines = postHeaderFile === undefined ? [] : readSecret(postHeaderFile).split(/[\r\n]+/);
+  const fileLines = postHeaderFile === undefined
+    ? []
+    : readSecretLines(postHeaderFile).split(/\n+/);
   return {
     url,
     headers: new Map([
@@ -122,7 +124,8 @@ function parseUrl(address: string): URL {
   }
   if (url.username !== "" || url.password !== "") {
     throw new UsageError(
-      "the URL of --post cannot contain credentials: use --post-header 'authorization:Basic …'",
+      "the URL of --post cannot contain credentials: put the line authorization:Basic … in a " +
+        "file, and pass --post-header-file",
     );
   }
   // Without these checks, every job would fail.

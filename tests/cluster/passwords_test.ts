@@ -59,7 +59,7 @@ Deno.test("an imported admin logs in under its old name, and user edit sets a pa
   await using admin = await connect(server);
   const { token } = await admin.users.add("admin", ["admin"]);
   const run = async (command: string, stdin: string) => {
-    const words = [...command.split(" "), "--server", server, "--token", token];
+    const words = [...command.split(" "), "--server", server, `FLOWMQ_TOKEN=${token}`];
     assertEquals((await flowmq(words, new MemoryTerminal({ stdin }))).code, 0);
   };
   await run(

@@ -23,7 +23,7 @@ Deno.test("producer rm removes the closed producers of a removed user, in all sh
   const token = (await flowmq(["user", "add", "admin", "--allow", "admin", "-s", server])).stdout
     .trim();
   const rm = (...flags: string[]) =>
-    flowmq(["producer", "rm", ...flags, "-s", server, "--token", token]);
+    flowmq(["producer", "rm", ...flags, "-s", server, `FLOWMQ_TOKEN=${token}`]);
   await using admin = await connect(server, { token });
   await admin.createQueue("jobs", { partitions: 2 });
   await using shop = await connect(server, {

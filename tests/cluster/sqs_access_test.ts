@@ -115,7 +115,7 @@ Deno.test("an SQS access key is restored from a backup, and is valid on every no
       await using cluster = await TestCluster.start(1);
       await using first = await cluster.connect();
       boss = keyOf(await first.users.add("ann", ["admin"], { sqs: true }));
-      const login = ["--token", boss.secretAccessKey, "-s", cluster.server()];
+      const login = [`FLOWMQ_TOKEN=${boss.secretAccessKey}`, "-s", cluster.server()];
       assertEquals((await flowmq(["backup", path, ...login])).code, ExitCode.ok);
     }
     await using node = await HttpNode.start({}, {}, 3);

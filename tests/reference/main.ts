@@ -106,10 +106,11 @@ function flagTable(flags: readonly (readonly [string, Flag])[]): string {
   return table(
     ["Flag", "Default", "Variable", "Description"],
     flags.map(([key, flag]) => [
-      (flag.short === undefined ? "" : `${code(`-${flag.short}`)}, `) + code(flagForm(key, flag)),
+      (flag.short === undefined ? "" : `${code(`-${flag.short}`)}, `) +
+      (flag.isSecret ? "(variable only)" : code(flagForm(key, flag))),
       /\s/.test(flag.defaultText) ? prose(flag.defaultText) : code(flag.defaultText),
       code(flag.variable),
-      prose(flag.help) + (flag.kind === "list" ? " May be repeated." : ""),
+      prose(flag.help) + (flag.kind === "list" && !flag.isSecret ? " May be repeated." : ""),
     ]),
   );
 }

@@ -90,8 +90,8 @@ class Run implements AsyncDisposable {
   flowmq(...words: readonly string[]): Promise<string> {
     const { path, args } = release.program;
     const server = words[0] === "log" ? [] : [`--server=${this.cluster.servers[0]}`];
-    const token = this.token === undefined || words[0] === "log" ? [] : [`--token=${this.token}`];
-    return runProgram(path, [...args, ...words, ...server, ...token], this.folder);
+    const env = { FLOWMQ_TOKEN: this.token ?? "" };
+    return runProgram(path, [...args, ...words, ...server], this.folder, env);
   }
 
   /** Creates all data, so that one half is in snapshots and the other half only in the log. */

@@ -68,7 +68,7 @@ users:
 
 Deno.test("apply is idempotent, and an export applied to an empty cluster exports the same", () =>
   withDirectory(async (directory) => {
-    const token = ` --token ${ADMIN}`;
+    const token = ` FLOWMQ_TOKEN=${ADMIN}`;
     let exported = "";
     await withNode(async (call, server) => {
       const diff = await definitions(call, "diff", EVERYTHING);
@@ -206,8 +206,8 @@ Deno.test("pruning spares messages, protected, temporary and dead-letter queues,
   withNode(async (call, server) => {
     await using client = await connect(server);
     const { token } = await client.users.add("me", ["admin"]);
-    const flags = ` --token ${token} --prune`;
-    await apply(call, EVERYTHING, ` --token ${token}`);
+    const flags = ` FLOWMQ_TOKEN=${token} --prune`;
+    await apply(call, EVERYTHING, ` FLOWMQ_TOKEN=${token}`);
     await client.queue("full").publish("keep me");
     await client.createQueue("full.dead");
     await client.createQueue("guarded", { deletionProtection: true });
@@ -394,7 +394,7 @@ Deno.test("an export has a deleted dead-letter queue, so that its round trip is 
 
 Deno.test("apply waits for the first admin of a new cluster", () =>
   withNode(async (call) => {
-    await apply(call, "queues: [{ name: a }]", ` --token ${ADMIN}`);
+    await apply(call, "queues: [{ name: a }]", ` FLOWMQ_TOKEN=${ADMIN}`);
   }, { adminTokenHash: hashToken(ADMIN) }));
 
 Deno.test("a tenant prunes only if it sees all routes, and only its own queues", () =>
@@ -404,7 +404,7 @@ Deno.test("a tenant prunes only if it sees all routes, and only its own queues",
     await client.createQueue("billing", { deadLetterForward: "shop.parked" });
     for (const name of ["shop.parked", "shop.old"]) await client.createQueue(name);
     const allow = ["manage=shop.*", `manage=${LOCK_QUEUE}`];
-    const flags = ` --prune --token ${(await client.users.add("shop", allow)).token}`;
+    const flags = ` --prune FLOWMQ_TOKEN=${(await client.users.add("shop", allow)).token}`;
     const blind = await definitions(call, `apply${flags}`, '{ "queues": [] }');
     assertMatch(blind.stderr[0]!, /give user shop the permission monitor/);
     await client.users.edit("shop", [...allow, "monitor"]);
@@ -421,7 +421,7 @@ Deno.test("pruning reports a subscription that it keeps for another user's queue
     await client.users.add("me", ["admin"]);
     const { token } = await client.users.add("shop", ["manage=topic:events", "monitor"]);
     const file = '{ "topics": [{ "name": "events" }], "subscriptions": [] }';
-    const { stdout, stderr } = await apply(call, file, ` --prune --token ${token}`);
+    const { stdout, stderr } = await apply(call, file, ` --prune FLOWMQ_TOKEN=${token}`);
     assertEquals(stdout, "no changes\n");
     assertMatch(stderr.join(), /Keeping the subscription of "partner" to topic "events"/);
   }));
@@ -457,14 +457,14 @@ Deno.test("a token becomes an SQS key again, and an empty hash removes a passwor
       `- { name: app, allow: [], ${app} }`;
     await apply(call, file("password: { env: PASSWORD }, tokens: [secret: { env: KEY }]"));
     const changed = file('passwordHash: "", tokens: [{ secret: { env: KEY }, sqs: true }]');
-    const { stdout } = await apply(call, changed, ` --token ${ADMIN}`);
+    const { stdout } = await apply(call, changed, ` FLOWMQ_TOKEN=${ADMIN}`);
     assertMatch(stdout, /^- token .*\n\+ token .*: sqs true\n- password of user app\n/);
-    assertEquals((await apply(call, changed, ` --token ${ADMIN}`)).stdout, "no changes\n");
+    assertEquals((await apply(call, changed, ` FLOWMQ_TOKEN=${ADMIN}`)).stdout, "no changes\n");
   }));
 
 Deno.test("a user's limits are applied, edited, listed and exported", () =>
   withNode(async (call) => {
-    const admin = ` --token ${ADMIN}`;
+    const admin = ` FLOWMQ_TOKEN=${ADMIN}`;
     const file =
       "users:\n- { name: ops, allow: [admin], maxChannels: 5, tokens: [secret: { env: ADMIN }] }";
     await apply(call, file);
@@ -481,7 +481,7 @@ Deno.test("a tenant applies its own queues under a policy that it cannot list", 
     await client.users.add("admin", ["admin"]);
     await client.policies.set("all", { pattern: "*", limits: { maxMessages: 100 } });
     const allow = ["manage=shop.*", "publish=shop.*", `manage=${LOCK_QUEUE}`];
-    const flags = ` --token ${(await client.users.add("shop", allow)).token}`;
+    const flags = ` FLOWMQ_TOKEN=${(await client.users.add("shop", allow)).token}`;
     const file = "queues:\n- name: shop.a\n";
     const denied = await definitions(call, `apply${flags}`, `${file}- name: other\n  ttlMs: 1s\n`);
     assertMatch(denied.stderr[0]!, /^stdin:3: User shop is not allowed.*manage=other/);
@@ -515,7 +515,7 @@ Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped li
   withNode(async (call, server) => {
     const path = `${repositoryRoot}cli/definitions/rabbitmq/testdata/management-4.2.5.json`;
     await using client = await connect(server);
-    const flags = ` --token ${(await client.users.add("operator", ["admin"])).token}`;
+    const flags = ` FLOWMQ_TOKEN=${(await client.users.add("operator", ["admin"])).token}`;
     for (const more of ["", " --dry-run", " --accept-loss --strict"]) {
       assertEquals((await call(`definitions apply ${path}${flags}${more}`)).code, ExitCode.refused);
     }
@@ -574,7 +574,7 @@ Deno.test("an edit that deletes no stored message needs no flag, and no more per
     await using open = await connect(server);
     const { token } = await open.users.add("operator", ["admin"]);
     await using client = await connect(server, { token });
-    const flags = ` --token ${(await client.users.add("deployer", ["manage"])).token}`;
+    const flags = ` FLOWMQ_TOKEN=${(await client.users.add("deployer", ["manage"])).token}`;
     await client.createQueue("mail");
     await Promise.all(Array.from({ length: 10 }, () => client.queue("mail").publish("x")));
     const file = (more: string) => `queues: [{ name: mail, ${CAPPED}, ttlMs: 1h, ${more} }]`;
@@ -697,24 +697,24 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
       ],
       policies: [{ vhost: "a", name: "cap", pattern: "^jobs$", definition: { "max-length": 5 } }],
     };
-    await apply(call, JSON.stringify(first), ` --token ${token}`);
+    await apply(call, JSON.stringify(first), ` FLOWMQ_TOKEN=${token}`);
     assertEquals(
-      (await apply(call, JSON.stringify(first), ` --token ${token}`)).stdout,
+      (await apply(call, JSON.stringify(first), ` FLOWMQ_TOKEN=${token}`)).stdout,
       "no changes\n",
     );
     await client.createQueue("a/eu/secret");
-    const { stdout, stderr } = await apply(call, JSON.stringify(file), ` --token ${token}`);
+    const { stdout, stderr } = await apply(call, JSON.stringify(file), ` FLOWMQ_TOKEN=${token}`);
     assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1/);
     assertMatch(stderr.join(), /because "a\/eu\/secret".*flowmq policy rm rabbitmq\.cap/);
     assertMatch(stdout, /"consume:local=a\/\*"/);
     assertEquals(
-      (await apply(call, JSON.stringify(file), ` --token ${token}`)).stdout,
+      (await apply(call, JSON.stringify(file), ` FLOWMQ_TOKEN=${token}`)).stdout,
       "no changes\n",
     );
 
     const refusal = async (changes: object): Promise<string> => {
       const text = JSON.stringify({ ...file, ...changes });
-      const { code, stderr } = await definitions(call, `apply --token ${token}`, text);
+      const { code, stderr } = await definitions(call, `apply FLOWMQ_TOKEN=${token}`, text);
       assertEquals(code, ExitCode.refused);
       return stderr.join();
     };
@@ -726,7 +726,7 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     assertMatch(await refusal(sameName), /virtual host "b" would get "b\/jobs"/);
     await client.users.add("deleted", ["login=amqp:c", "consume=c/*"]);
     await client.users.add("former", ["login=amqp:a"]);
-    const { stderr: notes } = await apply(call, JSON.stringify(file), ` --token ${token}`);
+    const { stderr: notes } = await apply(call, JSON.stringify(file), ` FLOWMQ_TOKEN=${token}`);
     assertEquals(notes.join().match(/flowmq user rm \w+/g), ["flowmq user rm former"]);
     const nested = {
       vhosts: [{ name: "c/eu" }],
@@ -757,7 +757,7 @@ Deno.test("separate imports of nested virtual hosts leave no dead-letter route b
         { vhost, name, arguments: { "x-dead-letter-exchange": "" } }
       ));
       const file = { rabbit_version: "4.2.5", vhosts: [{ name: vhost }], queues };
-      return definitions(call, `apply --token ${token}`, JSON.stringify(file));
+      return definitions(call, `apply FLOWMQ_TOKEN=${token}`, JSON.stringify(file));
     };
     const forwardOf = async (name: string) =>
       (await admin.queue(name).info()).settings.deadLetterForward;

@@ -134,7 +134,7 @@ Deno.test("message headers cannot inject or override request headers", () =>
     };
     await client.queue("jobs").publish("[1]", { key: "ü\r\nx: 1", headers });
     await client.queue("jobs").publish("x", { key: "k".repeat(60_000) });
-    const flags = ["--count", "2", "--post-header", "Authorization: Bearer fixed"];
+    const flags = ["--count", "2", "FLOWMQ_POST_HEADER=Authorization: Bearer fixed"];
     const { stderr } = await call(["sub", "jobs", "--post", endpoint.url, ...flags]);
     const [first, second] = endpoint.requests as [Received, Received];
     const { "flowmq-headers": others, ...sent } = first.headers;
@@ -168,7 +168,10 @@ Deno.test("errors, redirects and timeouts are failed attempts, whose reasons hid
     await call("pub jobs", "error\nmoved\nslow\n");
     const { code, stderr } = await call([
       ...`sub jobs --post ${endpoint.url}?key=query-token --count 3 --job-timeout 5s`.split(" "),
-      ...["--post-header", "authorization: Bearer header-token", "--post-secret", secretOf(1)],
+      ...[
+        "FLOWMQ_POST_HEADER=authorization: Bearer header-token",
+        `FLOWMQ_POST_SECRET=${secretOf(1)}`,
+      ],
     ], fastTerminal());
     const reasons = await deadReasons(call, 3);
     assertMatch(
@@ -324,14 +327,15 @@ Deno.test("flowmq sub --post rejects invalid flags without printing credentials"
     "--post ftp://127.0.0.1/private": "needs an HTTP or HTTPS URL",
     "--post http://user:private@127.0.0.1:1/": "cannot contain credentials",
     "--post http://127.0.0.1:10080/private": "cannot use port 10080",
-    [`${post} --post-secret private`]: "secret 1 in --post-secret is invalid",
-    [`${post} --post-secret ${secretOf(1)},whsec_private0`]: "secret 2 in --post-secret is invalid",
-    [`${post} --post-header private`]: "--post-header has an invalid header",
-    [`${post} --post-header a:private\nb:c`]: "--post-header has an invalid header",
-    [`${post} --post-header Webhook-Id:private`]: "cannot set the header webhook-id",
+    [`${post} FLOWMQ_POST_SECRET=private`]: "secret 1 in FLOWMQ_POST_SECRET is invalid",
+    [`${post} FLOWMQ_POST_SECRET=${secretOf(1)},whsec_private0`]:
+      "secret 2 in FLOWMQ_POST_SECRET is invalid",
+    [`${post} FLOWMQ_POST_HEADER=private`]: "FLOWMQ_POST_HEADER has an invalid header",
+    [`${post} FLOWMQ_POST_HEADER=a:private\nb:c`]: "FLOWMQ_POST_HEADER has an invalid header",
+    [`${post} FLOWMQ_POST_HEADER=Webhook-Id:private`]: "cannot set the header webhook-id",
     [`${post} --exec cat`]: "--post and --exec are mutually exclusive",
     [`${post} --raw`]: "--post and --raw are mutually exclusive",
-    "--exec cat --post-secret private": "--post-secret needs --post",
+    "--exec cat --post-secret-file private": "--post-secret-file needs --post",
     "--job-timeout 1s": "--job-timeout needs --exec or --post",
   };
   for (const [flags, error] of Object.entries(cases)) {

@@ -97,13 +97,13 @@ export function loginDenial(tokenHash: string | undefined): Denial {
   return tokenHash === undefined
     ? {
       name: "loginRequired",
-      message: "This cluster requires authentication: pass a token with --token or FLOWMQ_TOKEN " +
-        "(in a program: the token option of connect())",
+      message: "This cluster requires authentication: pass a token with --token-file or " +
+        "FLOWMQ_TOKEN (in a program: the token option of connect())",
     }
     : {
       name: "loginFailed",
       message: "The token is invalid, expired or revoked: " +
-        "pass a valid one with --token or FLOWMQ_TOKEN, or its file with --token-file",
+        "pass a valid one with --token-file or FLOWMQ_TOKEN",
     };
 }
 

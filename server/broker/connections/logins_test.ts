@@ -150,7 +150,7 @@ Deno.test("failed logins are counted, and logged once per minute and host", asyn
   for (let i = 0; i < 10; i++) {
     const denial = await logins.denial(undefined, `10.0.0.${i % 2}:${i}`);
     assertEquals(denial?.name, "loginRequired");
-    assertMatch(denial!.message, /--token or FLOWMQ_TOKEN/);
+    assertMatch(denial!.message, /--token-file or FLOWMQ_TOKEN/);
   }
   assertEquals(warnings.map(([, fields]) => fields?.client), ["10.0.0.0", "10.0.0.1"]);
   await clock.advance(60_000);
