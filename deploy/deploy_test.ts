@@ -57,7 +57,7 @@ Deno.test({
   name: "each alert fires when it should, and none fires on a healthy cluster",
   ignore: !await isInstalled("promtool"),
   async fn() {
-    await runProgram("promtool", ["check", "config", `${folder}/prometheus.yml`]);
+    await runProgram("promtool", ["check", "config", "--syntax-only", `${folder}/prometheus.yml`]);
     await runProgram("promtool", ["test", "rules", `${folder}/alerts_test.yml`]);
   },
 });

@@ -21,29 +21,28 @@ export interface Prometheus extends AsyncDisposable {
 }
 
 /**
- * Starts Prometheus with the configuration in deploy/, but with other targets and shorter
- * intervals.
+ * Starts Prometheus with the configuration in deploy/, but with other targets, shorter
+ * intervals and no TLS.
  *
- * @param token Is added wherever the configuration's comment says.
+ * @param token A cluster without users ignores it.
  * @param scrapeSeconds Is also the timeout of a scrape, after which the target's series are hidden.
  */
 export async function startPrometheus(
   targets: readonly string[],
-  token?: string,
+  token: string = "unused",
   scrapeSeconds: number = 1,
 ): Promise<Prometheus> {
   const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
-  let settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
+  const settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
+    .replaceAll(/^ +tls_config: .*\n/gm, "")
+    .replaceAll("https", "http")
+    .replaceAll("/etc/prometheus", directory)
     .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
     .replace(
       /scrape_interval: .*/,
       `scrape_interval: ${scrapeSeconds}s\n  evaluation_interval: 1s`,
     );
-  if (token !== undefined) {
-    await Deno.writeTextFile(`${directory}/flowmq-token`, token);
-    const line = /# (authorization: .*)/.exec(settings)![1]!.replace("/etc/prometheus", directory);
-    settings = settings.replaceAll(/^( +)- (?:job_name|url): .*/gm, `$&\n$1  ${line}`);
-  }
+  await Deno.writeTextFile(`${directory}/flowmq-token`, token);
   await Deno.writeTextFile(`${directory}/prometheus.yml`, settings);
   await Deno.copyFile(`${folder}/alerts.yml`, `${directory}/alerts.yml`);
   const address = `${ownHost()}:9090`;
