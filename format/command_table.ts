@@ -1163,6 +1163,8 @@ export const COMMANDS = {
       nextMs: "uint",
       /** Whether to replace a different schedule with this id. Requires feature level 2. */
       replace: "boolean?",
+      /** Set by the leader. Needs the feature `jobPublishers`. */
+      publisher: "uint?",
     },
   },
   removeSchedule: { code: 31, from: ["client"], fields: { partitionId: "uint", id: "text" } },

@@ -201,6 +201,8 @@ export interface SettleAndPublishCommand {
   readonly answeredBelow: number;
   /** The target partition of each message in the entry. */
   readonly targets: readonly TransferTarget[];
+  /** The publisher of the messages. Set by the leader. */
+  readonly publisher?: number;
   /** The size of the whole command. Set by the decoder. */
   readonly bytes?: number;
   /** Set if the command is flagged as having members of job batches. */
@@ -241,6 +243,8 @@ export interface TransferCommand {
   readonly keys?: MessageKeys;
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
+  /** The publisher of each message; absent if all have `ANY_PUBLISHER`. */
+  readonly publishers?: readonly number[];
   /** The headers of messages that return to a queue, which may name the jobs that they continue. */
   readonly returning?: Pick<MessageLabels, "headersOf" | "amqpPropertyBytes">;
 }
@@ -277,6 +281,8 @@ export interface CreateBatchCommand extends BatchRules {
   /** Bytes of the completion job, for the statistics. */
   readonly bytes: number;
   readonly priority: number;
+  /** The publisher of the completion job. Set by the leader. */
+  readonly publisher?: number;
   /** The custom id of the completion job. Set by the decoder. */
   readonly customId?: string;
 }

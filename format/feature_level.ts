@@ -359,6 +359,8 @@ export const FEATURES = {
    * A consumer's result that is too large is left out, and its ack succeeds (`job_commands.ts`).
    */
   omittedResults: 7,
+  /** A job has its publisher, in a cluster with users (`job_publishers.ts`). */
+  jobPublishers: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

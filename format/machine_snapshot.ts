@@ -176,6 +176,12 @@ export type PartitionContent =
     readonly firstOffset: Float64Array;
     readonly value: Float64Array;
   }
+  /** The publishers of ranges of jobs (`job_publishers.ts`). */
+  | {
+    readonly kind: "jobPublishers";
+    readonly firstOffset: Float64Array;
+    readonly value: Float64Array;
+  }
   /** The offset of each running job, and the log time of its delivery. */
   | { readonly kind: "attemptStarts"; readonly pairs: Float64Array }
   /** The keys or batches of the jobs that have no record yet, by offset. */

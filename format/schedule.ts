@@ -40,6 +40,8 @@ export interface Schedule
    * The wall clock was set back after `nextMs` was computed, so the schedule may be due earlier.
    */
   readonly isStale?: true;
+  /** The user who last added it, as the publisher of its jobs. Needs `jobPublishers`. */
+  readonly publisher?: number;
 }
 
 /** A schedule without its message. */

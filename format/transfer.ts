@@ -37,6 +37,8 @@ export interface Transfer {
    * What it counts toward its target's share. Needs the feature `transitBytes`; absent for copies.
    */
   readonly bytes?: number;
+  /** Absent for `ANY_PUBLISHER`. Needs the feature `jobPublishers`. */
+  readonly publisher?: number;
 }
 
 /** The log entries that a transfer needs. */

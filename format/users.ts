@@ -163,3 +163,9 @@ export interface AccessKey {
   /** The token, used to verify signatures. */
   readonly secret: string;
 }
+
+/**
+ * The publisher of a job from before the cluster had users, or recorded publishers. Every publisher
+ * of its queue may read it. Any other publisher is a number from `publisherIdOf()`.
+ */
+export const ANY_PUBLISHER = 0;

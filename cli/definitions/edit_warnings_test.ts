@@ -93,7 +93,7 @@ function filled(settings: Settings, ready: number, delayed: number): Partition {
   for (const [at, count] of [ready, delayed].entries()) {
     const details = { hasOptions: true, at: () => ({ delayMs: at * 1_000 }) };
     const batch = { count, bytes: count * SIZE, entryIndex: at + 1, term: 1, details };
-    if (count > 0) partition.publish(batch, 0);
+    if (count > 0) partition.publish({ ...batch, publisher: 0 }, 0);
   }
   partition.dropUndelivered();
   return partition;

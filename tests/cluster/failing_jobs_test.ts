@@ -98,8 +98,8 @@ Deno.test("job() has details on request for a consumer, but not for a publisher 
   await using publisher = await cluster.connect(1, "shop", { token: user.token });
   await client.createQueue("jobs", { order: "key", resultTtlMs: HOUR_MS, historyMs: HOUR_MS });
   const queue = client.queue("jobs");
-  const { id } = await queue.publish("first", { key: "a", jobId: "first" });
-  const second = await queue.publish("second", { key: "a" });
+  const { id } = await publisher.queue("jobs").publish("first", { key: "a", jobId: "first" });
+  const second = await publisher.queue("jobs").publish("second", { key: "a" });
   await using consumer = queue.consume();
   await (await consumer.next()).value!.release({ checkpoint: { page: 3 } });
   await (await consumer.next()).value!.nack({ reason: "refused", delayMs: 0 });

@@ -49,6 +49,7 @@ import {
   PublishBatch,
   publishCount,
   publishDetails,
+  publishersIn,
   publishTableOffset,
 } from "./publish_batch.ts";
 
@@ -73,6 +74,7 @@ export function encodeCreateBatch(
   const baseSequence = rules + key.length * 2 ** 32;
   const publish = batch.encodeCommand(
     { shard: 0, partitionId, sessionId: expiresInMs, baseSequence },
+    head.publisher === undefined ? [] : [head.publisher],
   );
   publish[0] = COMMANDS.createBatch.code;
   return concatBytes([publish, encodeUtf8(token), key]);
@@ -92,6 +94,7 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
     throw new MalformedFrameError(`Cannot read a createBatch command of ${bytes.length} bytes`);
   }
   const customId = customIdOf(new CommandLabels(publish).headersOf(0));
+  const publisher = publishersIn(publish)?.[0];
   return {
     kind: "createBatch",
     partitionId: commandPartitionId(bytes),
@@ -102,6 +105,7 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
     bytes: publishAreaBytes(publish),
     priority: publishDetails(publish)?.at(0).priority ?? 0,
     ...(customId !== undefined && { customId }),
+    ...(publisher !== undefined && { publisher }),
   };
 }
 

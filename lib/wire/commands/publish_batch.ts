@@ -14,6 +14,7 @@
  * 40  u32 × count   the end offset of each message, relative to the message area
  *     message area: the records, concatenated, see message_record.ts
  *     with feature 4: the deduplication windows, see dedup_window_codec.ts
+ *     with feature 256, which only nodes set: u64 × count, the publisher of each message
  * ```
  *
  * Logs written before the features field existed have 0 there, regardless of their messages.
@@ -70,6 +71,9 @@ export const batchMembersFeature = 128;
 
 /** Set by the sender: see `PublishCommand.failsWhenFull`. */
 const failWhenFullFeature = 32;
+
+/** `checkPublishCommand()` rejects this flag, so a client cannot name a publisher. */
+const publishersFeature = 256;
 
 /** The `Feature` bits that a message with these record flags sets in its command. */
 function featuresOf(flags: number): number {
@@ -296,14 +300,21 @@ export class PublishBatch {
       : concatBytes([this.area, encodeDedupWindows(this.#dedupWindows)]);
   }
 
-  /** Encodes the whole command into one buffer. */
-  encodeCommand(target: PublishTarget): Uint8Array {
-    const areaStart = publishTableOffset + 4 * this.count;
+  /**
+   * Encodes the whole command into one buffer.
+   *
+   * @param publishers One for each message, or none.
+   */
+  encodeCommand(target: PublishTarget, publishers: readonly number[] = []): Uint8Array {
     const { tail } = this;
-    const command = new Uint8Array(areaStart + tail.length);
-    this.#writeCommandHead(command, 0, target);
-    command.set(tail, areaStart);
-    return command;
+    const areaStart = publishTableOffset + 4 * this.count;
+    const end = areaStart + tail.length;
+    const bytes = new Uint8Array(end + 8 * publishers.length);
+    this.#writeCommandHead(bytes, 0, target);
+    bytes.set(tail, areaStart);
+    if (publishers.length > 0) writeU32(bytes, featuresOffset, this.#features | publishersFeature);
+    publishers.forEach((publisher, at) => writeU64(bytes, end + 8 * at, publisher));
+    return bytes;
   }
 
   #writeCommandHead(bytes: Uint8Array, offset: number, target: PublishTarget): void {
@@ -406,7 +417,7 @@ export function publishBaseSequence(command: Uint8Array): number {
 /** The length of a publish command's message area. */
 export function publishAreaBytes(command: Uint8Array): number {
   const areaStart = publishTableOffset + 4 * publishCount(command);
-  return (hasDedupWindows(command) ? dedupWindowsStart(command) : command.length) - areaStart;
+  return (hasDedupWindows(command) ? dedupWindowsStart(command) : tailEnd(command)) - areaStart;
 }
 
 /** Whether any message has a deduplication window. */
@@ -429,6 +440,19 @@ export function hasDebounce(command: Uint8Array): boolean {
  */
 export function failsWhenFull(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & failWhenFullFeature) !== 0;
+}
+
+/** The publisher of each message; `undefined` if the command names none. */
+export function publishersIn(command: Uint8Array): number[] | undefined {
+  const start = tailEnd(command);
+  if (start === command.length) return undefined;
+  return Array.from({ length: publishCount(command) }, (_, at) => readU64(command, start + 8 * at));
+}
+
+/** Where the messages and their deduplication windows end. */
+function tailEnd(command: Uint8Array): number {
+  const hasPublishers = (readU32(command, featuresOffset) & publishersFeature) !== 0;
+  return command.length - (hasPublishers ? 8 * publishCount(command) : 0);
 }
 
 function dedupWindowsStart(command: Uint8Array): number {
@@ -568,7 +592,7 @@ export function checkPublishCommand(
  * @returns The details, or `undefined` if no message has a key or options.
  */
 export function publishDetails(command: Uint8Array): PublishDetails | undefined {
-  const features = readU32(command, featuresOffset) & ~failWhenFullFeature;
+  const features = readU32(command, featuresOffset) & ~(failWhenFullFeature | publishersFeature);
   return features === 0 ? undefined : new CommandDetails(command);
 }
 
@@ -588,7 +612,10 @@ class CommandDetails implements PublishDetails {
   at(position: number): MessageDetails {
     const details = readMessageDetails(this.#command, messageStart(this.#command, position));
     if (!hasDedupWindows(this.#command)) return details;
-    this.#times ??= readDedupWindows(this.#command, dedupWindowsStart(this.#command));
+    this.#times ??= readDedupWindows(
+      this.#command.subarray(0, tailEnd(this.#command)),
+      dedupWindowsStart(this.#command),
+    );
     const time = this.#times.get(position);
     if (time?.uniqueForMs === undefined) return { ...details, ...time };
     return { ...details, ...time, placeHash: fnv1a(details.key ?? details.unique!) };

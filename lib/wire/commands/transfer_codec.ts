@@ -18,8 +18,8 @@
  *     u32 × count   delivery counts
  *     CBOR map {targets: [[queue, partition], …]}, one for each message, targetBytes long
  *     a result list (job_results.ts), resultBytes long
- *     the messages, as a complete publish command (publish_batch.ts) whose partition, session and
- *     sequence are 0
+ *     the messages, as a complete publish command (publish_batch.ts) whose partition and sequence
+ *     are 0. The leader overwrites its session with the publisher, or with 0
  * ```
  *
  * A transfer has the layout of a publish command, so that a reader finds the message in an entry
@@ -38,6 +38,7 @@
 import { COMMANDS } from "../../../format/command_table.ts";
 import type { SettleAndPublishCommand, TransferCommand } from "../../../format/commands.ts";
 import { isReplyQueue } from "../../../format/reply_queue.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 import {
   emptyBytes,
   readU16,
@@ -70,6 +71,8 @@ import {
   type PublishBatch,
   publishCount,
   publishDetails,
+  publishersIn,
+  publishSessionId,
   publishTableOffset,
 } from "./publish_batch.ts";
 import { isTrimmed, trimmedBounds } from "./trimmed_entry.ts";
@@ -92,7 +95,10 @@ const skipsFanOutFeature = 8;
 const readTargets = readerOf({ targets: [pair(text, uint)] });
 
 /** A `settleAndPublish` command without its messages. */
-export type SettleAndPublishHead = Omit<SettleAndPublishCommand, "kind" | "bytes" | "replies">;
+export type SettleAndPublishHead = Omit<
+  SettleAndPublishCommand,
+  "kind" | "bytes" | "replies" | "publisher"
+>;
 
 /**
  * Encodes a `settleAndPublish` command.
@@ -171,6 +177,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
   }
   const map = decodeCborMap(bytes.subarray(targetsStart(bytes), resultsStart(bytes)));
   const { targets } = readTargets(map, "targets");
+  const publisher = publishSessionId(publishedWith(bytes));
   const command = {
     kind: "settleAndPublish",
     sessionId: readU64(bytes, commandHeaderBytes),
@@ -181,6 +188,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
     answeredBelow: readU64(bytes, answeredOffset),
     targets: targets.map(([queue, partition]) => ({ queue, partition })),
     bytes: bytes.length,
+    ...publisher !== 0 && { publisher },
     ...publishesWithResults(bytes) && {
       results: readResultList(
         bytes.subarray(resultsStart(bytes), messagesStart(bytes)),
@@ -200,6 +208,11 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
   if (publishDetails(messages) !== undefined) return command;
   const replies = { bytes: publishAreaBytes(messages), labels: new CommandLabels(messages) };
   return { ...command, replies };
+}
+
+/** Writes the publisher into a `settleAndPublish` command that has not been proposed yet. */
+export function stampPublisher(command: Uint8Array, publisher: number): void {
+  writeU64(publishedWith(command), commandHeaderBytes, publisher);
 }
 
 /** Whether the acks of a `settleAndPublish` command have results. */
@@ -241,7 +254,7 @@ export type TransferHead =
 
 /** Encodes a transfer. */
 export function encodeTransfer(
-  { partitionId, sourceShard, firstId, lastId, comesBack = false }: TransferHead,
+  { partitionId, sourceShard, firstId, lastId, comesBack = false, publishers }: TransferHead,
   messages: PublishBatch,
 ): Uint8Array {
   const command = messages.encodeCommand({
@@ -249,7 +262,7 @@ export function encodeTransfer(
     partitionId,
     sessionId: lastId,
     baseSequence: firstId,
-  });
+  }, publishers?.some((one) => one !== ANY_PUBLISHER) ? publishers : []);
   command[0] = COMMANDS.transfer.code;
   writeU16(command, sourceShardOffset, sourceShard);
   if (comesBack) {
@@ -269,6 +282,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
   }
   const details = publishDetails(bytes);
   const labels = new CommandLabels(bytes);
+  const publishers = publishersIn(bytes);
   const comesBack = (readU32(bytes, featuresOffset) & skipsFanOutFeature) !== 0;
   return {
     kind: "transfer",
@@ -280,6 +294,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     bytes: publishAreaBytes(bytes),
     ...(details === undefined ? {} : { details, keys: labels }),
     ...(hasBatchMembers(bytes) ? { batchMembers: new BatchMemberLabels(bytes) } : {}),
+    ...publishers && { publishers },
     ...(comesBack ? { returning: labels } : { labels }),
   };
 }

@@ -12,6 +12,7 @@ import { topicNameOf } from "../../../format/topic.ts";
 import type { ShardMachine, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { BatchIndex } from "../../queue/structures/batch_index.ts";
 import { offsetRanges } from "../../queue/structures/offset_set.ts";
+import { RangeIndex } from "../../queue/structures/range_index.ts";
 
 /** The id of a transfer that has not entered an outbox. */
 export const UNSENT_ID = 0;
@@ -41,6 +42,7 @@ export class PendingCopies {
   readonly #isWanted: CopySelector;
   #source: PartitionPart | undefined;
   #runs: PartOf<"batches">[] = [];
+  readonly #publishers = new RangeIndex();
   /** Built on demand, because most partitions have no pending copies. */
   #batches: BatchIndex | undefined;
   /**
@@ -60,8 +62,10 @@ export class PendingCopies {
     else if (part.kind === "partition") {
       this.#source = part;
       this.#runs = [];
+      this.#publishers.clear();
       this.#batches = undefined;
     } else if (part.kind === "batches") this.#runs.push(part);
+    else if (part.kind === "jobPublishers") this.#publishers.restore(part);
     else if (part.kind === "copies" && this.#isWanted(this.#source!.id, part.queue)) {
       const all = this.#transfersOf(part);
       for (let transfers; (transfers = take(all, PART_TRANSFERS_MAX)).length > 0;) {
@@ -82,7 +86,9 @@ export class PendingCopies {
       for (let offset = start; offset < end; offset++) {
         this.#batches.locate(offset);
         const { entryIndex, position } = this.#batches;
-        yield { id: UNSENT_ID, target, entryIndex, position, as: "copy", ...topic };
+        const publisher = this.#publishers.at(offset);
+        const source = { ...topic, ...publisher && { publisher } };
+        yield { id: UNSENT_ID, target, entryIndex, position, as: "copy", ...source };
       }
     }
   }

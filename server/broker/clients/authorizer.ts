@@ -14,6 +14,7 @@ import type { WallClock } from "../cluster/cluster_clock.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { PeerLogin } from "../common/peer_login.ts";
 import { type Denial, denialOf, loginDenial, type Permission } from "./permissions.ts";
+import { publisherIdOf, recordsPublishers } from "../../queue/partition/job_publishers.ts";
 
 export class Authorizer {
   readonly #shard: { readonly machine: ShardMachine };
@@ -71,6 +72,16 @@ export class Authorizer {
     if (this.isUnrestricted(link)) return true;
     const user = this.userOf(link);
     return user !== undefined && this.#shard.machine.access.allows(user, verb, queue);
+  }
+
+  /** The publisher to name in a client's command; `undefined` if the shard records none. */
+  publisherOf(link: ClientLink): number | undefined {
+    return recordsPublishers(this.#shard.machine) ? publisherIdOf(this.userOf(link)) : undefined;
+  }
+
+  /** The only publisher whose jobs a client may read in a queue; `undefined` if it may read all. */
+  jobReaderOf(link: ClientLink, queue: string): number | undefined {
+    return this.allows(link, "consume", queue) ? undefined : publisherIdOf(this.userOf(link));
   }
 
   /** Returns why a request is denied; `undefined` if it is allowed. */

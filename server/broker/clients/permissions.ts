@@ -11,6 +11,7 @@
  *   that is checked per message: `server/broker/reconcilers/redrive_reconciler.ts`.
  * - A queue that is used before it exists is created with default settings. That needs `publish` or
  *   `consume`.
+ * - Reading the job of another publisher needs `consume`: `rejectHiddenJob()` in `job_requests.ts`.
  * - A user who may cancel a job may find its state with `toCancel`, to follow it through redrives.
  * - A user with the permission to join may add nodes. Shard 0 counts the joins.
  * - A user who can see a queue may declare it with its current settings: `unchanged_queue.ts`.

@@ -59,6 +59,7 @@ import {
   type RouteProblem,
 } from "./routed_dead_letters.ts";
 import { addTransferred, isReturn } from "./transferred_message.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 
 interface PartitionLocation {
   readonly partitionId: number;
@@ -592,6 +593,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       firstId: ids[0]!,
       lastId: ids.at(-1)!,
       comesBack: areReturns,
+      publishers: ids.map((_, at) => transfers[at]!.publisher ?? ANY_PUBLISHER),
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }

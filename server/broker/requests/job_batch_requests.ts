@@ -22,7 +22,7 @@ import {
 import type { jobBatchRequests } from "../../../lib/wire/messages/job_batch_messages.ts";
 import { type Applied, rejectOutcome } from "../clients/responses.ts";
 import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
-import { JobReader } from "./job_requests.ts";
+import { JobReader, rejectHiddenJob } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
@@ -108,7 +108,9 @@ function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
   // During a rolling upgrade, batches must still be created, so they get the rule of that level.
   const { rule: _, ...withoutRule } = request;
   const head = hasFeature(shard.machine.level, "successfulBatches") ? request : withoutRule;
-  shard.propose(encodeCreateBatch(head, body, headers), (outcome) => {
+  const publisher = shard.authorizer.publisherOf(link);
+  const command = encodeCreateBatch({ ...head, ...publisher && { publisher } }, body, headers);
+  shard.propose(command, (outcome) => {
     release();
     if (outcome.kind === "applied") respondWithBatch(call, outcome);
     else rejectOutcome(link, frame, outcome);
@@ -200,7 +202,9 @@ function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers"
       if (members.length >= countMax || bytes >= PAGE_BYTES_SOFT || reader.isExhausted) {
         return call.respond({ kind: "memberList", members, nextOffset: offset });
       }
-      const member = reader.read(view.messageStatus(offset));
+      const status = view.messageStatus(offset);
+      if (rejectHiddenJob(call, view, status)) return;
+      const member = reader.read(status);
       const { result, error = "", progress = "" } = member;
       bytes += (result?.length ?? 0) + utf8Length(error) + utf8Length(progress);
       members.push(member);

@@ -29,6 +29,7 @@ import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
+import { denialText } from "../clients/denial_text.ts";
 
 export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   findJob: {
@@ -106,9 +107,9 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
   const { partitionId, waitMs = 0 } = request;
   const find = (): LocatedJob | undefined => {
     const partition = shard.machine.partition(partitionId);
-    return request.kind === "findJob"
-      ? partition?.job(request.offset, request.home)
-      : partition?.customJob(request.customId);
+    if (request.kind === "findJob") return partition?.job(request.offset, request.home);
+    const reader = partition && shard.authorizer.jobReaderOf(link, partition.identity.queueName);
+    return partition?.customJob(request.customId, reader);
   };
   call.read(() => {
     const job = find();
@@ -121,6 +122,7 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
     if (!mustWait || waitMs === 0 || link.closed) {
       return respond(call, partitionId, job, request.withDetails);
     }
+    if (rejectHiddenJob(call, shard.machine.partition(partitionId)!, job)) return;
     const { jobWaiters } = shard.clients;
     const demand = call.waitIn(jobWaiters, "waits for jobs", partitionId);
     if (!call.admit(demand)) return;
@@ -152,13 +154,29 @@ function respond(
 ): void {
   if (job === undefined) return call.rejectNoPartition(partitionId);
   const { shard, link } = call;
-  const queue = withDetails && shard.machine.partition(partitionId)?.identity.queueName;
+  const partition = shard.machine.partition(partitionId)!;
+  if (rejectHiddenJob(call, partition, job)) return;
+  const queue = withDetails && partition.identity.queueName;
   // A publisher may read the status, but the details need the same permission as bodies.
   const details =
     queue && job.state !== "unknown" && shard.authorizer.allows(link, "consume", queue)
       ? jobDetails(shard, partitionId, job)
       : {};
   call.respond({ kind: "jobFound", ...details, ...new JobReader(shard, partitionId).read(job) });
+}
+
+/** Rejects a request for a job that its user may not read, and returns whether it did. */
+export function rejectHiddenJob(
+  call: ShardCall,
+  partition: PartitionView,
+  job: LocatedJob,
+): boolean {
+  const { link, shard: { authorizer } } = call;
+  const { queueName: queue } = partition.identity;
+  if (!partition.hidesJob(job, authorizer.jobReaderOf(link, queue))) return false;
+  const denial = denialText(authorizer.userOf(link)!, { verbs: ["consume"], queue });
+  call.reject("permissionDenied", `Cannot read the job of another publisher. ${denial}`);
+  return true;
 }
 
 /** A response reads about this much of the log at most, because reads block the shard. */

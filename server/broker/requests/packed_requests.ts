@@ -26,6 +26,7 @@ import {
   publishesWithResults,
   type SettleCommand,
   SettleOperation,
+  stampPublisher,
   type WireLimits,
 } from "../../../lib/wire/mod.ts";
 import {
@@ -149,6 +150,7 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   const { limits } = host;
   const tooLarge = checkSettleAndPublish(frame.payload, limits);
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, limits);
+  stampPublisher(frame.payload, shard.authorizer.publisherOf(link) ?? 0);
   const hasAnyResult = publishesWithResults(frame.payload);
   if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
   const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;

@@ -94,7 +94,8 @@ export function addSchedule(
         : candidates.find((one) => isSameTiming(one.timing, timing) && hasMessage(one, message));
       const id = repeated?.id ?? (isUnnamed ? generateId(timing, message, existing) : request.id);
       const command = { ...request, id, timing, message: repeated?.message ?? message, nextMs };
-      proposeSchedule(call, { ...command, kind: "addSchedule" });
+      const publisher = call.shard.authorizer.publisherOf(call.link);
+      proposeSchedule(call, { ...command, kind: "addSchedule", ...publisher && { publisher } });
     });
   };
   // A new leader may not have applied the command that added an identical schedule.

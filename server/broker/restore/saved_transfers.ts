@@ -36,6 +36,7 @@ import type { SavedEntry, SavedShard } from "./saved_shard.ts";
 import { diversionOf, mayBeDiverted } from "../reconcilers/routed_dead_letters.ts";
 import { deadLetterQueueCreation } from "../reconcilers/outbox_reconciler.ts";
 import type { SavedTransfer } from "../backup/backup_reader.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 
 /**
  * The fake source shard of rerouted messages, so that the target does not drop them as duplicates.
@@ -168,7 +169,10 @@ export class SavedTransfers {
       this.#delayedCopies,
       checkpointIndex === undefined ? undefined : checkpointIn(source.entry(checkpointIndex).data),
     );
-    const comesBack = isReturn(transfer);
+    const head = {
+      comesBack: isReturn(transfer),
+      publishers: [transfer.publisher ?? ANY_PUBLISHER],
+    };
     let from = isDiverted || id === UNSENT_ID
       ? this.#nextRerouted()
       : { sourceShard, firstId: id, lastId: id };
@@ -176,7 +180,7 @@ export class SavedTransfers {
       const place = queue.partitions[partition]!;
       const shard = this.#shards[place.shard]!;
       // The shard keeps the command. Copy it, or its whole arena would stay in memory.
-      const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages)
+      const command = encodeTransfer({ partitionId: place.id, ...from, ...head }, messages)
         .slice();
       const unrouted = (): number => queue.topic ? shard.machine.stats(place.id)!.dropped : 0;
       const unroutedBefore = unrouted();

@@ -102,13 +102,13 @@ export class CopiesModel {
 }
 
 function send(
-  { entryIndex, position }: ModelMessage,
+  { entryIndex, position, publishedBy }: ModelMessage,
   target: TransferTarget,
   outbox: OutboxModel,
   topic: string | undefined,
 ): boolean {
   if (!outbox.takesFor(target, topic !== undefined)) return false;
-  outbox.put({ target, entryIndex, position, as: "copy", ...(topic && { topic }) });
+  outbox.put({ target, entryIndex, position, as: "copy", ...(topic && { topic }), ...publishedBy });
   return true;
 }
 

@@ -38,6 +38,7 @@ export interface ModelMessage {
   /** With key order: it is debounced, and no later message has its key. */
   isOpenBurst?: boolean;
   term: number;
+  publishedBy: { readonly publisher?: number };
   /** The due time, if delayed. */
   dueMs: number;
   /** Whether the due time is a date, which shifts when the wall clock is adjusted. */

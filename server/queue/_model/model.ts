@@ -30,7 +30,13 @@ import { AccessModel } from "./access_model.ts";
 import { CatalogModel } from "./catalog_model.ts";
 import { isLive, isWaiting, type ModelConsumer, type ModelMessage } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
-import { type ModelEffects, type ModelLimits, type ModelShard, noEffects } from "./model_shard.ts";
+import {
+  type ModelEffects,
+  type ModelLimits,
+  type ModelShard,
+  noEffects,
+  type PublishedBy,
+} from "./model_shard.ts";
 import { OutboxModel } from "./outbox_model.ts";
 import { firstTurn } from "../structures/work.ts";
 import { type Arrived, byId, PartitionModel } from "./partition_model.ts";
@@ -39,6 +45,7 @@ import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
 import { TopicsModel } from "./topics_model.ts";
 import { JobBatchHeader } from "../../../format/job_batch.ts";
+import { publisherIdOf } from "../partition/job_publishers.ts";
 
 /** The reference model of shard 0. */
 export class Model implements ModelShard {
@@ -66,6 +73,9 @@ export class Model implements ModelShard {
   /** The messages published since a full slice, while due work is left over. */
   #sinceSlice = Infinity;
 
+  /** The command that is being applied. */
+  #command: Command | undefined;
+
   constructor(readonly limits: ModelLimits) {
     this.outbox = new OutboxModel(
       limits.outboxTransfers,
@@ -76,6 +86,7 @@ export class Model implements ModelShard {
   }
 
   apply(meta: CommandMeta, command: Command): ModelReply {
+    this.#command = command;
     const previous = { index: this.index, nowMs: this.nowMs, level: this.level };
     this.effects = noEffects();
     this.nowMs = Math.max(this.nowMs, meta.timestampMs);
@@ -199,6 +210,21 @@ export class Model implements ModelShard {
     for (const { info: { name, owner } } of this.catalog.queues) {
       if (owner === sessionId) this.catalog.delete({ kind: "deleteQueue", name });
     }
+  }
+
+  publishedBy(position: number): PublishedBy {
+    const command = this.#command!;
+    if (command.kind === "transfer") {
+      const publisher = command.publishers?.[position];
+      return publisher ? { publisher } : {};
+    }
+    if (this.level < 7 || this.access.users.length === 0) return {};
+    const named = command.kind === "publish"
+      ? publisherIdOf(this.sessions.find(command.sessionId)!.user)
+      : command.kind === "fireSchedule"
+      ? this.schedules.all.find(({ number }) => number === command.number)!.publisher
+      : "publisher" in command && command.publisher;
+    return { publisher: named || publisherIdOf(undefined) };
   }
 
   isAttached(sessionId: number): boolean {
@@ -615,7 +641,10 @@ export class Model implements ModelShard {
       const home = this.#movedTo(partition, 0, command.labels);
       const target = { queue: partition.queueName, partition: home ?? 0 };
       if (home !== undefined && this.outbox.takesFor(target) && this.outbox.hasBytesFor(target)) {
-        this.outbox.put({ target, entryIndex: this.index, position: 0 }, command.bytes);
+        this.outbox.put(
+          { target, entryIndex: this.index, position: 0, ...this.publishedBy(0) },
+          command.bytes,
+        );
         return { kind: "ok" };
       }
       const reply = partition.store(meta, 1, command.bytes, command.details, 0, command.labels);
@@ -716,7 +745,13 @@ export class Model implements ModelShard {
         const as = isMember ? { as: "member" } as const : comesBack;
         const { length } = targets.filter(({ queue }) => queue === target.queue);
         const bytes = Math.ceil((command.bytes ?? 0) / length);
-        this.outbox.put({ target, entryIndex: this.index, position, ...as }, bytes);
+        this.outbox.put({
+          target,
+          entryIndex: this.index,
+          position,
+          ...as,
+          ...this.publishedBy(position),
+        }, bytes);
       }
     }
     if (session === undefined) {

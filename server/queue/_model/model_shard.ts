@@ -45,6 +45,8 @@ export interface ModelEffects {
   loginsEnded: RevokedLogins[];
 }
 
+export type PublishedBy = { readonly publisher?: number };
+
 export interface ModelShard {
   readonly limits: ModelLimits;
   /** Log time. */
@@ -63,6 +65,8 @@ export interface ModelShard {
   readonly clientNames: Map<number, string>;
   /** The memory limit for one partition's history. */
   readonly historyShare: number;
+  /** The publisher of a message in the entry that is being applied; absent for `ANY_PUBLISHER`. */
+  publishedBy(position: number): PublishedBy;
   isAttached(sessionId: number): boolean;
   /** Deletes a partition ahead of its queue. */
   retire(partitionId: number): void;

@@ -278,6 +278,7 @@ export class OutcomesModel {
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
       position,
+      ...message.publishedBy,
       death: {
         queue,
         partition,

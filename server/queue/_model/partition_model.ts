@@ -329,9 +329,9 @@ export class PartitionModel {
         history.feedMs = nowMs + (this.#shard.level < 4 ? 1_000 : 100);
         return count + at;
       }
-      const { entryIndex, position } = this.messages[offset]!;
+      const { entryIndex, position, publishedBy } = this.messages[offset]!;
       outbox.put(
-        { target, entryIndex, position, replayOf: { ...target, offset } },
+        { target, entryIndex, position, replayOf: { ...target, offset }, ...publishedBy },
         this.#averageBytes,
       );
       history.replaying.shift();
@@ -412,6 +412,7 @@ export class PartitionModel {
         offset,
         entryIndex: index,
         position,
+        publishedBy: this.#shard.publishedBy(position),
         state: earlier !== undefined ? "repeated" : dueMs > nowMs ? "delayed" : "ready",
         key: this.keys.usesKeys ? key : undefined,
         givenKey: asked.key,
@@ -886,7 +887,13 @@ export class PartitionModel {
       const place = { queue: this.queueName, partition: this.number, offset };
       const death = { ...place, ...CANCELED_REQUEST, atMs };
       outbox.put(
-        { target: { queue: replyTo, partition: 0 }, entryIndex, position, death },
+        {
+          target: { queue: replyTo, partition: 0 },
+          entryIndex,
+          position,
+          death,
+          ...message.publishedBy,
+        },
         this.bytesOf(message),
       );
     }

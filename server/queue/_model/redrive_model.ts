@@ -83,7 +83,7 @@ export class RedriveListModel {
           const { entryIndex, position } = message;
           partition.takeOut(message);
           shard.outbox.put(
-            { target, entryIndex, position, as: "redrive" },
+            { target, entryIndex, position, as: "redrive", ...message.publishedBy },
             partition.bytesOf(message),
           );
           moved++;

@@ -58,13 +58,18 @@ export class ScheduleListModel {
       "id" in command ? one.id === command.id : one.number === command.number
     );
     if (command.kind === "addSchedule") {
-      const { id, timing, message, nextMs } = command;
+      const { id, timing, message, nextMs, publisher } = command;
+      const addedBy = publisher === undefined ? {} : { publisher };
       if (schedule !== undefined) {
         const isSame = JSON.stringify([schedule.timing, schedule.message]) ===
           JSON.stringify([timing, message]);
-        if (isSame) return { kind: "schedule", schedule, created: false };
+        if (isSame) {
+          const same = { ...schedule, ...addedBy };
+          this.all = this.all.map((one) => one === schedule ? same : one);
+          return { kind: "schedule", schedule: same, created: false };
+        }
         if (!command.replace || level < 2) return { kind: "refused", reason: "scheduleExists" };
-        const replaced = { ...schedule, number: index, timing, message };
+        const replaced = { ...schedule, ...addedBy, number: index, timing, message };
         if (JSON.stringify(schedule.timing) !== JSON.stringify(timing)) {
           Object.assign(replaced, { nextMs, ...(nextMs <= schedule.lastMs && { isStale: true }) });
         }
@@ -72,7 +77,7 @@ export class ScheduleListModel {
         return { kind: "schedule", schedule: replaced, created: false };
       }
       const fresh = { paused: false, nextMs, lastMs: 0, fired: 0 };
-      const added = { partitionId, id, number: index, timing, message, ...fresh };
+      const added = { partitionId, id, number: index, timing, message, ...fresh, ...addedBy };
       this.all.push(added);
       return { kind: "schedule", schedule: added, created: true };
     }

@@ -26,6 +26,7 @@ const declaration: fc.Arbitrary<Command> = fc.record({
   message,
   nextMs: fc.integer({ min: 1_000, max: 4_000 }),
   replace: fc.constant(true),
+  publisher: fc.constantFrom(7, 8),
 });
 
 const details: fc.Arbitrary<MessageDetails> = fc.record(

@@ -279,7 +279,15 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
       const id = (taken.get(2) ?? 0) + 1;
       const details = { hasOptions: true, at: () => ({ key, unique: token }) };
       const ids = { sourceShard: 2, firstId: id, lastId: id };
-      return { kind: "transfer", partitionId, ...ids, count: 1, bytes: 5, details };
+      return {
+        kind: "transfer",
+        partitionId,
+        ...ids,
+        count: 1,
+        bytes: 5,
+        details,
+        publishers: [index % 3 * 7],
+      };
     }
     case "jobBatch":
       return jobBatchCommand(step, model, (other) => commandOf(other, model, index));
@@ -335,6 +343,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         deliveryCounts: [deliveryCount + step.countOff],
         sequence: step.sequence,
         answeredBelow: step.answered,
+        publisher: step.which % 3 * 7,
         bytes: 7 + 9 * (step.which % 3),
         targets: Array.from(
           { length: step.targets },

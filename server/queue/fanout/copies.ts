@@ -45,16 +45,17 @@ export interface NewBatch {
   readonly count: number;
   readonly entryIndex: number;
   readonly labels: Omit<MessageLabels, "keyOf"> & Partial<Pick<MessageLabels, "keyOf">>;
+  publisherOf(offset: number): number;
   /** `false` for a message that was deduplicated or replaced. */
   isStored(offset: number): boolean;
   /** Called for each stored message, in order, once it has been copied. */
   routed(offset: number, isMatched: boolean): void;
 }
 
-/** Returns a message's log location. */
+/** Returns a message's log location and publisher. */
 export type PlaceOf = (
   offset: number,
-) => { readonly entryIndex: number; readonly position: number };
+) => { readonly entryIndex: number; readonly position: number; readonly publisher: number };
 
 const NO_LANES: ReadonlySet<WaitingCopies> = new Set();
 
@@ -205,15 +206,16 @@ export abstract class Copies {
    */
   protected send(
     target: TransferTarget,
-    { firstOffset, entryIndex }: NewBatch,
+    { firstOffset, entryIndex, publisherOf }: NewBatch,
     positions: readonly number[],
   ): void {
     let lane = this.#waiting.size === 0 ? undefined : this.#waiting.get(laneKey(target));
     let at = 0;
     if (lane === undefined && this.#barrierOf(target) === Infinity) {
-      while (
-        at < positions.length && this.outbox.copy(target, entryIndex, positions[at]!, this.#topic)
-      ) at++;
+      for (; at < positions.length; at++) {
+        const publisher = publisherOf(firstOffset + positions[at]!);
+        if (!this.outbox.copy(target, entryIndex, positions[at]!, this.#topic, publisher)) break;
+      }
     }
     if (at === positions.length) return;
     const { offsets } = lane ??= this.#open(target);
@@ -234,8 +236,8 @@ export abstract class Copies {
     const barrier = this.#barrierOf(target);
     this.#change(lane, () => {
       while (offsets.size > 0 && offsets.lowest < barrier) {
-        const { entryIndex, position } = placeOf(offsets.lowest);
-        if (!this.outbox.copy(target, entryIndex, position, this.#topic)) break;
+        const { entryIndex, position, publisher } = placeOf(offsets.lowest);
+        if (!this.outbox.copy(target, entryIndex, position, this.#topic, publisher)) break;
         offsets.delete(offsets.lowest);
       }
     });

@@ -33,6 +33,7 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
       count,
       entryIndex,
       labels,
+      publisherOf: (offset) => host.publisherOf(offset),
       isStored: (offset) => host.messages.has(offset),
       routed: (offset, isMatched) => host.route(offset, isMatched),
     });
@@ -42,7 +43,11 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
   purging: null,
   outbox: {
     isWaiting: (copies) => copies.hasPending,
-    send: (copies, { ranges }, freed) => copies.flush((offset) => ranges.locate(offset), freed),
+    send: (copies, host, freed) =>
+      copies.flush((offset) => {
+        const { entryIndex, position } = host.ranges.locate(offset);
+        return { entryIndex, position, publisher: host.publisherOf(offset) };
+      }, freed),
   },
   logEntries: null,
   retention: {

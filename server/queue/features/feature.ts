@@ -234,6 +234,10 @@ export interface Restore {
 
 /** The features that a partition has now. */
 export interface FeatureStates {
+  readonly active: readonly {
+    readonly feature: Pick<PartitionFeature<unknown>, "retention">;
+    readonly state: unknown;
+  }[];
   get<State, Part extends PartitionContent>(of: PartitionFeature<State, Part>): State | undefined;
   /** Returns a feature's state, creating it if needed. */
   ensure<State, Part extends PartitionContent>(of: PartitionFeature<State, Part>): State;
@@ -248,6 +252,8 @@ export interface FeatureHost {
   readonly messages: Messages;
   readonly ranges: MessageRanges;
   isParked(offset: number): boolean;
+  /** The publisher of a message that is live, is retained, or has a job record. */
+  publisherOf(offset: number): number;
   /** A live message's deliveries that were released. Its other past deliveries failed. */
   releasesOf(offset: number): number;
   releaseGated(offset: number): void;
@@ -275,6 +281,8 @@ export interface NewMessages {
   readonly term: number;
   readonly details?: PublishDetails | undefined;
   readonly sessionId?: number;
+  /** The publisher of all messages, or of each. */
+  readonly publisher: number | readonly number[];
   /** Without labels, there is no fan-out. */
   readonly labels?: NewBatch["labels"] | undefined;
   readonly members?: ArrivingMembers | undefined;

@@ -40,12 +40,8 @@ export const HISTORY: PartitionFeature<History, Part> = {
   arrived: (history) => history.trim(),
   deadlines: {
     firstMs: (history) => history.firstDeadlineMs ?? Infinity,
-    advance(
-      history,
-      { identity: { queueName: queue, number: partition }, messages, ranges, shard },
-      _,
-      countMax,
-    ) {
+    advance(history, host, _, countMax) {
+      const { identity: { queueName: queue, number: partition }, messages, ranges, shard } = host;
       const count = history.evictExpired(countMax);
       return count + history.drainReplay(Math.max(0, countMax - count), (offset) => {
         const { entryIndex, position } = ranges.locate(offset);
@@ -55,6 +51,7 @@ export const HISTORY: PartitionFeature<History, Part> = {
           entryIndex,
           position,
           messages.averageBytes,
+          host.publisherOf(offset),
         );
       });
     },

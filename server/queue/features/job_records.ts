@@ -311,6 +311,12 @@ export class JobRecords {
     this.#index(chunk);
   }
 
+  *offsets(): Generator<number> {
+    for (const chunk of this.#chunks) {
+      for (const at of placesIn(chunk)) yield chunk.view.getFloat64(at + RecordField.offset, true);
+    }
+  }
+
   has(offset: number): boolean {
     return this.#addressOf(offset) !== 0;
   }

@@ -188,7 +188,10 @@ export class JobTable implements RecordObserver {
   }
 
   /** The read-only part of the records, for moves and listings. */
-  get records(): Pick<JobRecords, "range" | "runAfter" | "fractionUpTo" | "countOf" | "select"> {
+  get records(): Pick<
+    JobRecords,
+    "range" | "runAfter" | "fractionUpTo" | "countOf" | "select" | "offsets"
+  > {
     return this.#records;
   }
 

@@ -17,6 +17,7 @@ import type { Partition } from "../partition/partition.ts";
 import { queueFull } from "./admission.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { BATCHES } from "../features/batches.ts";
+import { publisherFor } from "../partition/job_publishers.ts";
 
 type JobBatchCommand = CommandOf<
   "createBatch" | "sealBatch" | "cancelBatch" | "reportBatch" | "finishMembers" | "batchAnnounced"
@@ -157,8 +158,9 @@ function create(
   tables: ShardTables,
   partition: Partition,
   meta: CommandMeta,
-  { token, unique, onFailure, rule, expiresInMs, bytes, priority, customId }: CreateBatchCommand,
+  command: CreateBatchCommand,
 ): Reply {
+  const { token, unique, onFailure, rule, expiresInMs, bytes, priority, customId } = command;
   const known = partition.jobBatches?.withToken(token);
   if (known !== undefined) return replyWith(known);
   const { batchExpiryMsMax } = COMMAND_BOUNDS;
@@ -201,7 +203,9 @@ function create(
   }
   if (earlier !== undefined) partition.jobBatches!.replace(earlier);
   const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
-  const offset = partition.publishGated(bytes, meta.index, { atMs: expiresAtMs, priority });
+  const options = { atMs: expiresAtMs, priority };
+  const publisher = publisherFor(tables, command.publisher);
+  const offset = partition.publishGated(bytes, meta.index, options, publisher);
   const idFeature = partition.jobs === undefined ? "liveJobIds" : "completionIds";
   if (customId !== undefined && hasFeature(tables.level, idFeature)) {
     partition.identifyJobs(offset, new Map([[0, customId]]));

@@ -118,6 +118,7 @@ export function dropJobRecords(
     const recordedFromMs = jobs.evict(records);
     // A list of members is useless without their records.
     jobBatches?.members.lists.dropBefore(recordedFromMs, records);
+    partition.features.discardUnused();
   }
   tables.touch(partition);
   return OK;

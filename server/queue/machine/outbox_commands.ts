@@ -31,6 +31,8 @@ import {
 } from "./job_commands.ts";
 import { arrivingMembers } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
+import { publisherFor } from "../partition/job_publishers.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -93,9 +95,11 @@ export function settleAndPublish(
     // The messages for any one queue keep the whole entry in the log.
     const counts = new Map<string, number>();
     for (const { queue } of targets) counts.set(queue, (counts.get(queue) ?? 0) + 1);
+    const publisher = publisherFor(tables, command.publisher);
     targets.forEach((target, position) => {
       const bytes = Math.ceil((command.bytes ?? 0) / counts.get(target.queue)!);
-      outbox.post(target, meta.index, position, bytes, members?.has(position) ? "member" : as);
+      const kind = members?.has(position) ? "member" : as;
+      outbox.post(target, meta.index, position, bytes, kind, publisher);
     });
   }
   settles?.add(command.sequence);
@@ -163,7 +167,7 @@ export function describeFullLane(
 function storeReplies(
   tables: ShardTables,
   { index, term }: CommandMeta,
-  { targets, replies }: SettleAndPublishCommand,
+  { targets, replies, publisher: named }: SettleAndPublishCommand,
 ): boolean {
   if (replies === undefined || !hasFeature(tables.level, "directReplies")) return false;
   const target = targets[0]!;
@@ -173,8 +177,9 @@ function storeReplies(
   const partition = place && tables.partition(place.id);
   if (partition === undefined || partition.isFull) return false;
   const { bytes, labels } = replies;
+  const publisher = publisherFor(tables, named);
   partition.publish(
-    { count: targets.length, bytes, entryIndex: index, term, labels },
+    { count: targets.length, bytes, entryIndex: index, term, labels, publisher },
     tables.nowMs,
   );
   tables.touch(partition);
@@ -234,6 +239,7 @@ export function transfer(tables: ShardTables, given: TransferCommand, meta: Comm
     entryIndex: index,
     term,
     details,
+    publisher: command.publishers ?? ANY_PUBLISHER,
     labels: command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
     members: batchMembers && arrivingMembers(tables, partition, batchMembers, true, count),
   }, tables.nowMs);

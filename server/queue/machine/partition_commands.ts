@@ -51,12 +51,15 @@ import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 import { LOST_MESSAGE_CAUSE } from "../../../format/job_status.ts";
 import { HISTORY } from "../features/history_feature.ts";
+import { publisherIdOf, recordsPublishers } from "../partition/job_publishers.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, given: PublishCommand, meta: CommandMeta): Reply {
   const command = withScopedKeys(given, tables.level);
   const { sessionId, partitionId, baseSequence, count, bytes, details } = command;
-  if (tables.sessions.get(sessionId) === undefined) return sessionNotFound(sessionId);
+  const session = tables.sessions.get(sessionId);
+  if (session === undefined) return sessionNotFound(sessionId);
   if (
     !isIntegerIn(count, 1, COMMAND_BOUNDS.batchCountMax) ||
     !isIntegerIn(baseSequence, 0, Number.MAX_SAFE_INTEGER - count) ||
@@ -129,6 +132,7 @@ export function publish(tables: ShardTables, given: PublishCommand, meta: Comman
     term,
     details: stored > admitted ? detailsBelow(admitted, details) : details,
     sessionId,
+    publisher: recordsPublishers(tables) ? publisherIdOf(session.user) : ANY_PUBLISHER,
     labels: command.labels,
     members: batchMembers && arrivingMembers(tables, partition, batchMembers, false, admitted),
   }, tables.nowMs);

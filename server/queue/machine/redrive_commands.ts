@@ -180,9 +180,10 @@ function send(
         scannedTo = Math.min(scannedTo, offset);
         continue;
       }
+      const publisher = partition.lifecycle.publisherOf(offset);
       const place = taken.size < countMax ? partition.lifecycle.extract(offset) : undefined;
       if (place === undefined) continue;
-      outbox.post(target, place.entryIndex, place.position, place.bytes, "redrive");
+      outbox.post(target, place.entryIndex, place.position, place.bytes, "redrive", publisher);
       taken.add(offset);
     }
   }

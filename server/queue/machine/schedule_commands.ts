@@ -22,6 +22,7 @@ import {
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../../../format/feature_level.ts";
 import { arrivingCustomIds, customIdsRejection } from "./job_commands.ts";
+import { publisherFor } from "../partition/job_publishers.ts";
 
 /**
  * Creates a schedule. Succeeds if an identical one exists. With `replace`, a different one gets the
@@ -42,11 +43,11 @@ export function addSchedule(
     return refused("invalidArgument", "Cannot create a schedule that is never due");
   }
   const { schedules } = tables;
-  const existing = schedules.find(partitionId, id);
-  if (existing !== undefined) {
-    if (isSameSchedule(existing, command)) {
-      return { kind: "schedule", schedule: existing, created: false };
-    }
+  const addedBy = command.publisher === undefined ? {} : { publisher: command.publisher };
+  const found = schedules.find(partitionId, id);
+  if (found !== undefined) {
+    const existing = { ...found, ...addedBy };
+    if (isSameSchedule(existing, command)) return changed(tables, existing);
     // Lower levels ignore `replace`.
     if (command.replace === true && hasFeature(tables.level, "scheduleUpdates")) {
       return replace(tables, meta, existing, command);
@@ -68,6 +69,7 @@ export function addSchedule(
     nextMs,
     lastMs: 0,
     fired: 0,
+    ...addedBy,
   };
   schedules.put(schedule);
   return { kind: "schedule", schedule, created: true };
@@ -163,6 +165,7 @@ export function fireSchedule(
   }
   const { index, term, timestampMs: publishedAtMs } = meta;
   const { labels } = command;
+  const publisher = publisherFor(tables, schedule.publisher);
   const advanced = { ...schedule, nextMs, lastMs: dueMs, fired: schedule.fired + 1 };
   tables.schedules.put(advanced);
   if (hasMovedKey(tables, partition, 1, labels)) {
@@ -171,13 +174,13 @@ export function fireSchedule(
     // If the outbox is backed up for that partition, the message is stored here rather than
     // dropped.
     if (tables.outbox.freeCapacityFor(target) > 0) {
-      tables.outbox.post(target, index, 0, bytes);
+      tables.outbox.post(target, index, 0, bytes, undefined, publisher);
       return OK;
     }
   }
   const countedBytes = partition.countedBytes(bytes, labels);
   const message = { count: 1, bytes, countedBytes, entryIndex: index, term, details, labels };
-  const { firstOffset, repeats } = partition.publish(message, tables.nowMs);
+  const { firstOffset, repeats } = partition.publish({ ...message, publisher }, tables.nowMs);
   if (repeats !== undefined && hasFeature(tables.level, "skippedRuns")) {
     tables.schedules.put({ ...advanced, skipped: (schedule.skipped ?? 0) + 1 });
   }

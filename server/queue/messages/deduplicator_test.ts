@@ -48,6 +48,7 @@ class Bench {
     const { length } = asked;
     const details = { hasOptions: true, at: (at: number) => asked[at]! };
     this.repeats = this.partition.publish({
+      publisher: 0,
       count: length,
       bytes: length * 10,
       entryIndex: this.#entryIndex++,

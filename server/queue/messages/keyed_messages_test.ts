@@ -56,6 +56,7 @@ class Bench {
     };
     const details = { hasOptions: Object.keys(more).length > 0, at };
     this.partition.publish({
+      publisher: 0,
       count: list.length,
       bytes: 1,
       entryIndex: 100 + this.names.length,
@@ -523,6 +524,7 @@ Deno.test("very many messages of one key, or of as many keys, are delivered one 
     const at = (position: number) => ({ key: String(position % keys) });
     const publish = () =>
       bench.partition.publish({
+        publisher: 0,
         count,
         bytes: 1,
         entryIndex: 100,

@@ -31,6 +31,7 @@ import type {
   PartitionPart,
   SnapshotPart,
 } from "../../../format/machine_snapshot.ts";
+import { JOB_PUBLISHERS } from "./job_publishers.ts";
 
 /**
  * Hooks run in the order of the rows. `deadlines` orders the work that is due, which shares a limit
@@ -53,6 +54,8 @@ const TABLE = [
   { feature: DEBOUNCE_ORDER },
   { feature: BLOCKED_KEYS },
   { feature: LIVE_IDS },
+  // Before fan-out, because `pending_copies.ts` needs the publishers of the copies that it reads.
+  { feature: JOB_PUBLISHERS, snapshot: 2 },
 ] as const;
 
 type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;

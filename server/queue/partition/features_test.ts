@@ -9,7 +9,7 @@ import { Partition } from "./partition.ts";
 import { NO_SHARD } from "../_model/test_shard.ts";
 
 const IDENTITY = { id: 1, queueId: 1, queueName: "jobs", number: 0, paused: false, revision: 0 };
-const ONE = { count: 1, bytes: 1, entryIndex: 1, term: 1 };
+const ONE = { count: 1, bytes: 1, entryIndex: 1, term: 1, publisher: 0 };
 
 const featuresOf = ({ features }: Partition): unknown[] =>
   features.active.map((one) => one.feature);

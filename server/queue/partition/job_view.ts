@@ -6,6 +6,7 @@
 
 import { type JobEnding, type JobNote, jobOrigin } from "../../../format/job_record.ts";
 import type { FoundJob, JobState, LocatedJob } from "../../../format/job_status.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 import { replacementId } from "../features/debounce.ts";
 import { isFailure } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
@@ -82,14 +83,23 @@ export function findJob(
 /** How many of the newest records with one custom id are compared. A schedule can have millions. */
 const COMPARED_MAX = 1_000;
 
+/** @param reader The only publisher whose jobs the client may read; absent if it may read all. */
+export function isHidden(lifecycle: Lifecycle, offset: number, reader?: number): boolean {
+  if (reader === undefined) return false;
+  const publisher = lifecycle.publisherOf(offset);
+  return publisher !== ANY_PUBLISHER && publisher !== reader;
+}
+
 /** Finds the newest unfinished job with a custom id, or else the last to finish. */
 export function findCustomJob(
   lifecycle: Lifecycle,
   customId: string,
+  reader?: number,
 ): LocatedJob {
   const { features } = lifecycle;
   const offsets = [features.get(LIVE_IDS)?.ids, features.get(JOBS)]
-    .flatMap((ids) => ids?.offsetsOf(customId) ?? []);
+    .flatMap((ids) => ids?.offsetsOf(customId) ?? [])
+    .filter((offset) => !isHidden(lifecycle, offset, reader));
   const pending = offsets.findLast((offset) => !lifecycle.isSettled(offset));
   if (pending !== undefined) return findJob(lifecycle, pending);
   if (offsets.length > 0) {

@@ -71,6 +71,8 @@ import { Features } from "./features.ts";
 import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
 import { LargeSet, sortedNumbers } from "../structures/large_collections.ts";
 import { OffsetMap } from "../structures/offset_map.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
+import { JOB_PUBLISHERS, setPublisher } from "./job_publishers.ts";
 
 /**
  * The state of a live message. Clients see `gated` and `parked` as delayed, and `reserved` as
@@ -305,10 +307,22 @@ export class Lifecycle implements FeatureHost {
   }
 
   /** Appends the completion job of a batch. The queue's TTL and fan-out do not apply to it. */
-  publishGated(bytes: number, entryIndex: number, options: MessageDetails): number {
+  publishGated(
+    bytes: number,
+    entryIndex: number,
+    options: MessageDetails,
+    publisher: number,
+  ): number {
     // A TTL of its own, which no change of the queue's TTL shortens.
     const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
-    const given = { count: 1, bytes, entryIndex, term: 0, details: { hasOptions: true, at } };
+    const given = {
+      count: 1,
+      bytes,
+      entryIndex,
+      term: 0,
+      details: { hasOptions: true, at },
+      publisher,
+    };
     const batch = this.#append(given, this.shard.nowMs);
     const facts = this.features.get(JOBS)?.facts;
     const id = `${this.identity.queueName}/${this.identity.number}/${batch.firstOffset}`;
@@ -318,11 +332,17 @@ export class Lifecycle implements FeatureHost {
     return batch.firstOffset;
   }
 
+  publisherOf(offset: number): number {
+    return this.features.get(JOB_PUBLISHERS)?.at(offset) ?? ANY_PUBLISHER;
+  }
+
   #append(given: NewMessages, nowMs: number): PublishedBatch {
-    const { count, bytes, entryIndex, countedBytes } = given;
+    const { count, bytes, entryIndex, countedBytes, publisher } = given;
     const firstOffset = this.messages.publish(count, bytes, entryIndex, countedBytes);
     this.#partition.tally.published += given.count;
     this.features.get(JOBS)?.facts.published(firstOffset, given);
+    if (typeof publisher === "number") setPublisher(this, firstOffset, publisher);
+    else publisher.forEach((one, position) => setPublisher(this, firstOffset + position, one));
     return { given, firstOffset, nowMs, repeats: undefined, replacements: undefined };
   }
 
@@ -930,6 +950,7 @@ export class Lifecycle implements FeatureHost {
       },
       target,
       this.#bytesOf(offset) + (checkpoint?.bytes ?? 0),
+      this.publisherOf(offset),
     );
     if (!isTaken) return false;
     if (token !== undefined) {
@@ -966,7 +987,7 @@ export class Lifecycle implements FeatureHost {
       !outbox.isSaturated(replyTo)
     ) {
       const death = { ...this.#placeOf(offset), ...CANCELED_REQUEST, atMs };
-      outbox.deadLetter(death, replyTo, this.#bytesOf(offset));
+      outbox.deadLetter(death, replyTo, this.#bytesOf(offset), this.publisherOf(offset));
     }
     this.#revoke(offset, ENDINGS.canceled);
     this.freeEnded();

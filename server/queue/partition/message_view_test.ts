@@ -145,7 +145,7 @@ Deno.test("scan() skips a billion ended messages in large steps", () => {
   consumer.receiving = true;
   partition.attach(consumer, 0);
   const publish = (count: number) =>
-    partition.publish({ count, bytes: 1, entryIndex: ++index, term: 1 }, 0);
+    partition.publish({ publisher: 0, count, bytes: 1, entryIndex: ++index, term: 1 }, 0);
   let index = 0;
   publish(1);
   partition.dispatcher.dispatch(0, new EffectBuffer());

@@ -381,8 +381,13 @@ export class Partition {
   }
 
   /** Appends the completion job of a batch, and returns its offset. */
-  publishGated(bytes: number, entryIndex: number, options: MessageDetails): number {
-    const offset = this.lifecycle.publishGated(bytes, entryIndex, options);
+  publishGated(
+    bytes: number,
+    entryIndex: number,
+    options: MessageDetails,
+    publisher: number,
+  ): number {
+    const offset = this.lifecycle.publishGated(bytes, entryIndex, options, publisher);
     if (this.#limits?.isOverfull) this.#enforceLimits(1);
     return offset;
   }

@@ -19,14 +19,15 @@ Deno.test("PartitionTable keeps a partition in memory only while it has consumer
   partition.attach(consumer, 0);
   assert(!table.quiesce(partition));
   partition.detach(consumer, undefined, 0);
-  partition.publish({ count: 3, bytes: 30, entryIndex: 7, term: 1 }, 0);
+  partition.publish({ publisher: 0, count: 3, bytes: 30, entryIndex: 7, term: 1 }, 0);
   assert(!table.quiesce(partition));
   partition.lifecycle.purge();
   assert(table.quiesce(partition));
   assertEquals([table.size, table.busy.size, table.findBusy(1)], [1, 0, undefined]);
   assertEquals(table.peek(1)?.stats(), partition.stats());
   assertEquals(
-    table.wake(1)?.publish({ count: 1, bytes: 10, entryIndex: 8, term: 1 }, 0).firstOffset,
+    table.wake(1)?.publish({ publisher: 0, count: 1, bytes: 10, entryIndex: 8, term: 1 }, 0)
+      .firstOffset,
     3,
   );
   assertEquals(table.busy.size, 1);

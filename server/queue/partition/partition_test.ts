@@ -42,6 +42,7 @@ class Bench {
       ? undefined
       : { hasOptions: true, at: (at: number) => asked[at] ?? {} };
     this.partition.publish({
+      publisher: 0,
       count,
       bytes: count * 10,
       entryIndex: this.#entryIndex++,
@@ -51,7 +52,10 @@ class Bench {
   }
 
   publishBytes(count: number, bytes: number): void {
-    this.partition.publish({ count, bytes, entryIndex: this.#entryIndex++, term: 1 }, 0);
+    this.partition.publish(
+      { publisher: 0, count, bytes, entryIndex: this.#entryIndex++, term: 1 },
+      0,
+    );
   }
 
   /** The deliveries as "consumer:offset", with an "xN" suffix for a redelivery. */
@@ -483,6 +487,7 @@ Deno.test("Partition keeps little state for ended messages that follow a long-li
   for (let offset = 1; offset < 30_000; offset++) {
     // Each message has its own batch, size and expiry time, so that none shares a row.
     bench.partition.publish({
+      publisher: 0,
       count: 1,
       bytes: 10 + offset % 2,
       entryIndex: 100 + 2 * offset + offset % 2,
@@ -693,6 +698,7 @@ Deno.test("Partition retries dead-lettering an expired message while the outbox 
     deadLetteringShard((death) => !isFull && deaths.push(death) > 0),
   );
   partition.publish({
+    publisher: 0,
     count: 2,
     bytes: 20,
     entryIndex: 1,

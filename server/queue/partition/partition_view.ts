@@ -41,7 +41,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
 import { replacementId } from "../features/debounce.ts";
-import { findCustomJob, findJob } from "./job_view.ts";
+import { findCustomJob, findJob, isHidden } from "./job_view.ts";
 import { BLOCKED_KEYS } from "../features/blocked_keys.ts";
 import type { KeyBlocker } from "../../../format/transfer.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
@@ -164,8 +164,15 @@ export class PartitionView {
     return findJob(this.#lifecycle, offset, home);
   }
 
-  customJob(customId: string): LocatedJob {
-    return findCustomJob(this.#lifecycle, customId);
+  /** @param reader If set, the jobs of other publishers are ignored. */
+  customJob(customId: string, reader?: number): LocatedJob {
+    return findCustomJob(this.#lifecycle, customId, reader);
+  }
+
+  /** A job that has left no record reveals nothing, and its publisher is no longer known. */
+  hidesJob({ state, offset }: LocatedJob, reader: number | undefined): boolean {
+    if (state === "unknown" || state === "unrecorded") return false;
+    return isHidden(this.#lifecycle, offset, reader);
   }
 
   /** The results that it keeps in the log; `undefined` without job records. */

@@ -52,6 +52,7 @@ class Bench {
   publish(count: number, key?: (position: number) => string): void {
     const details = key && { hasOptions: false, at: (at: number) => ({ key: key(at) }) };
     this.partition.publish({
+      publisher: 0,
       count,
       bytes: count,
       entryIndex: this.#entryIndex++,

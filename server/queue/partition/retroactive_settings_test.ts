@@ -28,6 +28,7 @@ class Rig {
   publish(nowMs: number, asked: MessageDetails = {}, count = 1): void {
     const details = { hasOptions: true, at: () => asked };
     this.partition.publish({
+      publisher: 0,
       count,
       bytes: count,
       entryIndex: this.#entryIndex++,

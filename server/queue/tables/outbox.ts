@@ -31,6 +31,7 @@ import { hasFeature } from "../../../format/feature_level.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { DeadLetterRecord, Transfer, TransferTarget } from "../../../format/transfer.ts";
+import { ANY_PUBLISHER } from "../../../format/users.ts";
 
 /** The transfers to one partition. */
 export interface TransferLane {
@@ -218,7 +219,12 @@ export class Outbox {
    * entry stays in the log for the outbox. Returns `false` if the outbox is full. The message then
    * stays where it is (`server/queue/partition/lifecycle.ts`).
    */
-  deadLetter(death: DeadLetterRecord, deadLetterQueue: string, bytes = 0): boolean {
+  deadLetter(
+    death: DeadLetterRecord,
+    deadLetterQueue: string,
+    bytes = 0,
+    publisher = ANY_PUBLISHER,
+  ): boolean {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
@@ -243,7 +249,7 @@ export class Outbox {
         atMs,
       },
       ...this.#sized(bytes),
-    });
+    }, publisher);
     return true;
   }
 
@@ -273,10 +279,14 @@ export class Outbox {
     position: number,
     bytes = 0,
     as?: "return" | "redrive" | "member",
+    publisher = ANY_PUBLISHER,
   ): void {
     invariant(this.freeCapacity > 0, "The caller checks the outbox capacity first");
     const kind = as === undefined ? {} : { as };
-    this.#add({ id: this.#nextId++, target, entryIndex, position, ...kind, ...this.#sized(bytes) });
+    this.#add(
+      { id: this.#nextId++, target, entryIndex, position, ...kind, ...this.#sized(bytes) },
+      publisher,
+    );
   }
 
   /** The remaining capacity for redriven or scheduled messages to one target partition. */
@@ -321,13 +331,19 @@ export class Outbox {
   /**
    * Adds a copy from a queue's `feeds`, or from a topic. Returns `false` if there is no capacity.
    */
-  copy(target: TransferTarget, entryIndex: number, position: number, topic?: string): boolean {
+  copy(
+    target: TransferTarget,
+    entryIndex: number,
+    position: number,
+    topic?: string,
+    publisher = ANY_PUBLISHER,
+  ): boolean {
     if (topic === undefined) {
       if (this.#freeCountFor(target) === 0) return false;
-      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" });
+      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" }, publisher);
     } else {
       if (this.#freeCapacityForTopics(target) === 0) return false;
-      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy", topic });
+      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy", topic }, publisher);
     }
     return true;
   }
@@ -356,6 +372,7 @@ export class Outbox {
     entryIndex: number,
     position: number,
     bytes = 0,
+    publisher = ANY_PUBLISHER,
   ): boolean {
     if (!this.#hasBytesFor(target)) return false;
     if (this.hasShares ? this.#freeShare(target) === 0 : this.isFullForCopies) return false;
@@ -367,7 +384,7 @@ export class Outbox {
       position,
       replayOf,
       ...this.#sized(bytes),
-    });
+    }, publisher);
     return true;
   }
 
@@ -533,7 +550,8 @@ export class Outbox {
     return bytes > 0 && hasFeature(this.#shard.level, "transitBytes") ? { bytes } : undefined;
   }
 
-  #add(transfer: Transfer): void {
+  #add(given: Transfer, publisher = ANY_PUBLISHER): void {
+    const transfer = publisher === ANY_PUBLISHER ? given : { ...given, publisher };
     const { id, target, bytes = 0 } = transfer;
     this.#bytes += bytes;
     this.#transfers.set(id, transfer);
