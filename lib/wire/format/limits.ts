@@ -84,6 +84,12 @@ export const attachLimits: PayloadLimits = {
   itemsMax: requestLimits.itemsMax + 3 * heldCountMax,
 };
 
+/**
+ * Limits for a structured message between nodes. The largest lists the partitions of a shard. The
+ * commands of the log have no such limit, because every committed entry must decode.
+ */
+export const peerLimits: PayloadLimits = { bytesMax: 2 * 1024 * 1024, itemsMax: 262_144 };
+
 /** The frame limit before the hello is accepted. A real hello is well under 2 KiB. */
 export const helloBytesMax = 4 * 1024;
 

@@ -34,6 +34,7 @@ import { concatBytes, readU32, readU64, writeU32, writeU64 } from "../format/byt
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
+import { peerLimits } from "../format/limits.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import { PeerFrameType } from "./peer_messages.ts";
 import { boolean, type Reader, record, uint } from "../format/readers.ts";
@@ -245,6 +246,6 @@ function readMessage(payload: Uint8Array, kind: number, tail: Uint8Array): Messa
 function readSnapshotTail(tail: Uint8Array): { configuration: Configuration; data: Uint8Array } {
   const end = tail.length < 4 ? Infinity : 4 + readU32(tail, 0);
   if (end > tail.length) throw new MalformedFrameError("Cannot read a truncated snapshot message");
-  const map = decodeCborMap(tail.subarray(4, end));
+  const map = decodeCborMap(tail.subarray(4, end), peerLimits);
   return { configuration: configuration(map, "configuration"), data: tail.subarray(end) };
 }

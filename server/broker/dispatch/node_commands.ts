@@ -14,6 +14,7 @@ import {
   encodeFrame,
   type Frame,
 } from "../../../lib/wire/mod.ts";
+import { peerLimits } from "../../../lib/wire/format/limits.ts";
 import { messageOf } from "../../../lib/runtime/thrown.ts";
 import { demandOfNode } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
@@ -140,7 +141,7 @@ function responseOf(reply: Reply): CommandResponse {
 
 /** Reports which of the dead letters that block keys are in a shard that this node leads. */
 export function serveBlockers(link: ClientLink, frame: Frame, shard: Shard): void {
-  const query = decodeCborMap(frame.payload) as unknown as BlockerQuery;
+  const query = decodeCborMap(frame.payload, peerLimits) as unknown as BlockerQuery;
   const reply = (isCurrent: boolean): void => {
     if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
     const payload = encodeCbor(findBlockers(shard.machine, query));
@@ -152,7 +153,9 @@ export function serveBlockers(link: ClientLink, frame: Frame, shard: Shard): voi
 
 /** Reports when clients last consumed from partitions of a shard that this node leads. */
 export function serveLastUses(link: ClientLink, frame: Frame, shard: Shard): void {
-  const { partitionIds } = decodeCborMap(frame.payload) as { partitionIds: readonly number[] };
+  const { partitionIds } = decodeCborMap(frame.payload, peerLimits) as {
+    partitionIds: readonly number[];
+  };
   shard.read((isCurrent) => {
     if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
     const { uses } = shard.clients;

@@ -7,7 +7,7 @@
 import { Buffer } from "node:buffer";
 import { decodeCborMap, encodeCbor } from "../../../../lib/wire/format/cbor.ts";
 import { errorName } from "../../../../lib/wire/format/error_codes.ts";
-import { encodeFrame, frameHeaderBytes } from "../../../../lib/wire/format/frame.ts";
+import { decodeFrame, encodeFrame } from "../../../../lib/wire/format/frame.ts";
 import {
   attachLimits,
   frameBytesMax,
@@ -34,39 +34,41 @@ import type { ParserRow } from "../row.ts";
 /** Room for the fields beside the padding. */
 const OTHER_BYTES = 100;
 
+const REQUEST_ID = 2;
+
 const HELLO = { protocol: clientProtocolVersion, clientName: "bench", largeFrames: true };
 
 /** An empty map is the item with the most memory for its one byte. */
 function paddedFrame(type: number, fields: object, items: number): Uint8Array {
   const padding = new Array(Math.max(0, items - OTHER_BYTES)).fill({});
-  return encodeFrame(type, 0, 1, encodeCbor({ ...fields, padding }));
+  return encodeFrame(type, 0, REQUEST_ID, encodeCbor({ ...fields, padding }));
 }
 
-/** The outcome of the frame at this position, once it has arrived. */
-function replyAt(position: number): (received: Uint8Array) => string | undefined {
+/** The outcome of the request with this correlation id, or of any earlier error. */
+function replyTo(correlationId: number): (received: Uint8Array) => string | undefined {
   return (received) => {
     let rest = Buffer.from(received);
-    for (let at = 0; rest.length >= 4 && rest.length >= 4 + rest.readUInt32LE(); at++) {
-      const end = 4 + rest.readUInt32LE();
-      if (rest[4] === ReplyType.error) {
-        return errorName(decodeCborMap(rest.subarray(frameHeaderBytes, end))["code"] as number);
+    while (rest.length >= 4 && rest.length >= 4 + rest.readUInt32LE()) {
+      const frame = decodeFrame(rest.subarray(0, 4 + rest.readUInt32LE()));
+      if (frame.type === ReplyType.error) {
+        return errorName(decodeCborMap(frame.payload)["code"] as number);
       }
-      if (at === position) return "accepted";
-      rest = rest.subarray(end);
+      if (frame.correlationId === correlationId) return "accepted";
+      rest = rest.subarray(frame.bytes.length);
     }
     return undefined;
   };
 }
 
-const hello = paddedFrame(RequestType.hello, HELLO, 0);
+const hello = encodeFrame(RequestType.hello, 0, REQUEST_ID - 1, encodeCbor(HELLO));
 
 function request({ client }: Ports, frame: Uint8Array): Promise<string> {
-  return exchange(client, [hello, frame], replyAt(1));
+  return exchange(client, [hello, frame], replyTo(REQUEST_ID));
 }
 
 /** A publish of zeros, which the node reads whole before it finds it malformed. */
 function largeFrame(bytes: number): Uint8Array {
-  return encodeFrame(RequestType.publish, 0, 1, new Uint8Array(bytes - OTHER_BYTES));
+  return encodeFrame(RequestType.publish, 0, REQUEST_ID, new Uint8Array(bytes - OTHER_BYTES));
 }
 
 function overWebSocket({ http }: Ports, frame: Uint8Array): Promise<string> {
@@ -134,7 +136,7 @@ export const rows: readonly ParserRow[] = [
     helloBytesMax,
     "bytes",
     ({ client }, size) =>
-      exchange(client, [paddedFrame(RequestType.hello, HELLO, size)], replyAt(0)),
+      exchange(client, [paddedFrame(RequestType.hello, HELLO, size)], replyTo(REQUEST_ID)),
   ),
   nodeRow(
     "Client port: frame",

@@ -158,7 +158,7 @@ export const rows: readonly ParserRow[] = [
     },
   ),
   nodeRow("Pattern of a subscription", FILTER_BOUNDS.routingKeyBytesMax, "bytes", (ports, size) => {
-    const body = JSON.stringify({ queue: "q", pattern: `${"*.".repeat((size - 1) / 2)}a` });
+    const body = JSON.stringify({ target: "q", pattern: `${"*.".repeat((size - 1) / 2)}a` });
     return send(ports, "POST /v1/topics/t/subscriptions", JSON_TYPE, body);
   }),
 ];
