@@ -6,7 +6,6 @@
 
 import { decodeText } from "../../../lib/text/decode_text.ts";
 import { type LineFinding, parseText } from "../../definitions/document.ts";
-import { DEFINITIONS_LIMIT } from "../../definitions/limits.ts";
 import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
 import { isManagementUrl, readManagementApi } from "../../definitions/rabbitmq/management_api.ts";
 import {
@@ -17,6 +16,7 @@ import {
 } from "../../definitions/rabbitmq/mod.ts";
 import type { RabbitMqAccess } from "../../definitions/rabbitmq/access.ts";
 import { readDefinitions, type SecretSource } from "../../definitions/read_file.ts";
+import { DEFINITIONS_LIMIT } from "../../definitions/syntax/limits.ts";
 import { readSecret } from "../../node/secret_file.ts";
 import { readFileWithin, readStreamWithin } from "../../terminal/bounded_input.ts";
 import { dirname, resolve } from "../../terminal/paths.ts";

@@ -139,8 +139,9 @@ class ExportReader {
     if (this.#onlyVhost !== "") this.#readVhost(this.#onlyVhost, root);
     root.list("vhosts", (fields) => this.#readVhost(fields.string("name"), fields));
     root.list("global_parameters", (fields) => this.#readGlobalParameter(fields));
+    const number = 100 * major! + (minor || 0);
     const file: RabbitFile = {
-      version: Number.isInteger(major) && major! > 0 ? 100 * major! + (minor || 0) : undefined,
+      version: Number.isSafeInteger(number) && number >= 100 ? number : undefined,
       vhosts: this.#vhosts,
       queues: root.list("queues", (fields) => this.#readQueue(fields)),
       exchanges: root.list("exchanges", (fields) => ({

@@ -7,6 +7,8 @@
 import { Buffer } from "node:buffer";
 import { isJsonObject } from "../../../lib/runtime/realms.ts";
 import type { RabbitMqAccess } from "./access.ts";
+import { DEFINITIONS_LIMIT } from "../syntax/limits.ts";
+import { type InputLimit, readStreamWithin } from "../../terminal/bounded_input.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import type { JsonObject } from "./fields.ts";
@@ -14,6 +16,11 @@ import type { ChosenPolicies, PolicyChoices } from "./policy_set.ts";
 
 /** An export of many thousand queues is slow. */
 const TIMEOUT_MS = 120_000;
+
+const RESPONSE_LIMIT: InputLimit = {
+  ...DEFINITIONS_LIMIT,
+  fix: "export each virtual host to a file, and pass those",
+};
 
 const COLUMNS = "columns=vhost,name,policy,operator_policy,effective_policy_definition";
 
@@ -59,8 +66,14 @@ export function openManagementApi(
         redirect: "manual",
         signal: ended,
       });
-      text = await response.text();
+      const bytes = await readStreamWithin(
+        response.body,
+        `the response of ${name}`,
+        RESPONSE_LIMIT,
+      );
+      text = new TextDecoder().decode(bytes);
     } catch (cause) {
+      if (cause instanceof CommandError) throw cause;
       if (signal.aborted) throw new CommandError("interrupted", ExitCode.interrupted, { cause });
       const reason = ((cause as Error).cause as Error | undefined ?? cause as Error).message;
       throw new CommandError(

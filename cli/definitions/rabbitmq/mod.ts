@@ -42,9 +42,11 @@ export function convertRabbitMq(
   const all = Array.from(file.vhosts.keys(), (name) => new VirtualHost(name));
   const vhosts = new Map<string, ConvertedVhost>();
   const policies: PolicyDefinition[] = [];
+  const groups = new Map<readonly Entry[], Map<string, Entry[]>>();
   for (const [name, path] of file.vhosts) {
     const own = <T extends Entry>(entries: readonly T[]): T[] =>
-      entries.filter(({ vhost }) => vhost === name);
+      groups.getOrInsertComputed(entries, () => Map.groupBy(entries, ({ vhost }) => vhost))
+        .get(name) as T[] | undefined ?? [];
     const namespace = new Namespace(name, all);
     const set = new PolicySet(own(file.policies), namespace, file.version, choices, findings);
     const queues = own(file.queues);
