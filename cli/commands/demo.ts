@@ -4,13 +4,11 @@
  * @module
  */
 
-import { messageOf } from "../../lib/runtime/thrown.ts";
-import { InvalidTextError } from "../../lib/text/decode_text.ts";
-import { frameBytesMax } from "../../lib/wire/format/limits.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { DemoNarrator } from "../demo/demo_narrator.ts";
 import { runDemo } from "../demo/demo_run.ts";
+import { type InputLimit, readFileWithin } from "../terminal/bounded_input.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { integerFlag, textFlag } from "../flags/flags.ts";
@@ -20,18 +18,19 @@ const linesDefault = 20_000;
 /** Without `--rate`, the rate is chosen so that publishing takes at most this long. */
 const secondsDefault = 8;
 
+/** The demo keeps every line in memory. */
+const TEXT_LIMIT: InputLimit = {
+  bytesMax: 64 * 1024 * 1024,
+  kind: "the text of a demo",
+  fix: "pass a part of it, and repeat that with --lines",
+};
+
 /** Reads a file as one message per line. */
 async function readText(path: string): Promise<Uint8Array[]> {
-  try {
-    const file = await Deno.open(path);
-    const lines = await Array.fromAsync(readLines(file.readable, path, frameBytesMax));
-    if (lines.length === 0) throw new CommandError(`${path} is empty`);
-    return lines.map((line) => new TextEncoder().encode(line));
-  } catch (error) {
-    if (error instanceof CommandError || error instanceof InvalidTextError) throw error;
-    const reason = error instanceof Deno.errors.NotFound ? "no such file" : messageOf(error);
-    throw new CommandError(`cannot read ${path}: ${reason}`, ExitCode.failed, { cause: error });
-  }
+  const stream = ReadableStream.from([readFileWithin(path, TEXT_LIMIT)]);
+  const lines = await Array.fromAsync(readLines(stream, path, TEXT_LIMIT.bytesMax));
+  if (lines.length === 0) throw new CommandError(`${path} is empty`);
+  return lines.map((line) => new TextEncoder().encode(line));
 }
 
 /** Returns `count` bodies, cycling through `lines`. */

@@ -8,10 +8,17 @@ import { parse, TomlError } from "npm:smol-toml@1.9.1";
 import { decodeText } from "../../lib/text/decode_text.ts";
 import { closestWord } from "../../lib/text/edit_distance.ts";
 import { type ExplicitValue, flagName, parseFlagValue } from "./arguments.ts";
-import { fileFailure } from "../terminal/describe_error.ts";
+import { type InputLimit, readFileWithin } from "../terminal/bounded_input.ts";
 import { UsageError } from "../terminal/failures.ts";
 import type { Flag, Flags } from "./flags.ts";
 import { dirname, resolve } from "../terminal/paths.ts";
+
+/** A file with every setting and 64 nodes has less than a tenth of this size. */
+export const CONFIG_LIMIT: InputLimit = {
+  bytesMax: 256 * 1024,
+  kind: "a config file",
+  fix: "check the path",
+};
 
 /** An invalid setting. */
 export interface ConfigProblem {
@@ -58,7 +65,7 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
   const problems: ConfigProblem[] = [];
   const keys = new Map(Object.keys(flags).map((key) => [settingName(key), key]));
   // A file may have CR line ends, or the no-break spaces of a copied example. TOML allows neither.
-  const lines = decodeText(readBytes(path), path).split(/\r\n?|\n/)
+  const lines = decodeText(readFileWithin(path, CONFIG_LIMIT), path).split(/\r\n?|\n/)
     .map((line) => line.trim().replace(/^([\w-]+)\s*=\s*/, "$1 = "));
   let document: Record<string, unknown>;
   try {
@@ -67,8 +74,9 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
     if (!(error instanceof TomlError)) throw error;
     return { settings, problems: [syntaxProblem(error, lines, (name) => flags[keys.get(name)!])] };
   }
+  const firstLines = firstLinesOf(lines);
   for (const [name, value] of Object.entries(document)) {
-    const line = lineOf(name, lines);
+    const line = firstLines.get(name) ?? 1;
     const text = lines[line - 1]!;
     try {
       if (text.startsWith("[")) throw new UsageError(`sections are not supported: remove ${text}`);
@@ -90,19 +98,12 @@ export function readConfig(path: string, flags: Flags): ConfigFile {
   return { settings, problems };
 }
 
-function readBytes(path: string): Uint8Array {
-  try {
-    return Deno.readFileSync(path);
-  } catch (error) {
-    throw new UsageError(`cannot read ${path}: ${fileFailure(error)}`);
-  }
-}
-
 /** The name at the start of a line. It serves only to locate a setting in messages. */
 const NAME = /^\[*\s*["']?([\w-]+)["']?\s*[=:.\]\s]\s*/;
 
-function lineOf(name: string, lines: readonly string[]): number {
-  return Math.max(0, lines.findIndex((text) => NAME.exec(text)?.[1] === name)) + 1;
+/** The first line that starts with each name. */
+function firstLinesOf(lines: readonly string[]): Map<string | undefined, number> {
+  return new Map(lines.map((text, at) => [NAME.exec(text)?.[1], at + 1] as const).reverse());
 }
 
 function syntaxProblem(
@@ -116,7 +117,7 @@ function syntaxProblem(
   // The rest of the message quotes the file, which may contain secrets.
   const reason = message.split("\n")[0]!.replace("Invalid TOML document", "invalid TOML");
   if (flag === undefined) return { line, name, problem: reason };
-  const first = lineOf(name, lines);
+  const first = firstLinesOf(lines).get(name)!;
   const problem = first < line
     ? `${name} is already set on line ${first}: remove one of them`
     : `${invalidValueMessage(name, text.replace(NAME, ""), flag)} (${reason})`;
@@ -131,9 +132,12 @@ function unknownSettingMessage(name: string, names: Iterable<string>): string {
       : `; did you mean ${suggestion}?`);
 }
 
+/** The lookbehind keeps the search linear. */
+const EDGE_PUNCTUATION = /^["'“”„‘’\s]+|(?<!["'“”‘’;,\s])["'“”‘’;,\s]+$/g;
+
 /** Suggests the correct form of an invalid TOML value, such as an unquoted string. */
 function invalidValueMessage(name: string, written: string, flag: Flag): string {
-  const text = written.replace(/(^|\s)#.*$/s, "").replaceAll(/^["'“”„‘’\s]+|["'“”‘’;,\s]+$/g, "");
+  const text = written.replace(/(^|\s)#.*$/s, "").replaceAll(EDGE_PUNCTUATION, "");
   const isSwitch = flag.kind === "switch" || flag.kind === "toggle";
   const corrected = isSwitch
     ? String(!/^(no|off|false)$/i.test(text))

@@ -7,9 +7,9 @@
 
 import { messageOf } from "../../lib/runtime/thrown.ts";
 import { InvalidTextError } from "../../lib/text/decode_text.ts";
-import { concat } from "../terminal/std.ts";
+import { countValues } from "../../lib/text/lossless_json.ts";
 import { frameBytesMax } from "../../lib/wire/format/limits.ts";
-import { ExitCode } from "../terminal/exit_codes.ts";
+import { type InputLimit, readStreamWithin } from "../terminal/bounded_input.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatCount } from "../terminal/format.ts";
 import { readLines } from "../terminal/lines.ts";
@@ -42,10 +42,19 @@ export interface SourceSwitches {
 
 const encoder = new TextEncoder();
 
-/**
- * The longest JSON line that is accepted. JSON escaping takes up to six characters per body byte.
- */
-const recordBytesMax = 6 * frameBytesMax;
+const MESSAGE_LIMIT: InputLimit = {
+  bytesMax: frameBytesMax,
+  kind: "a message",
+  fix: "store the data elsewhere, and publish a reference to it",
+};
+
+/** The most JSON values in a line. Only headers and a checkpoint can have many. */
+export const LINE_VALUES_MAX = 131_072;
+
+/** Counts an escape as one character, because JSON takes up to six for one byte of a body. */
+function unescapedLength(json: string): number {
+  return json.replaceAll(/\\(?:u....|.)/g, "_").length;
+}
 
 /** Selects the source without reading from it. `body` is the BODY argument, if given. */
 export function messageSource(
@@ -66,7 +75,7 @@ export function messageSource(
     return singleMessage(() => encoder.encode(body));
   }
   const { stdin } = terminal;
-  if (whole) return singleMessage(() => readAll(stdin));
+  if (whole) return singleMessage(() => readStreamWithin(stdin, "stdin", MESSAGE_LIMIT));
   if (terminal.stdinIsTerminal) {
     terminal.stderr.line(
       terminal.stderr.paint.dim("Enter one message per line. Press Ctrl-D to finish."),
@@ -91,7 +100,7 @@ async function* linesOf(stdin: ReadableStream<Uint8Array>): AsyncGenerator<ReadM
 export function jsonSource(stream: ReadableStream<Uint8Array>, path?: string): MessageSource {
   async function* messages(): AsyncGenerator<ReadMessage> {
     let line = 0;
-    for await (const text of readLines(stream, path ?? "stdin", recordBytesMax)) {
+    for await (const text of readLines(stream, path ?? "stdin", frameBytesMax, unescapedLength)) {
       const message = parsePublished(text.trim(), ++line);
       if (message !== undefined) yield { ...message, line };
     }
@@ -118,27 +127,12 @@ export function atMostOne(source: MessageSource, problem: string): MessageSource
   return { ...source, messages: messages() };
 }
 
-/** Reads the whole stream. Throws if it exceeds the largest size that any server accepts. */
-async function readAll(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of stream) {
-    chunks.push(chunk);
-    bytes += chunk.length;
-    if (bytes > frameBytesMax) {
-      throw new CommandError(
-        `the input is over ${formatCount(frameBytesMax)} bytes, the largest message that any ` +
-          "server accepts",
-        ExitCode.refused,
-      );
-    }
-  }
-  return concat(chunks);
-}
-
 /** Parses a line of `flowmq sub --json` output. Skips empty lines, which editors tend to add. */
 function parsePublished(text: string, number: number): SourceMessage | undefined {
   try {
+    if (text.length > LINE_VALUES_MAX && countValues(text) > LINE_VALUES_MAX) {
+      throw new SyntaxError(`it has more than ${formatCount(LINE_VALUES_MAX)} JSON values`);
+    }
     return text === "" ? undefined : publishedMessage(JSON.parse(text));
   } catch (error) {
     throw new CommandError(

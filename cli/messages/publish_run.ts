@@ -223,8 +223,9 @@ function describeReadError(
 ): ErrorDescription {
   if (error instanceof LineTooLongError) {
     return {
-      line: `line ${error.lineNumber} is over ${formatCount(frameBytesMax)} bytes, the largest ` +
-        "message that any server accepts",
+      line:
+        `line ${error.lineNumber} of ${path} is over ${formatCount(frameBytesMax)} bytes, the ` +
+        "largest message that any server accepts: put each message on its own line",
       exitCode: ExitCode.refused,
     };
   }

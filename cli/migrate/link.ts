@@ -59,6 +59,12 @@ interface Content {
 
 const CHANNEL = 1;
 const FRAME_MAX = 128 * 1024;
+
+/** The largest frame that is accepted if the broker offers more than the default. */
+const OFFERED_FRAME_MAX = 16 * 1024 * 1024;
+
+/** The highest `max_message_size` that RabbitMQ allows. */
+const BODY_BYTES_MAX = 512 * 1024 * 1024;
 const HEARTBEAT_SECONDS = 10;
 const CLOSE_TIMEOUT_MS = 2_000;
 
@@ -135,7 +141,8 @@ export class Link {
       response: new TextEncoder().encode(`\0${user}\0${password}`),
       locale: "en_US",
     });
-    const frameMax = (await this.#expect("connection.tune")).frameMax || FRAME_MAX;
+    const { frameMax: offered } = await this.#expect("connection.tune");
+    const frameMax = Math.min(offered || FRAME_MAX, OFFERED_FRAME_MAX);
     this.#parser.frameMax = this.#output.frameMax = frameMax;
     const tuning = { channelMax: CHANNEL, frameMax, heartbeat: HEARTBEAT_SECONDS };
     this.#frames().method(0, { kind: "connection.tune-ok", ...tuning });
@@ -338,7 +345,12 @@ export class Link {
     const content = this.#content!;
     if (type === FrameType.header) {
       payload.skip(4);
-      content.body = new Uint8Array(payload.longlong());
+      const size = payload.longlong();
+      if (size > BODY_BYTES_MAX) {
+        const problem = `a message of ${size} bytes, and the limit is ${BODY_BYTES_MAX}`;
+        throw new AmqpError("PRECONDITION_FAILED", problem);
+      }
+      content.body = new Uint8Array(size);
       content.properties = payload.bytes.slice(payload.at, payload.end);
     } else {
       content.body.set(payload.bytes.subarray(payload.at, payload.end), content.received);

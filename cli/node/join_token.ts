@@ -122,7 +122,9 @@ function parse(text: string, path: string): JoinToken {
     const { login, endsAtMs, files } = JSON.parse(atob(encoded)) as JoinToken;
     const known = Object.fromEntries(NODE_FILES.map((name) => [name, files[name]!]));
     const isComplete = [login, ...Object.values(known)].every((one) => typeof one === "string");
-    if (isComplete && Number.isFinite(endsAtMs)) return { login, endsAtMs, files: known };
+    if (isComplete && Number.isFinite(endsAtMs) && endsAtMs >= 0) {
+      return { login, endsAtMs, files: known };
+    }
   } catch {
     // Reported below.
   }

@@ -23,6 +23,7 @@ export class LineTooLongError extends Error {
  * `lengthMax` throws a {@linkcode LineTooLongError} after the preceding lines are yielded.
  *
  * @param source Names the stream in errors.
+ * @param lengthOf Measures a part of a line.
  * @throws {InvalidTextError} If the stream is not text, or its lines end in `\r` alone.
  *
  * @example
@@ -37,17 +38,21 @@ export async function* readLines(
   stream: AsyncIterable<Uint8Array>,
   source: string,
   lengthMax: number,
+  lengthOf: (text: string) => number = (text) => text.length,
 ): AsyncGenerator<string> {
   let number = 1;
   let line = "";
+  let length = 0;
   for await (const text of decodeTextStream(stream, source)) {
     const pieces = text.split("\n");
     for (const [index, piece] of pieces.entries()) {
       line += piece;
-      if (line.length > lengthMax) throw new LineTooLongError(number, lengthMax);
+      length += lengthOf(piece);
+      if (length > lengthMax) throw new LineTooLongError(number, lengthMax);
       if (index === pieces.length - 1) break;
       yield contentOf(line);
       line = "";
+      length = 0;
       number++;
     }
   }

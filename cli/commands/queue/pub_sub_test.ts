@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { fastTerminal, flowmq, withNode } from "../../_testing.ts";
+import { jsonSource } from "../../messages/message_source.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/_memory_terminal.ts";
 import { until } from "../../../tests/waiting.ts";
@@ -187,8 +188,31 @@ Deno.test("flowmq pub --whole stops reading at the maximum message size", async 
     });
     const { code, stderr } = await call("pub q --whole", new MemoryTerminal({ stdin }));
     assertEquals([code, chunks < 28], [ExitCode.refused, true]);
-    assertMatch(stderr.join(), /the input is over 25,165,824 bytes, the largest message/);
+    assertMatch(stderr.join(), /stdin is larger than 24MiB, the limit for a message: /);
   });
+});
+
+Deno.test("flowmq pub --from-json refuses an endless line, and a line of too many values", async () => {
+  await withNode(async (call) => {
+    let chunks = 0;
+    const stdin = new ReadableStream<Uint8Array>({
+      pull(controller) {
+        chunks++;
+        controller.enqueue(new Uint8Array(1 << 20).fill(0x61));
+      },
+    });
+    const { code, stderr } = await call("pub q --from-json", new MemoryTerminal({ stdin }));
+    assertEquals([code, chunks < 28], [ExitCode.refused, true]);
+    assertMatch(stderr.join(), /line 1 of stdin is over 25,165,824 bytes/);
+    const values = await call("pub q --from-json", `[${"{},".repeat(200_000)}`);
+    assertMatch(values.stderr.join(), /line 1 .* more than 131,072 JSON values/);
+  });
+});
+
+Deno.test("the escapes of a JSON line do not count toward its limit", async () => {
+  const line = JSON.stringify({ body: "\0".repeat(5 << 20) });
+  const [message] = await Array.fromAsync(jsonSource(new Blob([line]).stream()).messages);
+  assertEquals(message!.body.length, 5 << 20);
 });
 
 Deno.test("flowmq sub --fail-empty signals by its exit code that no message arrived", async () => {

@@ -1,7 +1,11 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import * as fc from "fast-check";
+import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { crc32c } from "../../../storage/mod.ts";
 import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { type PartitionInfo, SettleOperation } from "../../queue/mod.ts";
 import {
+  concatBytes,
   decodeMessage,
   decodeUtf8,
   encodeTransfer,
@@ -12,7 +16,14 @@ import {
   publishCount,
 } from "../../../lib/wire/mod.ts";
 import { backupOf, createQueue, sampleBackup, sampleShards, ShardOfOne } from "./_testing.ts";
-import { type BackupHeader, encodeBackupHeader } from "./backup_format.ts";
+import {
+  type BackupHeader,
+  blockHeaderBytes,
+  BlockKind,
+  decodeBlockHeader,
+  encodeBackupHeader,
+  encodeBlockHeader,
+} from "./backup_format.ts";
 import { BackupFileError, BackupReader } from "./backup_reader.ts";
 
 /** Cuts bytes into pieces, as a pipe would. */
@@ -78,6 +89,48 @@ Deno.test("a backup with one flipped bit is rejected", async () => {
     damaged[at]! ^= 1 << at % 8;
     await readError(damaged);
   }
+});
+
+Deno.test("sizes are checked before they are allocated, even if their checksum is right", async () => {
+  const head = headOf(await sampleBackup());
+  const { bytes: lines, crc } = encodeBackupHeader(head);
+  const packed = zstdCompressSync(new Uint8Array(1 << 20));
+  const claiming = (bytes: number): Uint8Array => {
+    const block = { kind: BlockKind.state, shard: 0, packedBytes: packed.length, bytes };
+    const header = encodeBlockHeader({ ...block, crc: crc32c(packed) }, crc);
+    return concatBytes([lines, header.bytes, packed]);
+  };
+  assertStringIncludes(await readError(claiming(2 ** 31)), "larger than the limit");
+  assertStringIncludes(await readError(claiming(10)), "is corrupt");
+  const manyShards = encodeBackupHeader({ ...head, shards: 2 ** 31 }).bytes;
+  assertStringIncludes(await readError(manyShards), "invalid number of shards");
+});
+
+Deno.test("fuzz: a backup with changed data and right checksums is read or rejected", async () => {
+  const sample = await sampleBackup();
+  const lines = encodeBackupHeader(headOf(sample));
+  const changes = fc.array(fc.tuple(fc.nat(3), fc.noBias(fc.nat()), fc.nat(255)), { maxLength: 3 });
+  const property = fc.asyncProperty(changes, async (all) => {
+    const pieces = [lines.bytes];
+    let [oldCrc, newCrc] = [lines.crc, lines.crc];
+    for (let at = lines.bytes.length, number = 0; at < sample.length; number++) {
+      const block = decodeBlockHeader(sample.subarray(at), oldCrc)!;
+      at += blockHeaderBytes + block.packedBytes;
+      const data = zstdDecompressSync(sample.subarray(at - block.packedBytes, at));
+      for (const [of, place, byte] of all) if (of === number) data[place % data.length] = byte;
+      const packed = zstdCompressSync(data);
+      const changed = { ...block, packedBytes: packed.length, crc: crc32c(packed) };
+      const header = encodeBlockHeader(changed, newCrc);
+      pieces.push(header.bytes, packed);
+      [oldCrc, newCrc] = [block.headCrc, header.crc];
+    }
+    try {
+      await Array.fromAsync((await BackupReader.open(pieces, "shop.backup")).entries());
+    } catch (error) {
+      if (!(error instanceof BackupFileError)) throw error;
+    }
+  });
+  await fc.assert(property);
 });
 
 Deno.test("missing and extra blocks are detected", async () => {

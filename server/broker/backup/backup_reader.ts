@@ -8,6 +8,8 @@
  */
 
 import { zstdDecompressSync } from "node:zlib";
+import { COMMAND_BOUNDS, isIntegerIn } from "../../../format/limits.ts";
+import { messageOf } from "../../../lib/runtime/thrown.ts";
 import {
   FEATURE_LEVEL,
   LiveEntries,
@@ -15,20 +17,8 @@ import {
   ShardMachine,
   type Transfer,
 } from "../../queue/mod.ts";
-import {
-  crc32c,
-  decodeRecords,
-  IndexSet,
-  MalformedRecordError,
-  type RecordEntry,
-} from "../../../storage/mod.ts";
-import {
-  concatBytes,
-  decodePart,
-  decodeUtf8,
-  MalformedFrameError,
-  partBytesAt,
-} from "../../../lib/wire/mod.ts";
+import { crc32c, decodeRecords, IndexSet, type RecordEntry } from "../../../storage/mod.ts";
+import { concatBytes, decodePart, decodeUtf8, partBytesAt } from "../../../lib/wire/mod.ts";
 import {
   type BackupHeader,
   backupVersion,
@@ -41,6 +31,9 @@ import { UNSENT_ID } from "./pending_copies.ts";
 
 /** The maximum size of a header line. */
 const headBytesMax = 1 << 20;
+
+/** A block has at most one snapshot part of 1 GiB, after others that did not fill it. */
+const blockBytesMax = (1024 + 64) << 20;
 
 /** A restore completes the transfers to a topic, even if the topic was full. */
 const SAVED_LIMITS = {
@@ -251,7 +244,7 @@ class BlockReader {
     if (this.#crc !== parseInt(match[2]!, 16)) {
       throw this.corruptError("header checksum mismatch");
     }
-    const head: BackupHeader = JSON.parse(decodeUtf8(second));
+    const head: BackupHeader = this.check(() => ({ ...JSON.parse(decodeUtf8(second)) }));
     if (Number(match[1]) > backupVersion) {
       throw new BackupFileError(
         `Cannot read ${this.#name}: it was created by flowmq ${head.program}. ` +
@@ -266,6 +259,9 @@ class BlockReader {
           `Use flowmq 0.${head.level + 1}.0 or later`,
       );
     }
+    if (!isIntegerIn(head.shards, 1, COMMAND_BOUNDS.shardCountMax)) {
+      throw this.corruptError("invalid number of shards");
+    }
     return head;
   }
 
@@ -273,9 +269,13 @@ class BlockReader {
     const head = decodeBlockHeader(await this.#readExactly(blockHeaderBytes), this.#crc);
     if (head === undefined) throw this.corruptError("checksum mismatch");
     this.#crc = head.headCrc;
+    if (Math.max(head.packedBytes, head.bytes) > blockBytesMax) {
+      throw this.corruptError(`a block is larger than the limit of ${blockBytesMax} bytes`);
+    }
     const packed = await this.#readExactly(head.packedBytes);
     if (crc32c(packed) !== head.crc) throw this.corruptError("checksum mismatch");
-    const bytes = new Uint8Array(zstdDecompressSync(packed));
+    const options = { maxOutputLength: head.bytes + 1 };
+    const bytes = this.check(() => new Uint8Array(zstdDecompressSync(packed, options)));
     if (bytes.length !== head.bytes) throw this.corruptError("length mismatch");
     return { kind: head.kind, shard: head.shard, bytes };
   }
@@ -292,14 +292,11 @@ class BlockReader {
     try {
       return work();
     } catch (error) {
-      const isMalformed = error instanceof RangeError || error instanceof MalformedFrameError ||
-        error instanceof MalformedRecordError;
-      if (!isMalformed) throw error;
-      throw this.corruptError(error.message, error);
+      throw this.corruptError(messageOf(error), error);
     }
   }
 
-  corruptError(reason: string, cause?: Error): BackupFileError {
+  corruptError(reason: string, cause?: unknown): BackupFileError {
     return new BackupFileError(
       `Cannot read ${this.#name}: the file is corrupt (${reason}). ` +
         "Use another copy, or an earlier backup",
