@@ -6,7 +6,15 @@
 
 import { pathFlag } from "../../flags/flags.ts";
 import { readFile } from "../../node/secret_file.ts";
+import { type InputLimit, readStreamWithin } from "../../terminal/bounded_input.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
+
+/** Kubernetes stores no object of more than 1.5 MiB. */
+const RESPONSE_LIMIT: InputLimit = {
+  bytesMax: 4 * 1024 * 1024,
+  kind: "a response of Kubernetes",
+  fix: "check KUBERNETES_SERVICE_HOST",
+};
 
 const TIMEOUT_MS = 10_000;
 
@@ -42,7 +50,8 @@ export function kubernetesApi(serviceAccount: string, terminal: Terminal): Kuber
         signal: AbortSignal.timeout(TIMEOUT_MS),
         ...(body && { method: "POST", body: JSON.stringify(body) }),
       });
-      const text = await response.text();
+      const bytes = await readStreamWithin(response.body, origin + path, RESPONSE_LIMIT);
+      const text = new TextDecoder().decode(bytes);
       if (response.status === tolerated) return undefined;
       if (!response.ok) throw new Error(`${response.status} ${text.slice(0, 200)}`);
       return JSON.parse(text);
