@@ -87,6 +87,10 @@ const STAY_OPEN = /^sed '(.+)' flowmq.yaml/m.exec(
   Deno.readTextFileSync(`${repositoryRoot}docs/operations/kubernetes.md`),
 )![1]!;
 
+/** A sed script that adds the variable below `FLOWMQ_SECURE_DIR`. */
+const ADD_INSECURE =
+  '/name: FLOWMQ_SECURE_DIR/ { p; s/SECURE_DIR, value: .secure/INSECURE, value: "true"/; }';
+
 function apply(mq: Installation, path: string, tag: string, edit = ""): Promise<string> {
   const image = `s|ghcr.io/OWNER/NAME:.*|${IMAGE_REPOSITORY}:${tag}|`;
   return mq.kubectl(`apply -f <(sed '${image}; ${edit}' ${path})`);
@@ -143,7 +147,7 @@ async function defaults(cluster: KubernetesCluster): Promise<void> {
   console.log("  an open release refuses the defaults");
 }
 
-/** The open manifest of the last release, upgraded with `kubectl apply`. */
+/** The open manifest of the last release, upgraded and secured with `kubectl apply`. */
 async function manifest(cluster: KubernetesCluster): Promise<void> {
   const mq = await Installation.prepare(cluster, "plain", "flowmq");
   await mq.kubectl("create configmap flowmq-bootstrap --from-literal allow=true");
@@ -151,7 +155,11 @@ async function manifest(cluster: KubernetesCluster): Promise<void> {
   await mq.settled(3);
   await mq.kubectl("delete configmap flowmq-bootstrap");
   await mq.fillBacklog();
-  const load = await Load.start(mq.host, {});
+  const folder = await secure(mq);
+  const secured = mq.access;
+  // An open cluster ignores the token.
+  mq.access = { token: secured.token! };
+  const load = await Load.start(mq.host, mq.access);
   await load.step("the first upgraded pod refuses to lock the clients out", async () => {
     await apply(mq, manifestPath, "current");
     await cluster.retry("kubectl --namespace plain logs flowmq-2 | grep clusters-without-tls");
@@ -168,7 +176,16 @@ async function manifest(cluster: KubernetesCluster): Promise<void> {
       })
     );
   });
+  await load.step("add TLS and authentication", async () => {
+    await mq.kubectl(`create secret generic flowmq-secure --from-file '${folder}'`);
+    await apply(mq, manifestPath, "current", ADD_INSECURE);
+    await mq.settled(3);
+  });
   await load.finish();
+  mq.access = secured;
+  await apply(mq, manifestPath, "current");
+  await mq.settled(3);
+  await assertRejects(() => connect(mq.host, { token: secured.token!, connectTimeoutMs: 2_000 }));
   await mq.checkBacklog();
   await mq.remove();
 }
