@@ -146,9 +146,14 @@ for (const seed of [1, 2]) {
       const [all, ours] = [`${directory}/all`, `${directory}/ours`];
       const selection = ["--queue", `${OURS}.*`, "--queue", `topic:${OURS}.*`];
       const secrets: string[] = [THEIRS];
+      let revokedHash = "";
       await withNode(async (call, server) => {
         await using admin = await connect(server);
         const { token: adminToken } = await admin.users.add("root", ["admin"]);
+        const tokenFile = `${directory}/token`;
+        Deno.writeTextFileSync(tokenFile, adminToken, { mode: 0o600 });
+        revokedHash = hashToken((await admin.users.add("removed", ["monitor"])).token);
+        await admin.users.remove("removed");
         await using clients = new AsyncDisposableStack();
         for (const tenant of TENANTS) {
           const { token } = await admin.users.add(`${tenant}-user`, ["admin"], { sqs: true });
@@ -162,7 +167,7 @@ for (const seed of [1, 2]) {
         }
         secrets.push((await mingle(admin, random)).slice(0, 32));
         for (const words of [[all], [ours, ...selection]]) {
-          assertEquals((await call(["backup", ...words, "--token", adminToken])).stderr, []);
+          assertEquals((await call(["backup", ...words, "--token-file", tokenFile])).stderr, []);
         }
       }, { shards: 1 });
 
@@ -172,6 +177,7 @@ for (const seed of [1, 2]) {
         const at = ourText!.indexOf(secret);
         assertEquals(at, -1, JSON.stringify(ourText!.slice(Math.max(0, at - 100), at + 100)));
       }
+      assertEquals(ourText!.includes(revokedHash), false);
       const backup = await BackupReader.open([Deno.readFileSync(ours)], ours);
       const policies = backup.machines[0]!.catalog!.policies.list();
       assertEquals(policies.map(({ name }) => name), [`${OURS}-policy`]);
