@@ -134,7 +134,7 @@ const urlText = sentence("http:// / [ ] ::1 % eth0 : 80 a . @ ? # \r\n host: con
 
 fuzz("a request target with its host", fc.tuple(urlText, urlText), ([host, target]) => {
   repairHead(Buffer.from(`GET ${target} HTTP/1.1\n${host}\n\n`));
-  new URL(requestUrl("http", host, target, streamOf(new Uint8Array())));
+  new URL(requestUrl(host, target, streamOf(new Uint8Array())));
 }, RequestError);
 
 const PARAMETERS = {
@@ -274,8 +274,7 @@ Deno.test("inputs that invite backtracking or copying take linear time", () => {
     duration: () => assertThrows(() => query(`wait=${digits}`), RequestError),
     headers: () => query(repeated((at) => `header=h${at}:`)),
     tags: () => query(repeated((at) => `tag=t${at}=`)),
-    host: () =>
-      assertThrows(() => requestUrl("http", host, "/", streamOf(new Uint8Array())), RequestError),
+    host: () => assertThrows(() => requestUrl(host, "/", streamOf(new Uint8Array())), RequestError),
     number: () => assertThrows(() => checkMessageAttributes(number), SqsError),
     signedHeaders: () =>
       verify(signedRequest(CREDENTIAL, `${"note;".repeat(5_000)}host`, "", "x".repeat(60_000))),

@@ -186,7 +186,7 @@ export const nodeSettings = withVariables({
   ...securityFlags,
   insecure: switchFlag({
     help: "Allow ports beyond loopback without TLS or credentials, for a private network or " +
-      "behind a proxy that ends TLS.",
+      "behind a proxy that ends TLS. With certificates and the peer secret, it makes TLS optional.",
   }),
   logFormat: choiceFlag(logFormats, {
     help: "The format of log lines on stderr.",

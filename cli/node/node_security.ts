@@ -33,7 +33,7 @@ export const securityFlags = {
   tlsKey: pathFlag({ help: "Private key for --tls-cert." }),
   tlsClientCa: pathFlag({ help: "Require client certificates signed by this CA (mutual TLS)." }),
   peerTlsCert: pathFlag({
-    help: "Enable TLS between nodes, with this certificate. Set it on all nodes or on none.",
+    help: "Enable TLS between nodes, with this certificate.",
   }),
   peerTlsKey: pathFlag({ help: "Private key for --peer-tls-cert." }),
   peerTlsCa: pathFlag({ help: "The CA that signed the certificates of all nodes." }),
@@ -65,7 +65,10 @@ type NodeSecurity =
  * @throws {UsageError} If a file is missing or invalid.
  */
 export async function nodeSecurity(
-  values: FlagValues<typeof securityFlags> & AddressSettings & { readonly data: string },
+  values: FlagValues<typeof securityFlags> & AddressSettings & {
+    readonly data: string;
+    readonly insecure?: boolean;
+  },
   log: Logger,
   terminal: Pick<Terminal, "onReload">,
 ): Promise<NodeSecurity> {
@@ -93,6 +96,10 @@ export async function nodeSecurity(
   if (folder !== undefined && [cert, peerCert].includes(inFolder(SecureFile.cert))) {
     checkIsNodeFolder(folder, defaultFolder);
   }
+  const peerSecret = secretIn(peerSecretFile ?? inFolder(SecureFile.peerSecret));
+  // This lets peers and clients move to TLS one at a time. Without the secret, only TLS
+  // authenticates a peer.
+  const optional = values.insecure && peerSecret !== undefined ? { isOptional: true } : {};
   const isSame = cert === peerCert && key === peerKey && clientCa === undefined;
   const { forNodes, forClients } = hostsOf(values);
   const peerTls = peerCert === undefined ? undefined : await CertificateFiles.open(
@@ -104,17 +111,16 @@ export async function nodeSecurity(
       hosts: isSame ? [...forNodes, ...forClients] : forNodes,
     },
     log,
-    ({ cert, key, expiry, cas }) => ({ cert, key, ...expiry, caCerts: cas }),
+    ({ cert, key, expiry, cas }) => ({ cert, key, ...expiry, ...optional, caCerts: cas }),
   );
   const tls = isSame ? peerTls : cert === undefined ? undefined : await CertificateFiles.open(
     { cert, key: key!, ca: clientCa, isSignedByCa: false, hosts: forClients },
     log,
     ({ cert, key, expiry, cas }) => {
-      const mutual = clientCa === undefined ? {} : { clientCa: cas.join("") };
+      const mutual = clientCa === undefined ? optional : { clientCa: cas.join("") };
       return { cert, key, ...expiry, ...mutual };
     },
   );
-  const peerSecret = secretIn(peerSecretFile ?? inFolder(SecureFile.peerSecret));
   const adminToken = secretIn(adminTokenFile ?? inFolder(SecureFile.adminToken));
 
   const watched = [...new Set([tls, peerTls])].filter((one) => one !== undefined);

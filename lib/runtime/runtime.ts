@@ -149,6 +149,8 @@ export interface ServerTls {
    * Requires client certificates issued by this CA. @default {no client certificate is required}
    */
   readonly clientCa?: string;
+  /** Also accepts connections without TLS, unless `clientCa` is set. @default {false} */
+  readonly isOptional?: boolean;
 }
 
 /** This thread's end of the channel to another thread of the process. */

@@ -8,6 +8,7 @@
 import { isError } from "./realms.ts";
 
 const closedDuringHandshake = "it closed the connection during the TLS handshake";
+const withoutTls = "it does not use TLS";
 
 /** A TLS connection failed. The message is phrased to follow the peer's name. */
 export class TlsError extends Error {
@@ -16,6 +17,11 @@ export class TlsError extends Error {
   /** Whether the failure may be transient: the peer may just be shutting down. */
   get isTransient(): boolean {
     return this.message === closedDuringHandshake;
+  }
+
+  /** Whether the peer responded in plaintext. */
+  get isPlaintext(): boolean {
+    return this.message === withoutTls;
   }
 }
 
@@ -59,7 +65,7 @@ const failures: readonly (readonly [RegExp, string])[] = [
     /Unable to decode key|failed to parse private key/,
     "the private key is corrupt or of an unsupported type: use EC, Ed25519, or RSA with at least 2048 bits",
   ],
-  [/corrupt message|WRONG_VERSION_NUMBER/, "it does not use TLS"],
+  [/corrupt message|WRONG_VERSION_NUMBER/, withoutTls],
   [/unexpected end of file|before secure TLS/, closedDuringHandshake],
 ];
 

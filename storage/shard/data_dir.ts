@@ -142,6 +142,11 @@ export interface DataDirectoryMeta {
    * changed `--listen`.
    */
   readonly isPeerOnListenHost?: boolean;
+  /**
+   * `needsSecret`: the cluster has users, so the node needs a credential for its peers. `closed`:
+   * all members have had the peer secret, so a peer without it is never admitted again.
+   */
+  readonly peerPort?: "needsSecret" | "closed";
   readonly split?: SplitRecord;
 }
 
@@ -419,7 +424,12 @@ export class DataDirectory {
   async setOrigin(
     facts: Pick<
       DataDirectoryMeta,
-      "isCopy" | "contestedAddress" | "divergedShard" | "stoppedProcess" | "isPeerOnListenHost"
+      | "isCopy"
+      | "contestedAddress"
+      | "divergedShard"
+      | "stoppedProcess"
+      | "isPeerOnListenHost"
+      | "peerPort"
     >,
   ): Promise<void> {
     const names = Object.keys(facts) as (keyof typeof facts)[];

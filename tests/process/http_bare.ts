@@ -21,7 +21,6 @@ import { Scheduler } from "../../lib/runtime/scheduler.ts";
 
 const { clock, listen } = denoNodeRuntime();
 const transport: Transport = {
-  scheme: "http",
   clock,
   timeouts: defaultTimeouts,
   memory: new MemoryLimit(new BufferPool(httpLimits.bufferBytesDefault), clock),

@@ -94,6 +94,7 @@ function jsonOf(
       quotas: status.quotas,
       clockAheadMs: status.clockAheadMs,
       isExposed: status.isExposed,
+      isPeerPortOpen: status.isPeerPortOpen,
       failedLogins: status.failedLogins,
       certificateEndsAtMs: status.certificateEndsAtMs,
       certificateOverdueAtMs: status.certificateOverdueAtMs,
@@ -167,8 +168,16 @@ function paintRole(role: string, paint: Paint): string {
   return role === "leader" ? paint.bold(role) : role === "learner" ? paint.yellow(role) : role;
 }
 
-/** Warns if remote clients can connect without authentication. */
+/** Warns if remote clients or peers can connect without authentication. */
 function openAccessNotes({ nodes }: ClusterHealth): string[] {
+  const open = nodes.filter(({ status }) => status?.isPeerPortOpen).map(({ id }) => id);
+  const peerNote = `The peer port of ${formatNodeIds(open)} is open: anyone who reaches it can ` +
+    "take a member's place. It closes once all nodes have the same --peer-secret-file, or their " +
+    "folder from flowmq secure init";
+  return [...open.length > 0 ? [peerNote] : [], ...openClientNotes(nodes)];
+}
+
+function openClientNotes(nodes: readonly NodeHealth[]): string[] {
   if (!nodes.some(({ status }) => status?.isExposed)) return [];
   return [
     "Any client that reaches the cluster can read and change every queue. Require authentication with: flowmq user add NAME --allow admin",

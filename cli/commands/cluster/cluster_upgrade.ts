@@ -24,6 +24,9 @@ import {
   memoryWarnings,
   upgradeProblems,
 } from "../../messages/upgrade_check.ts";
+import { SECURING_STEPS, unsecuredPortProblems } from "../../messages/upgrade_security.ts";
+import { tlsOf } from "../../messages/cluster_client.ts";
+import type { TlsSettings } from "../../../lib/runtime/runtime.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { causesOf, CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
@@ -40,6 +43,17 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
   const { nodes } = await client.cluster.metadata();
   const views = await viewNodes(client, nodes, servers);
   return { health: healthOf(views), versions: versionsOf(views) };
+}
+
+/** Inspects the cluster, and also lists the ports that this version would refuse to open. */
+async function inspectPorts(client: Client, servers: readonly string[], tls?: TlsSettings) {
+  const { health, versions } = await inspectCluster(client, servers);
+  const members = health.leaderless.length > 0 ? [] : await client.cluster.nodes().catch(() => []);
+  const problems = health.nodes.map(({ id, status }) => {
+    const peerAddress = members.find(({ nodeId }) => nodeId === id)?.peerAddress;
+    return status === undefined ? [] : unsecuredPortProblems(status, peerAddress, tls);
+  });
+  return { health, versions, unsecured: (await Promise.all(problems)).flat() };
 }
 
 /** The result for a node that the client rejects as too old. Rethrows any other error. */
@@ -71,6 +85,9 @@ const clusterUpgradeCheck = clusterCommand({
     "the steps of an upgrade that stops all nodes.",
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
+    "A port beyond loopback needs TLS and a credential. For a cluster that lacks them, the " +
+    "command prints the steps that secure it. It cannot see the peer secret or the HTTP and AMQP " +
+    "addresses, so also run flowmq config check on each node.",
     "It also warns if the queues exceed their memory budget.",
   ],
   examples: {
@@ -79,17 +96,20 @@ const clusterUpgradeCheck = clusterCommand({
   },
 
   async answer({ flags }, withCluster) {
-    const inspected = await withCluster((client) => inspectCluster(client, flags.server))
+    const inspected = await withCluster((client) =>
+      inspectPorts(client, flags.server, tlsOf(flags))
+    )
       .catch(tooOldResult);
     if ("exitCode" in inspected) return inspected;
-    const { health, versions } = inspected;
+    const { health, versions, unsecured } = inspected;
     const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
     const warnings = old.length > 0 || versions.next !== undefined ? memoryWarnings(health) : [];
-    const obstacles = upgradeProblems(version, health, versions);
+    const obstacles = [...upgradeProblems(version, health, versions), ...unsecured];
     const needsFullStop = old.some(isTooOld);
     const notes = needsFullStop ? [...FULL_STOP_STEPS] : [
       ...warnings.map((text) => `Warning: ${text}`),
       ...describeUpgradeBlockers(versions),
+      ...unsecured.length > 0 ? SECURING_STEPS : [],
     ];
     const [before, newest] = LEVEL_VERSIONS.slice(-2);
     if (!needsFullStop && old.some((one) => compareVersions(one, newest!) < 0)) {

@@ -9,7 +9,7 @@ import { setTcpOption, tuneListener } from "./deno_libc.ts";
 import { ClosedSockets } from "./deno_closed_sockets.ts";
 import { denoByteStream } from "./deno_stream.ts";
 import { tlsByteStream } from "./deno_tls.ts";
-import { listenMutualTls } from "./deno_mutual_tls_listener.ts";
+import { listenWithSockets } from "./deno_socket_listener.ts";
 import type { Renewable } from "../renewable.ts";
 import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
 
@@ -44,7 +44,9 @@ export function denoListen(
   tls?: Renewable<ServerTls>,
   options: ListenOptions = {},
 ): Listener {
-  if (tls?.current.clientCa !== undefined) return listenMutualTls(address, tls, options);
+  if (tls !== undefined && (tls.current.clientCa !== undefined || tls.current.isOptional)) {
+    return listenWithSockets(address, tls, options);
+  }
   const { hostname } = address;
   const open = (port: number) => {
     const listener = tls === undefined

@@ -10,7 +10,7 @@ import { RefusedStreamError } from "../refused_stream.ts";
 import { Renewable } from "../renewable.ts";
 import type { ByteStream, Listener, ServerTls, TlsSettings } from "../runtime.ts";
 
-const { listen, tlsDialer } = denoNodeRuntime();
+const { dialer, listen, tlsDialer } = denoNodeRuntime();
 const endsAtMs = Infinity;
 const DAY_MS = 86_400_000;
 
@@ -62,6 +62,7 @@ async function serve(authority: Certificate, more: Partial<ServerTls> = {}) {
   const served = answerAll(listener, rejections);
   return {
     rejections,
+    address: listener.address,
     async dial(settings: TlsSettings): Promise<ByteStream> {
       for (;;) {
         try {
@@ -166,4 +167,16 @@ Deno.test("an expired client certificate is rejected even if TLS accepts it, as 
     Date.now = now;
   }
   assertMatch(server.rejections.pop() ?? "none", /has expired/);
+});
+
+Deno.test("a port with optional TLS serves clients with and without it", async () => {
+  const authority = await createAuthority();
+  await using server = await serve(authority, { isOptional: true });
+  const encrypted = await server.dial({ caCerts: [authority.cert] });
+  await ask(encrypted);
+  const plaintext = await dialer.connect(server.address);
+  // The length of a hello of 790 bytes begins like a TLS handshake.
+  await plaintext.write(new Uint8Array([0x16, 3, 0, 0]));
+  assert(await plaintext.read(new Uint8Array(1)) === 1);
+  for (const stream of [encrypted, plaintext]) stream.close();
 });

@@ -277,6 +277,11 @@ export interface NodeStatus {
    * Whether remote clients have full access without authentication.
    */
   readonly isExposed: boolean;
+  /**
+   * Whether a remote process without the peer secret can connect as a member. Absent if the node's
+   * version does not report it.
+   */
+  readonly isPeerPortOpen?: boolean;
   /** Failed authentication attempts since the node started. */
   readonly failedLogins: number;
   /** Those that the rate limit on passwords rejected. */
@@ -464,6 +469,7 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "certificateOverdueAtMs?": uint,
   "isCaExpiry?": boolean,
   isExposed: boolean,
+  "isPeerPortOpen?": boolean,
   failedLogins: uint,
   limitedLogins: uint,
   "waitsFor?": [uint],

@@ -109,6 +109,8 @@ const hello = {
   "isNew?": boolean,
   /** The authentication challenge for the receiver; absent if peer authentication is off. */
   "challenge?": bytes,
+  /** The sender has the peer secret, but omits it because the receiver last connected without. */
+  "omitsSecret?": boolean,
   /** The globally unique cluster id, once the cluster has a membership list. */
   "uid?": text,
   /**
@@ -186,6 +188,8 @@ const nodeState = {
   "activeAtMs?": uint,
   /** The shards whose replicas on this node are halted. */
   "haltedShards?": [uint],
+  /** The node admits peers without the secret (`peer_guard.ts` in `server/broker/`). */
+  "isPeerPortOpen?": boolean,
 } as const;
 
 /** The state that a node announces (`bootstrap.ts` in `server/broker/`). */

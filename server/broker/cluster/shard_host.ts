@@ -70,6 +70,8 @@ export interface ShardHost {
   readonly capacity: ClusterCapacity;
   /** Present in the thread of shard 0. */
   readonly outages?: Outages | undefined;
+  /** The members that admit peers without a credential. Present in the thread of shard 0. */
+  openPeerPorts?(): readonly NodeId[];
 
   // Node operations.
 

@@ -181,9 +181,9 @@ export interface NodeConfig {
   readonly adminRequest?: () => AdminRequest | undefined;
   /** TLS for client connections. */
   readonly tls?: Renewable<ServerTls>;
-  /** TLS for peer connections. Must be set on all nodes or none. */
+  /** TLS for peer connections. Must be set on all nodes or none, unless it is optional. */
   readonly peerTls?: Renewable<PeerTls>;
-  /** Peers without the same secret are rejected. */
+  /** Peers without the same secret are rejected. `peer_guard.ts` has the exception. */
   readonly peerSecret?: string;
   /** Allows ports beyond loopback without TLS or credentials. @default {false} */
   readonly insecure?: boolean;

@@ -237,6 +237,7 @@ class Node implements RunningNode {
     this.#peers = new NodePeers(config, runtime, {
       identity,
       members,
+      directory,
       bootstrap: this.#bootstrap,
       failure,
       log,
@@ -246,7 +247,7 @@ class Node implements RunningNode {
       isReady: () => this.#isReady,
       isReleased: () => this.#isReleased,
     });
-    const peers = this.#peers.network;
+    const { network: peers, guard: peerGuard } = this.#peers;
 
     const fail = (error: Error, shard?: ReplicaName) => failure.fail(error, shard);
     const replaced = (shard: ReplicaName, later: ReplicaId) => failure.replaced(shard, later);
@@ -304,6 +305,7 @@ class Node implements RunningNode {
       ...counters,
       capacityChanged: announce,
       halted: announce,
+      openPeerPorts: () => peerGuard.openMembers,
       outages: {
         haltedShards: (): number[] => requests.report.haltedShards(),
         isQuarantined: (partitions): boolean =>
@@ -340,6 +342,7 @@ class Node implements RunningNode {
       shardCount,
       waitsFor: () => this.#missingNodes,
       level: () => this.#level.level,
+      isPeerPortOpen: () => peerGuard.isOpen,
       httpPort: () => this.#httpPort,
       split: () => this.#split.report,
     });
@@ -431,6 +434,7 @@ class Node implements RunningNode {
       }
     });
     rounds.every(LIST_CHECK_MS, () => this.#membership.check());
+    rounds.every(LIST_CHECK_MS, () => this.#peers.guard.check());
     const balancer = this.#newBalancer();
     rounds.every(BALANCE_CHECK_MS, () => balancer.check());
     rounds.every(LIST_CHECK_MS, () => this.#split.check());
@@ -608,6 +612,7 @@ class Node implements RunningNode {
     );
     return {
       ...(haltedShards.length > 0 && { haltedShards }),
+      ...(this.#peers.guard.isOpen && { isPeerPortOpen: true }),
       ...this.#bootstrap.state,
       ...(this.#members.list && { members: this.#members.list }),
       reached: this.#peers.network.reached,

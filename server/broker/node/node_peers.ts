@@ -9,6 +9,7 @@ import type { NodeId } from "../../../raft/mod.ts";
 import { formatAddress } from "../../../lib/runtime/address.ts";
 import type { Address, Listener, NodeRuntime } from "../../../lib/runtime/runtime.ts";
 import { decodePeerState, type Frame, PeerFrameType } from "../../../lib/wire/mod.ts";
+import type { DataDirectory } from "../../../storage/mod.ts";
 import type { Bootstrap } from "../cluster/bootstrap.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
@@ -18,6 +19,7 @@ import { advertisedAddress } from "../connections/advertise.ts";
 import type { Relays } from "../connections/relay.ts";
 import { PeerAddresses } from "../peers/peer_addresses.ts";
 import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
+import { PeerGuard } from "../peers/peer_guard.ts";
 import { type PeerEvents, PeerNetwork } from "../peers/peer_network.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
 import type { NodeThread } from "../threads/node_thread.ts";
@@ -28,6 +30,7 @@ import type { NodeFailure } from "./node_failure.ts";
 export interface PeersHost {
   readonly identity: ClusterIdentity;
   readonly members: Members;
+  readonly directory: DataDirectory;
   readonly bootstrap: Bootstrap;
   readonly failure: NodeFailure;
   readonly log: Logger;
@@ -55,6 +58,7 @@ export interface PeerReceivers {
 
 export class NodePeers {
   readonly network: PeerNetwork;
+  readonly guard: PeerGuard;
   readonly #host: PeersHost;
   readonly #addresses: PeerAddresses;
   #receivers!: PeerReceivers;
@@ -62,6 +66,17 @@ export class NodePeers {
   constructor(config: NodeConfig, runtime: NodeRuntime, host: PeersHost) {
     this.#host = host;
     this.#addresses = new PeerAddresses(host.members, config.cluster, host.avoided);
+    const { members, directory, failure } = host;
+    this.guard = new PeerGuard(config, directory.meta.peerPort, {
+      members,
+      hasUsers: () => this.#receivers.thread.userShard?.machine.access.isOpen === false,
+      hasProvedSecret: (peer) => this.network.hasProvedSecret(peer),
+      changed: (peerPort) => {
+        directory.setOrigin({ peerPort }).catch((error) => failure.fail(error));
+        this.network.dropUnproved();
+        this.#receivers.thread.announcer.announce();
+      },
+    });
     this.network = new PeerNetwork(
       {
         nodeId: config.nodeId,
@@ -100,6 +115,7 @@ export class NodePeers {
     return {
       received: (from, frame) => this.#receive(from, frame),
       connectionChanged: (event, node) => this.#onConnectionChange(event, node),
+      admitsUnproved: () => this.guard.admitsUnproved,
       told: (from, clock, askedMs) => {
         const { thread, threads } = this.#receivers;
         const difference = thread.clusterView.clusterClock.onReading(from, askedMs, clock);
@@ -142,6 +158,7 @@ export class NodePeers {
     // The node state is the first frame of a connection, so no frame of a rejected peer reaches a
     // shard.
     if (tooOld !== undefined) return this.network.rejectPeer(from, tooOld);
+    this.guard.onNodeState(from, nodeState.isPeerPortOpen === true);
     this.#host.bootstrap.onNodeState(from, nodeState);
     this.#host.members.adoptIfNewer(nodeState.members);
     for (const { node, address } of nodeState.reached ?? []) this.#hint(node, address);

@@ -45,6 +45,7 @@ export interface ReportContext {
   waitsFor(): readonly NodeId[] | undefined;
   /** The feature level that the node announces. */
   level(): number;
+  isPeerPortOpen(): boolean;
   /** The HTTP port, if HTTP is enabled. */
   httpPort(): number | undefined;
   /** The nodes that run as a separate cluster since a recovery. */
@@ -111,6 +112,7 @@ export class NodeReport {
       ...(disk.snapshots.blockedBytes > 0 && { blockedSnapshotBytes: disk.snapshots.blockedBytes }),
       clockAheadMs: clusterClock.aheadMs,
       isExposed: logins.isExposed,
+      isPeerPortOpen: this.#context.isPeerPortOpen(),
       failedLogins: logins.failed + (threads?.failedLogins ?? 0),
       limitedLogins: logins.limited,
       ...(blocked.length > 0 && { blocked }),

@@ -5,15 +5,23 @@
  */
 
 import type { Dialer, NodeRuntime } from "../../../lib/runtime/runtime.ts";
+import { TlsError } from "../../../lib/runtime/tls_failure.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { PeerProofs } from "./peer_proof.ts";
 
-/** Dials peers, with TLS and the current CA certificates if configured. */
+/**
+ * Dials peers, with TLS and the current CA certificates if configured. If TLS is optional, a peer
+ * that has no certificate yet is dialed again in plaintext.
+ */
 export function peerDialer({ peerTls }: NodeConfig, { dialer, tlsDialer }: NodeRuntime): Dialer {
   if (peerTls === undefined) return dialer;
   return {
     connect(address, signal) {
-      return tlsDialer!({ caCerts: peerTls.current.caCerts }).connect(address, signal);
+      const { caCerts, isOptional } = peerTls.current;
+      return tlsDialer!({ caCerts }).connect(address, signal).catch((error) => {
+        if (!(isOptional && error instanceof TlsError && error.isPlaintext)) throw error;
+        return dialer.connect(address, signal);
+      });
     },
   };
 }

@@ -50,6 +50,11 @@ export interface PeerListenerHost {
   readonly connectionErrors: PeerConnectionErrors;
   /** Set if peer authentication is enabled. */
   readonly proofs: PeerProofs | undefined;
+  /** The proofs in use with a peer, which lack the secret while the peer does. */
+  proofsFor(peer: NodeId): PeerProofs | undefined;
+  admitsUnproved(peer: NodeId): boolean;
+  /** Adapts to the credentials in a hello. Returns `false` if the caller must redial. */
+  matchCredentials(hello: PeerHello): boolean;
   /** The streams to all other nodes of the cluster. */
   readonly outgoing: ReadonlyMap<NodeId, OutgoingStream>;
   /** The id of this process. */
@@ -324,7 +329,7 @@ export class PeerListener {
 
   /** Handles a frame during the handshake. */
   #onHandshakeFrame(connection: PeerConnection, frame: Frame): void {
-    const { proofs, outgoing } = this.#host;
+    const { proofsFor, outgoing } = this.#host;
     const { hello } = connection;
     if (hello === undefined) return this.#onHello(connection, frame);
     if (frame.type === PeerFrameType.ping) return;
@@ -333,7 +338,7 @@ export class PeerListener {
     }
     // Keep the connection open, because a wrong proof may be the response to the challenge of an
     // impostor that posed as this node.
-    if (!proofs!.accepts(hello.nodeId, frame.payload, hello.challenge!)) {
+    if (!proofsFor(hello.nodeId)?.accepts(hello.nodeId, frame.payload, hello.challenge!)) {
       connection.hasWrongProof = true;
       return;
     }
@@ -351,7 +356,7 @@ export class PeerListener {
       const reason = `The first frame must be a peer hello, but has type ${frame.type}`;
       return this.#reject(connection, reason);
     }
-    const { identity: { cluster }, proofs, outgoing } = this.#host;
+    const { identity: { cluster }, proofsFor, matchCredentials, outgoing } = this.#host;
     const hello = decodePeerHello(frame.payload);
     connection.hello = hello;
     if (this.#isUnknownMember(hello)) {
@@ -382,6 +387,11 @@ export class PeerListener {
     }
     if (!this.#admitIfUnique(connection, hello)) return;
     this.#recordAddress(hello);
+    if (!matchCredentials(hello)) {
+      connection.isClosing = true;
+      return connection.stream.close();
+    }
+    const proofs = proofsFor(hello.nodeId);
     if (proofs === undefined) return void this.#activate(connection, hello);
     proofs.challenged(hello.nodeId, hello.challenge!);
     const stream = outgoing.get(hello.nodeId)!;
@@ -474,7 +484,9 @@ export class PeerListener {
     if (!outgoing.has(nodeId) && cluster.hello.uid === undefined) {
       return `Node ${nodeId} is not in the --cluster list of node ${self}`;
     }
-    if ((hello.challenge === undefined) === (proofs === undefined)) return undefined;
+    const hasChallenge = hello.challenge !== undefined;
+    if (hasChallenge ? proofs !== undefined : this.#host.admitsUnproved(nodeId)) return undefined;
+    if (!hasChallenge && proofs === undefined) return needsSecret(self);
     const [secured, open] = proofs === undefined ? [nodeId, self] : [self, nodeId];
     return `Node ${secured} was started with certificates or a secret (--peer-tls-cert, ` +
       `--peer-secret-file), and node ${open} was not`;
@@ -493,10 +505,10 @@ export class PeerListener {
   }
 
   #trustedAddress({ nodeId, peerAddress, seal }: PeerHello): string | undefined {
-    const { proofs } = this.#host;
+    const { proofs, admitsUnproved } = this.#host;
     if (peerAddress === undefined) return undefined;
-    const isVerified = proofs === undefined ||
-      seal !== undefined && proofs.verifyAddress(nodeId, peerAddress, seal);
+    const isVerified = admitsUnproved(nodeId) ||
+      seal !== undefined && proofs?.verifyAddress(nodeId, peerAddress, seal);
     return isVerified ? peerAddress : undefined;
   }
 
@@ -538,6 +550,12 @@ export class PeerListener {
  */
 export function sameNumberReason(node: NodeId): string {
   return `Two nodes were started with --node ${node}`;
+}
+
+/** Why a node without a credential has no peers. */
+export function needsSecret(node: NodeId): string {
+  return `Node ${node} has no peer secret, which a cluster with users or a closed peer port ` +
+    "requires: restart it with --peer-secret-file, or with its folder from flowmq secure init";
 }
 
 function wrongAddressReason(self: NodeId, to: NodeId | undefined): string {

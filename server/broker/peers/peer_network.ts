@@ -39,9 +39,9 @@ import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
 import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import { OutgoingStream, type StreamEvents } from "./outgoing_stream.ts";
-import { PeerListener } from "./peer_listener.ts";
+import { needsSecret, PeerListener } from "./peer_listener.ts";
 import { PeerConnectionErrors } from "./connection_errors.ts";
-import type { PeerProofs } from "./peer_proof.ts";
+import { PeerProofs } from "./peer_proof.ts";
 
 /** The identity that this node sends to its peers. */
 export interface PeerIdentity {
@@ -64,6 +64,8 @@ export interface PeerEvents {
   received(from: NodeId, frame: Frame): void;
   /** The state of the connections to a peer has changed. */
   connectionChanged(event: PeerEvent, peer: NodeId): void;
+  /** Whether a peer needs no proof of the secret. @default {only if this node has no proofs} */
+  admitsUnproved?(peer: NodeId): boolean;
   /** A peer has sent a clock reading. `askedMs` is when it was requested, in monotonic time. */
   told?(from: NodeId, clock: PeerClock, askedMs: number): void;
   /** A peer has announced its address. */
@@ -125,6 +127,10 @@ export class PeerNetwork implements PeerConnections {
   readonly #events: PeerEvents;
   readonly #log: Logger;
   readonly #proofs: PeerProofs | undefined;
+  /** The proofs for peers that have a certificate, but not the secret. */
+  readonly #certificateProofs: PeerProofs;
+  /** The peers that last connected without this node's secret, and the proofs that they use. */
+  readonly #withoutSecret = new Map<NodeId, PeerProofs | undefined>();
   readonly #outgoing = new Map<NodeId, OutgoingStream>();
   readonly #listener: PeerListener;
   readonly #connectionErrors: PeerConnectionErrors;
@@ -146,6 +152,7 @@ export class PeerNetwork implements PeerConnections {
     const { clock } = runtime;
     this.process = 1 + Math.floor(runtime.random() * 2 ** 48);
     this.#proofs = proofs;
+    this.#certificateProofs = new PeerProofs(identity.nodeId, "", runtime.secureRandom);
     this.#identity = identity;
     this.#runtime = runtime;
     this.#events = events;
@@ -160,6 +167,9 @@ export class PeerNetwork implements PeerConnections {
       events,
       connectionErrors,
       proofs,
+      proofsFor: (peer) => this.#proofsFor(peer),
+      admitsUnproved: (peer) => this.#admitsUnproved(peer),
+      matchCredentials: (hello) => this.#matchCredentials(hello),
       outgoing,
       process: this.process,
       invite: (node, peerAddress) => {
@@ -196,14 +206,7 @@ export class PeerNetwork implements PeerConnections {
     peers: readonly NodeId[],
     addressesOf: (peer: NodeId) => readonly Address[],
   ): void {
-    for (const [id, stream] of this.#outgoing) {
-      if (peers.includes(id)) continue;
-      const { connected } = stream;
-      this.#outgoing.delete(id);
-      stream.close();
-      this.#listener.drop(id);
-      if (connected) this.#events.connectionChanged("sendingLost", id);
-    }
+    for (const id of this.#outgoing.keys()) if (!peers.includes(id)) this.#disconnect(id);
     for (const id of peers) {
       if (this.#outgoing.has(id)) continue;
       const stream = this.#streamTo(id, () => addressesOf(id));
@@ -212,8 +215,64 @@ export class PeerNetwork implements PeerConnections {
     }
   }
 
+  /** Ends both streams of a peer. */
+  #disconnect(id: NodeId, reason?: string): void {
+    const stream = this.#outgoing.get(id)!;
+    const { connected } = stream;
+    this.#outgoing.delete(id);
+    this.#withoutSecret.delete(id);
+    stream.close();
+    this.#listener.drop(id, reason);
+    if (connected) this.#events.connectionChanged("sendingLost", id);
+  }
+
+  #admitsUnproved(id: NodeId): boolean {
+    return this.#events.admitsUnproved?.(id) ?? this.#proofs === undefined;
+  }
+
+  #proofsFor(id: NodeId): PeerProofs | undefined {
+    return this.#withoutSecret.has(id) ? this.#withoutSecret.get(id) : this.#proofs;
+  }
+
+  /**
+   * Dials a peer with the credentials of its hello, because a node without the secret rejects a
+   * caller that has it. Both streams start over, so that neither outlasts the proofs it began with.
+   */
+  #matchCredentials({ nodeId, challenge, peerAddress, seal, omitsSecret }: PeerHello): boolean {
+    if (!this.#proofs?.hasSecret) return true;
+    // The caller redials with the secret once it gets this node's hello.
+    if (omitsSecret) return false;
+    // A node with the secret signs its address.
+    const lacksSecret = challenge === undefined || peerAddress !== undefined && seal === undefined;
+    const isUnproved = lacksSecret && this.#admitsUnproved(nodeId);
+    const proofs = isUnproved ? challenge && this.#certificateProofs : this.#proofs;
+    if (proofs === this.#proofsFor(nodeId)) return true;
+    this.#disconnect(nodeId, `Node ${nodeId} has connected with other credentials`);
+    if (isUnproved) this.#withoutSecret.set(nodeId, proofs);
+    this.#followMembers();
+    return this.#outgoing.has(nodeId);
+  }
+
+  /** Whether a peer has proved the secret on its active connection. */
+  hasProvedSecret(id: NodeId): boolean {
+    return this.#proofsFor(id)?.hasSecret === true && this.hasIncoming(id);
+  }
+
+  /** Disconnects the peers that have not proved the secret, unless they are still admitted. */
+  dropUnproved(): void {
+    for (const id of [...this.#outgoing.keys()]) {
+      const isUnproved = this.#proofs === undefined || this.#withoutSecret.has(id);
+      if (!isUnproved || this.#admitsUnproved(id)) continue;
+      const reason = needsSecret(this.#proofs === undefined ? this.#identity.nodeId : id);
+      this.#connectionErrors.record(id, reason);
+      if (!this.#withoutSecret.has(id) && !this.connected(id) && !this.hasIncoming(id)) continue;
+      this.#disconnect(id, reason);
+      this.#followMembers();
+    }
+  }
+
   #streamTo(id: NodeId, addresses: () => readonly Address[]): OutgoingStream {
-    const proofs = this.#proofs;
+    const proofs = this.#proofsFor(id);
     const challenge = proofs?.challengeFor(id);
     const hello = (place: Address) => {
       const { nodeId, thread = 0, cluster, clientAddress } = this.#identity;
@@ -226,6 +285,7 @@ export class PeerNetwork implements PeerConnections {
         ...cluster.hello,
         ...(thread === 0 ? {} : { thread }),
         ...(challenge === undefined ? {} : { challenge }),
+        ...(proofs !== this.#proofs && { omitsSecret: true }),
         ...this.#helloAddress(place),
       };
     };
@@ -268,7 +328,10 @@ export class PeerNetwork implements PeerConnections {
         if (proofs?.verifyRemoval(clusterId, removal) ?? true) this.#events.removed?.(id, notice);
       },
     };
-    if (proofs === undefined) return new OutgoingStream(addresses, hello, this.#runtime, events);
+    if (proofs === undefined) {
+      const admitted = () => this.#admitsUnproved(id) ? addresses() : [];
+      return new OutgoingStream(admitted, hello, this.#runtime, events);
+    }
     return new OutgoingStream(addresses, hello, this.#runtime, events, {
       frames: () => {
         return proofs.responsesTo(id).map((one) => encodeFrame(PeerFrameType.proof, 0, 0, one));
@@ -303,6 +366,7 @@ export class PeerNetwork implements PeerConnections {
   }
 
   check(): void {
+    this.dropUnproved();
     for (const stream of this.#outgoing.values()) stream.check();
   }
 

@@ -51,6 +51,10 @@ export class PeerProofs {
     this.#secureRandom = secureRandom;
   }
 
+  get hasSecret(): boolean {
+    return this.#secret.length > 0;
+  }
+
   challengeFor(node: NodeId): Uint8Array {
     return this.#of(node).ours;
   }

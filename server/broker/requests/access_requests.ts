@@ -36,7 +36,9 @@ function setUser(
   call: ShardCall,
   request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword" | "setUserWithLimits">,
 ): void {
-  if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
+  const { lacksAdmin, firstUserProblem } = call.shard.clusterFacts;
+  if (firstUserProblem !== undefined) return call.reject("invalidArgument", firstUserProblem);
+  if (lacksAdmin) return rejectUntilAdmin(call);
   // The leader makes this choice, so replicas of every version apply the same command.
   const user = request.addToken && call.shard.machine.access.find(request.name);
   const removeToken = user && expiredTokenToEvict(user, call.shard.calendarMs);
@@ -61,6 +63,12 @@ export function changeUsers(
   call: ShardCall,
   request: RequestOf<"removeUser" | "restoreUsers">,
 ): void {
+  const { firstUserProblem } = call.shard.clusterFacts;
+  if (
+    firstUserProblem !== undefined && request.kind === "restoreUsers" && request.users.length > 0
+  ) {
+    return call.reject("invalidArgument", firstUserProblem);
+  }
   call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
 }
 

@@ -6,6 +6,7 @@
  */
 
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { formatNodeIds } from "../../../lib/text/counts.ts";
 import { CLOCK_TOLERANCE_MS } from "../cluster/cluster_clock.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -69,10 +70,20 @@ export class ClusterFacts {
     return this.#host.levels.blocker(lost);
   }
 
-  /** Whether the first admin has yet to be created from the configured token. */
+  /** Why the first user cannot be created; `undefined` if it can, or already exists. */
+  get firstUserProblem(): string | undefined {
+    const open = this.#shard.machine.access.isOpen ? this.#host.openPeerPorts?.() ?? [] : [];
+    if (open.length === 0) return undefined;
+    return `Cannot create the first user while the peer port of ${formatNodeIds(open)} is open, ` +
+      "because anyone could read all data there. Restart each node with the same " +
+      "--peer-secret-file, or with its folder from flowmq secure init";
+  }
+
+  /** Whether the first admin is about to be created from the configured token. */
   get lacksAdmin(): boolean {
     const { id, machine } = this.#shard;
-    return this.#host.adminTokenHash !== undefined && id === 0 && machine.access.isOpen;
+    return this.#host.adminTokenHash !== undefined && id === 0 && machine.access.isOpen &&
+      this.firstUserProblem === undefined;
   }
 
   #createAdmin(): void {

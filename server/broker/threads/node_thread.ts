@@ -81,6 +81,7 @@ export interface ThreadHost extends
     | "log"
     | "leaderMoved"
     | "halted"
+    | "openPeerPorts"
     | "replaced"
     | "fail"
   > {

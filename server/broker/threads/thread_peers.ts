@@ -49,6 +49,10 @@ export class ThreadPeers {
     const problemWith = ({ clusterId }: ClusterHello) => {
       return clusterId === hello.clusterId ? undefined : "It belongs to another cluster";
     };
+    const proofs = peerProofs(config, runtime);
+    // Thread 0 decides which peers need no secret. A peer that lacks this node's secret is relayed.
+    const admitsUnproved = (peer: NodeId): boolean =>
+      proofs === undefined && this.#incoming.has(peer);
     this.#own = new PeerNetwork(
       {
         nodeId,
@@ -58,10 +62,10 @@ export class ThreadPeers {
         waitingBytesMax: peerBytesMax(memoryLimitOf(config, runtime)),
       },
       { ...runtime, dialer: peerDialer(config, runtime) },
-      events,
+      { ...events, admitsUnproved },
       // Thread 0 connects to the same peers, and logs their events.
       silentLogger,
-      peerProofs(config, runtime),
+      proofs,
     );
   }
 

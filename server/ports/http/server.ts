@@ -107,7 +107,6 @@ export function serveHttp(node: RunningNode, runtime: Runtime, options: HttpOpti
 
 class Server implements HttpServer, Transport {
   readonly address: Address;
-  readonly scheme: "http" | "https";
   readonly clock: Clock;
   readonly timeouts: Timeouts;
   readonly memory: MemoryLimit;
@@ -129,7 +128,6 @@ class Server implements HttpServer, Transport {
       options;
     const { clock } = runtime;
     this.#options = options;
-    this.scheme = tls === undefined ? "http" : "https";
     this.clock = clock;
     this.timeouts = { ...defaultTimeouts, ...options.timeouts };
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);

@@ -18,7 +18,6 @@ import { type HttpResponse, TextResponse } from "../common/response.ts";
 
 /** State shared by all connections of a port. */
 export interface Transport {
-  readonly scheme: "http" | "https";
   readonly clock: Clock;
   readonly timeouts: Timeouts;
   readonly memory: MemoryLimit;

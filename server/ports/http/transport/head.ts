@@ -20,10 +20,9 @@ let lastValidHost = "";
  * @throws {LimitError} If the host or the target is invalid.
  */
 export function requestUrl(
-  scheme: string,
   host: string | undefined,
   target: string,
-  { localAddress = "localhost" }: AcceptedStream,
+  { localAddress = "localhost", isTls }: AcceptedStream,
 ): string {
   if (!target.startsWith("/")) {
     const [, authority, path = "/"] = /^https?:\/\/([^/]+)(\/.*)?$/i.exec(target) ?? [];
@@ -44,7 +43,7 @@ export function requestUrl(
     }
     lastValidHost = host;
   }
-  return `${scheme}://${host}${target}`;
+  return `${isTls ? "https" : "http"}://${host}${target}`;
 }
 
 /**

@@ -298,7 +298,7 @@ export class Http1Connection implements HttpConnection, Channel {
   #begin(bytes: Uint8Array): Exchange {
     const { method, target, version, headers } = parseCommonHead(bytes) ??
       this.#parseHead(bufferOf(bytes));
-    const url = requestUrl(this.#transport.scheme, headers.get("host"), target, this.#stream);
+    const url = requestUrl(headers.get("host"), target, this.#stream);
     const options = headers.get("connection")?.toLowerCase() ?? "";
     const coding = headers.get("transfer-encoding");
     if (coding !== undefined && coding.toLowerCase() !== "chunked") {

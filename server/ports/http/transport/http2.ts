@@ -130,12 +130,12 @@ export class Http2Connection implements HttpConnection {
   }
 
   async #serve(stream: ServerHttp2Stream, all: IncomingHttpHeaders): Promise<void> {
-    const { scheme, clock, timeouts } = this.#transport;
+    const { clock, timeouts } = this.#transport;
     stream.on("error", () => {});
     const { ":method": method = "", ":path": path = "", ":authority": host = all.host } = all;
     let url: string;
     try {
-      url = requestUrl(scheme, host, path, this.#stream);
+      url = requestUrl(host, path, this.#stream);
     } catch (error) {
       this.#transport.rejected(error as LimitError);
       return stream.respond({ ":status": 400 }, { endStream: true });

@@ -1,11 +1,11 @@
 /**
- * A mutual TLS listener. It uses `node:tls`, because Deno's own listeners cannot request a client
- * certificate.
+ * A listener for mutual TLS, or for optional TLS. It uses `node:tls`, because Deno's own listeners
+ * can neither request a client certificate nor start TLS on an accepted connection.
  *
  * @module
  */
 
-import type { Socket } from "node:net";
+import type { Server, Socket } from "node:net";
 import { formatAddress } from "../address.ts";
 import { tuneListener } from "./deno_libc.ts";
 import { nodeByteStream } from "./node_stream.ts";
@@ -18,8 +18,8 @@ const HANDSHAKE_MS_MAX = 10_000;
 
 const HANDSHAKES_MAX = 1_000;
 
-/** Listens for clients with a certificate issued by `clientCa`. */
-export function listenMutualTls(
+/** Listens for clients with a certificate issued by `clientCa`, or else for any client. */
+export function listenWithSockets(
   requested: Address,
   tls: Renewable<ServerTls>,
   options: ListenOptions,
@@ -30,7 +30,7 @@ export function listenMutualTls(
   probe.close();
   const address = { hostname, port };
   const closing = new AbortController();
-  let streams = acceptMutualTls(address, tls, options, closing.signal);
+  let streams = acceptSockets(address, tls, options, closing.signal);
   return {
     address,
     async accept() {
@@ -38,7 +38,7 @@ export function listenMutualTls(
       try {
         next = (await streams.next()).value;
       } catch (error) {
-        streams = acceptMutualTls(address, tls, options, closing.signal);
+        streams = acceptSockets(address, tls, options, closing.signal);
         throw error;
       }
       if (next instanceof RefusedStreamError) throw next;
@@ -48,25 +48,27 @@ export function listenMutualTls(
   };
 }
 
-async function* acceptMutualTls(
+async function* acceptSockets(
   { hostname, port }: Address,
   tls: Renewable<ServerTls>,
   options: ListenOptions,
   signal: AbortSignal,
 ): AsyncGenerator<AcceptedStream | RefusedStreamError, undefined> {
   // Imported lazily: they are slow to load, and few nodes need them.
-  const [{ EventEmitter }, { createServer }] = await Promise.all([
+  const [{ EventEmitter }, net, { createServer }] = await Promise.all([
     import("node:events"),
+    import("node:net"),
     import("node:tls"),
   ]);
+  const isMutual = tls.current.clientCa !== undefined;
   const context = () => {
     const { cert, key, clientCa } = tls.current;
-    return { cert, key, ca: clientCa! };
+    return { cert, key, ...(isMutual && { ca: clientCa! }) };
   };
   // By default the server drops clients without a valid certificate. Accept them here to tell them
   // why they are rejected.
   const clientAuthOptions = {
-    requestCert: true,
+    requestCert: isMutual,
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_MS_MAX,
     ...(options.alpnProtocols && { ALPNProtocols: [...options.alpnProtocols] }),
@@ -74,7 +76,10 @@ async function* acceptMutualTls(
   const server = createServer({ ...context(), ...clientAuthOptions });
   const unwatch = tls.watch(() => server.setSecureContext(context()));
   const handshakes = new Map<string, Socket>();
-  server.on("connection", (socket: Socket) => {
+  const listener = isMutual
+    ? server
+    : net.createServer({ allowHalfOpen: true }, (socket) => detectTls(socket, server));
+  listener.on("connection", (socket: Socket) => {
     const client = formatSocketAddress(socket.remoteAddress, socket.remotePort);
     handshakes.set(client, socket);
     socket.once("close", () => handshakes.delete(client));
@@ -84,7 +89,8 @@ async function* acceptMutualTls(
     oldest.destroy();
   });
   try {
-    server.listen(port, hostname, () => tuneListener(port, options));
+    if (!isMutual) listener.on("error", (error) => server.emit("error", error));
+    listener.listen(port, hostname, () => tuneListener(port, options));
     for await (const [socket] of EventEmitter.on(server, "secureConnection", { signal })) {
       // Node exits on an unhandled `error` event. Reads and writes also reject with the error.
       socket.on("error", () => {});
@@ -94,9 +100,13 @@ async function* acceptMutualTls(
       const stream: AcceptedStream = {
         ...nodeByteStream(socket, formatSocketAddress(remoteAddress, remotePort)),
         localAddress: formatSocketAddress(localAddress, localPort),
-        isTls: true,
+        isTls: socket.encrypted === true,
         closeWrite: () => new Promise((resolve) => socket.end(resolve)),
       };
+      if (!isMutual) {
+        yield stream;
+        continue;
+      }
       const certificate = socket.getPeerCertificate();
       // TLS does not verify the certificate again when it resumes a session, so check the expiry
       // here.
@@ -109,8 +119,24 @@ async function* acceptMutualTls(
     if (!signal.aborted) throw error;
   } finally {
     unwatch();
-    server.close();
+    listener.close();
   }
+}
+
+/** Passes a connection to the TLS server: for a handshake, or as ready if it is plaintext. */
+function detectTls(socket: Socket, server: Server): void {
+  socket.on("error", () => {});
+  socket.setTimeout(HANDSHAKE_MS_MAX, () => socket.destroy());
+  socket.once("readable", () => {
+    socket.setTimeout(0);
+    const bytes: Uint8Array | null = socket.read();
+    if (bytes === null) return void socket.destroy();
+    socket.unshift(bytes);
+    // A handshake record has a version from 3.1 on. As the length of a frame, these bytes would
+    // exceed the limit of a hello.
+    const isTls = bytes[0] === 0x16 && (bytes[1] ?? 3) === 3 && bytes[2] !== 0;
+    server.emit(isTls ? "connection" : "secureConnection", socket);
+  });
 }
 
 /** Deno reports the same error for every invalid certificate, so derive the reason here. */

@@ -1,0 +1,98 @@
+/**
+ * Decides whether a node exchanges data with peers that lack the peer secret.
+ *
+ * Beyond loopback, that needs `--insecure`, and ends for good:
+ *
+ * - A node without a credential stops as soon as the cluster has users.
+ * - A node with the secret stops once all members have proved it, or once a member that proves it
+ *   has stopped. Until then, the members can get the secret by a rolling restart.
+ *
+ * The data directory records both, because a node that has just started knows neither its users nor
+ * which members have the secret.
+ *
+ * @module
+ */
+
+import type { NodeId } from "../../../raft/mod.ts";
+import { isLoopback } from "../../../lib/runtime/address.ts";
+import type { DataDirectoryMeta } from "../../../storage/mod.ts";
+import type { Members } from "../cluster/members.ts";
+import type { NodeConfig } from "../common/config.ts";
+
+type PeerPort = DataDirectoryMeta["peerPort"];
+
+export interface GuardHost {
+  readonly members: Members;
+  hasUsers(): boolean;
+  /** Whether a peer has proved the secret on its current connection. */
+  hasProvedSecret(peer: NodeId): boolean;
+  /** Stores, enforces and announces a new state. */
+  changed(peerPort: NonNullable<PeerPort>): void;
+}
+
+export class PeerGuard {
+  readonly #config: NodeConfig;
+  readonly #host: GuardHost;
+  /** The peers whose last announcement reported an open port. */
+  readonly #openPeers = new Set<NodeId>();
+  #peerPort: PeerPort;
+
+  constructor(config: NodeConfig, stored: PeerPort, host: GuardHost) {
+    this.#config = config;
+    this.#peerPort = stored;
+    this.#host = host;
+  }
+
+  /** Whether a peer may connect, and be dialed, without the secret. */
+  get admitsUnproved(): boolean {
+    const { insecure = false, peerSecret, peerTls, adminTokenHash } = this.#config;
+    if (peerSecret !== undefined) return insecure && this.#isExposed && this.#peerPort !== "closed";
+    if (peerTls !== undefined) return false;
+    const needsSecret = this.#peerPort !== undefined || adminTokenHash !== undefined ||
+      this.#host.hasUsers();
+    return !needsSecret || !this.#isExposed;
+  }
+
+  /** Whether a process on another machine could take a member's place. */
+  get isOpen(): boolean {
+    return this.admitsUnproved && this.#isExposed;
+  }
+
+  /**
+   * The members whose peer port is known to be open. A single node has no place to take, and the
+   * peers of a closed node close before they get its data.
+   */
+  get openMembers(): NodeId[] {
+    const { ids, others } = this.#host.members;
+    if (others.length === 0 || this.#peerPort === "closed") return [];
+    return ids.filter((id) => id === this.#config.nodeId ? this.isOpen : this.#openPeers.has(id));
+  }
+
+  get #isExposed(): boolean {
+    return !isLoopback(this.#config.peerListen) ||
+      this.#host.members.nodes.some(({ peerAddress }) => !isLoopback(peerAddress));
+  }
+
+  /** Handles a peer's node state, which precedes all data on its connection. */
+  onNodeState(from: NodeId, isPeerPortOpen: boolean): void {
+    if (isPeerPortOpen) this.#openPeers.add(from);
+    else this.#openPeers.delete(from);
+    if (!isPeerPortOpen && this.#host.hasProvedSecret(from)) this.#change("closed");
+    else this.check();
+  }
+
+  /** Call periodically. */
+  check(): void {
+    const { members, hasUsers, hasProvedSecret } = this.#host;
+    if (this.#peerPort === "closed") return;
+    if (this.#config.peerSecret !== undefined) {
+      if (members.others.every(hasProvedSecret)) this.#change("closed");
+    } else if (hasUsers()) this.#change("needsSecret");
+  }
+
+  #change(peerPort: NonNullable<PeerPort>): void {
+    if (peerPort === this.#peerPort || !this.#isExposed) return;
+    this.#peerPort = peerPort;
+    this.#host.changed(peerPort);
+  }
+}
