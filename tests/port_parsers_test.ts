@@ -10,6 +10,7 @@ import { matches } from "../format/rules/glob.ts";
 import { acceptWebSocket } from "../lib/runtime/web_socket.ts";
 import { encodeCbor } from "../lib/wire/format/cbor.ts";
 import { MalformedFrameError } from "../lib/wire/format/errors.ts";
+import { peerLimits } from "../lib/wire/format/limits.ts";
 import * as peer from "../lib/wire/peers/peer_messages.ts";
 import * as relay from "../lib/wire/peers/relay_messages.ts";
 import * as repair from "../lib/wire/peers/repair_messages.ts";
@@ -101,6 +102,13 @@ fuzz(
     }
   },
 );
+
+Deno.test("the items of a peer message are limited before it is decoded", () => {
+  const payload = encodeCbor({ padding: new Array(peerLimits.itemsMax).fill({}) });
+  for (const decode of [peer.decodePeerState, peer.decodeReplicaNotice]) {
+    assertThrows(() => decode(payload), MalformedFrameError, "exceeds the limit");
+  }
+});
 
 /** A connection that delivers these bytes, and then ends. */
 function streamOf(bytes: Uint8Array): AcceptedStream {

@@ -19,6 +19,7 @@ import { concatBytes, encodeU64s, readU64 } from "../format/bytes.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeFrame } from "../format/frame.ts";
+import { peerLimits } from "../format/limits.ts";
 import { memberList } from "../format/member_list.ts";
 import { boolean, bytes, readerOf, text, type TypeOf, uint, uintOr0 } from "../format/readers.ts";
 
@@ -212,7 +213,7 @@ export function encodePeerHello(hello: PeerHello): Uint8Array {
  * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodePeerHello(payload: Uint8Array): PeerHello {
-  return readHello(decodeCborMap(payload), "hello");
+  return readHello(decodeCborMap(payload, peerLimits), "hello");
 }
 
 const connectionError = {
@@ -276,7 +277,7 @@ export function encodeConnectionError(
  * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeConnectionError(payload: Uint8Array): PeerConnectionError {
-  const connectionError = readConnectionError(decodeCborMap(payload), "obstacle");
+  const connectionError = readConnectionError(decodeCborMap(payload, peerLimits), "obstacle");
   return { ...connectionError, reason: connectionError.reason.slice(0, REASON_LENGTH_MAX) };
 }
 
@@ -293,7 +294,7 @@ export function encodePeerState({ founders, ...nodeState }: PeerState): Uint8Arr
  * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodePeerState(payload: Uint8Array): PeerState {
-  const { founders, ...nodeState } = readPeerState(decodeCborMap(payload), "standing");
+  const { founders, ...nodeState } = readPeerState(decodeCborMap(payload, peerLimits), "standing");
   if (founders.length === 0) return nodeState;
   const incarnations = founders.map(({ node, incarnation }) => [node, incarnation]);
   return { ...nodeState, founders: Object.fromEntries(incarnations) };
@@ -421,7 +422,7 @@ export function encodeReplicaNotice(shard: number, notice: ReplicaNotice): Uint8
  * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeReplicaNotice(payload: Uint8Array): ReplicaNotice | undefined {
-  const map = decodeCborMap(payload);
+  const map = decodeCborMap(payload, peerLimits);
   const fields = readers.get(map.kind)?.(map, "notice");
   return fields && { ...fields, kind: map.kind } as ReplicaNotice;
 }
