@@ -1051,7 +1051,14 @@ export const COMMANDS = {
     code: 76,
     from: ["client"],
     level: FEATURES.restores,
-    fields: { users: "users" },
+    fields: {
+      users: "users",
+      /**
+       * The backup's revocations. With them, an existing admin also gets its tokens from `users`.
+       * Ignored below level 7.
+       */
+      revoked: "texts?",
+    },
   },
 
   // The number of shards, in shard 0: see `shard_count.ts`.

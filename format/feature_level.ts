@@ -361,6 +361,8 @@ export const FEATURES = {
   omittedResults: 7,
   /** A job has its publisher, in a cluster with users (`job_publishers.ts`). */
   jobPublishers: 7,
+  /** Removed credentials and access stay revoked (`revocations.ts`, `leaking_link.ts`). */
+  revocations: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

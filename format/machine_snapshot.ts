@@ -50,8 +50,12 @@ export const PART_LEASES_MAX = 8_192;
 
 export type SnapshotPart =
   | ShardPart
-  /** Sorted by name. */
-  | { readonly kind: "users"; readonly users: readonly UserSnapshot[] }
+  /** Users are sorted by name. `revoked` has the oldest first, and needs feature level 7. */
+  | {
+    readonly kind: "users";
+    readonly users: readonly UserSnapshot[];
+    readonly revoked?: readonly string[];
+  }
   /** Sorted by name. */
   | { readonly kind: "policies"; readonly policies: readonly Policy[] }
   | { readonly kind: "queues"; readonly queues: readonly QueueSnapshot[] }

@@ -70,7 +70,7 @@ Deno.test("flowmq restore restores queues, and users only into an empty cluster"
     await using client = await connect(server, { token: adminToken });
     assertEquals(await textsIn(client, "jobs"), texts);
     await client.users.remove("shop");
-    const again = ["restore", path, "--replace", "--token", adminToken];
+    const again = ["restore", path, "--replace", `FLOWMQ_TOKEN=${adminToken}`];
     assertMatch((await call(again)).stdout, /^restored 4 messages in 1 queue: /);
     assertEquals((await client.users.list()).length, 1);
     assertMatch((await call([...again, "--users"])).stdout, / in 1 queue, and 1 user: /);
@@ -364,14 +364,18 @@ Deno.test("replacing a dead-letter queue warns of dead letters in transit", () =
     })
   ));
 
-Deno.test("a restore warns of tokens that an existing user has and the backup lacks", () =>
+Deno.test("a restore below feature level 7 warns of tokens that the backup lacks", () =>
   withDirectory((directory) =>
     withNode(async (call, server) => {
       await using open = await connect(server);
       const { token } = await open.users.add("boss", ["admin"]);
-      const asBoss = (words: string) => call(`${words} --token ${token}`);
+      const asBoss = (words: string) => call(`${words} FLOWMQ_TOKEN=${token}`);
       await asBoss(`backup ${directory}/b`);
-      const restore = async () => (await asBoss(`restore ${directory}/b`)).stderr.join();
+      const lower = (kind: string, reply: unknown) =>
+        kind === "listRestorations" ? { ...reply as object, level: 6 } : reply;
+      using _ = before(Connection.prototype, "request", () => undefined, lower);
+      const restore = async () =>
+        (await asBoss(`restore ${directory}/b --users-only`)).stderr.join();
       assertEquals((await restore()).includes("keeps tokens"), false);
       await asBoss("token add boss");
       assertMatch(await restore(), /user "boss" keeps tokens that the backup lacks: \w{12}\./);

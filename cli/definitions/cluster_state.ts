@@ -48,6 +48,8 @@ export interface ClusterState {
   readonly schedules: readonly StoredSchedule[];
   /** Empty unless the operator is an admin. */
   readonly users: readonly UserRecord[];
+  /** The revoked credentials, if the operator is an admin and the cluster records them. */
+  readonly revoked?: readonly string[] | undefined;
 }
 
 export interface StateOptions {
@@ -82,6 +84,9 @@ export async function readState(
   const policies = new Map([...visible, ...covering].map((one) => [one.name, normalPolicy(one)]));
   entries.set(LOCK_QUEUE, LOCK_ENTRY);
   const { token } = core.settings;
+  const { users, revoked } = isAdmin
+    ? await core.shards.request("list users", { kind: "listUsers", withRevoked: true }, wait)
+    : { users: [], revoked: undefined };
   return {
     ...(operator && { operator }),
     ...(token !== undefined && { tokenHash: hashToken(token) }),
@@ -93,7 +98,8 @@ export async function readState(
     entries,
     subscriptions: await listSubscriptions(core, {}, wait),
     schedules,
-    users: isAdmin ? await client.users.list(wait) : [],
+    users,
+    revoked,
   };
 }
 

@@ -105,10 +105,11 @@ function planChanges(
       (one) => scheduleStep(planner, one, stored.get(`${one.queue}\0${one.id}`)),
     );
   }
-  planUsers(planner, prune !== undefined);
   if (prune !== undefined && planner.problems.length === 0) {
     planPruning(planner, prune, topics.filter(losesFallback));
   }
+  // After the pruning, because a user cannot lose a permission that a subscription would defeat.
+  planUsers(planner, prune !== undefined);
   queues.listChanges();
   return planner;
 }

@@ -16,6 +16,7 @@ import {
 } from "../../format/users.ts";
 import { omitUndefined } from "../../lib/runtime/omit_undefined.ts";
 import { hashPassword, matchesPassword } from "../../lib/wire/format/password_hash.ts";
+import { revokedPasswordsOf } from "../../server/queue/tables/revocations.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
@@ -47,12 +48,8 @@ export function planUsers(planner: Planner, prune: boolean): void {
   const tokens = users.flatMap(({ name, tokens = [] }) => tokens.map((token) => ({ name, token })));
   // A backup by a user without admin restores an SQS key as an ordinary token.
   const lostKeys = tokens.filter(({ name, token: { hash, sqs, secret } }) =>
-    sqs && secret !== undefined && hash !== state.tokenHash &&
+    sqs && secret !== undefined && state.revoked !== undefined &&
     stored.has(`${name} ${hash}`) && stored.get(`${name} ${hash}`)!.accessKeyId === undefined
-  );
-  planner.phase(
-    lostKeys,
-    ({ name, token }) => removal(name, stored.get(`${name} ${token.hash}`)!, token.path),
   );
   for (const { name, token } of lostKeys) stored.delete(`${name} ${token.hash}`);
   planner.phase(tokens.filter(({ token }) => token !== first?.token), ({ name, token }) => {
@@ -63,7 +60,7 @@ export function planUsers(planner: Planner, prune: boolean): void {
   });
   planner.phase(
     users,
-    (user) => passwordStep(user, passwordOf(current.get(user.name))),
+    (user) => passwordStep(planner, user, passwordOf(current.get(user.name))),
   );
   planner.phase(users, (user) => limitsStep(user, current.get(user.name) ?? {}));
   for (const user of users) warnOfUnusablePassword(planner, user);
@@ -178,11 +175,23 @@ function removal(name: string, token: TokenRecord, path: Path | undefined): Step
   };
 }
 
-function passwordStep(user: UserDefinition, stored: TokenRecord | undefined): Step | undefined {
+function passwordStep(
+  planner: Planner,
+  user: UserDefinition,
+  stored: TokenRecord | undefined,
+): Step | undefined {
   const { name, password, path = [] } = user;
   if (user.passwordHash === "") return stored && removal(name, stored, path);
   const current = stored?.passwordHash;
   if (password !== undefined && matchesPassword(current ?? "", password)) return undefined;
+  // The cluster cannot recognize a revoked password under a new salt.
+  const revoked = revokedPasswordsOf(name, planner.state.revoked ?? []);
+  if (password !== undefined && revoked.some((hash) => matchesPassword(hash, password))) {
+    return planner.reject(
+      [...path, "password"],
+      "This password was revoked: remove it, or replace it with a new one",
+    );
+  }
   const passwordHash = password === undefined
     ? user.passwordHash
     : hashPassword(password, crypto.getRandomValues(new Uint8Array(PASSWORD_SALT_BYTES)));

@@ -125,6 +125,7 @@ function machineOf(state: ClusterState): ShardMachine {
       catalog: { nextQueueId: queues.length + 1, nextPartitionId },
     },
     { kind: "users", users: users.map((user) => ({ ...user, changedAt: 0 })) },
+    { kind: "users", users: [], revoked: state.revoked ?? [] },
     { kind: "policies", policies },
     { kind: "queues", queues },
     { kind: "subscriptions", subscriptions },

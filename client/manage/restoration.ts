@@ -89,8 +89,8 @@ export class Restoration {
     };
   }
 
-  async restoreUsers(users: RequestOf<"restoreUsers">["users"]): Promise<void> {
-    await this.#core.shards.request("restore users", { kind: "restoreUsers", users });
+  async restoreUsers(saved: Omit<RequestOf<"restoreUsers">, "kind">): Promise<void> {
+    await this.#core.shards.request("restore users", { kind: "restoreUsers", ...saved });
   }
 }
 

@@ -20,6 +20,7 @@ import {
 import { commandSections } from "../../cli/commands/mod.ts";
 import { nodeSettings } from "../../cli/commands/serve.ts";
 import { FILE_SCHEMA } from "../../cli/definitions/file_schema.ts";
+import { REVOCATIONS_MAX } from "../../server/queue/tables/revocations.ts";
 import { flagForm, usageLine } from "../../cli/flags/arguments.ts";
 import type { Command } from "../../cli/flags/command.ts";
 import { clientFlags, flagGroups } from "../../cli/flags/common_arguments.ts";
@@ -301,6 +302,8 @@ function limitsPage(): string {
       "Users": formatCount(machine.users),
       "Permissions per user": formatCount(bounds.permissionsMax),
       "Tokens per user": formatCount(bounds.tokensMax),
+      "Revoked tokens and passwords; a further one drops the oldest, and logs a warning":
+        formatCount(REVOCATIONS_MAX),
       "Token label": characters(bounds.labelLengthMax),
     },
     "HTTP API": {

@@ -235,7 +235,7 @@ Deno.test("pruning spares messages, protected, temporary and dead-letter queues,
       file.replace("[secret: { env: KEY }]", "[{ secret: { env: KEY }, sqs: true }]")
     }...`;
     const { stderr } = await apply(call, complete, flags);
-    assertMatch(stderr.join("\n"), /Keeping user me.*Keeping queue "full": it holds 1 message/s);
+    assertMatch(stderr.join("\n"), /Keeping queue "full": it holds 1 message.*Keeping user me/s);
     assertEquals(await queueNames(client), [
       "full",
       "full.dead",
@@ -458,7 +458,7 @@ Deno.test("a token becomes an SQS key again, and an empty hash removes a passwor
     await apply(call, file("password: { env: PASSWORD }, tokens: [secret: { env: KEY }]"));
     const changed = file('passwordHash: "", tokens: [{ secret: { env: KEY }, sqs: true }]');
     const { stdout } = await apply(call, changed, ` FLOWMQ_TOKEN=${ADMIN}`);
-    assertMatch(stdout, /^- token .*\n\+ token .*: sqs true\n- password of user app\n/);
+    assertMatch(stdout, /^\+ token .*: sqs true\n- password of user app\n/);
     assertEquals((await apply(call, changed, ` FLOWMQ_TOKEN=${ADMIN}`)).stdout, "no changes\n");
   }));
 

@@ -22,6 +22,7 @@ import {
 } from "../../backup/messages_in_transit.ts";
 import { namesOf } from "../../../server/broker/restore/name_list.ts";
 import type { Policy } from "../../../format/queue_info.ts";
+import { revocationOf } from "../../../server/queue/tables/revocations.ts";
 import { Policies } from "../../../server/queue/policies/policies.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
@@ -33,7 +34,7 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
 import { topicNameOf } from "../../../format/topic.ts";
 
 type Users = Restorer["users"];
@@ -161,7 +162,21 @@ export const restore = clusterCommand({
       const existing = new Set(currentUsers.map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
-      const users = isEmpty || flags.users || usersOnly ? missing : [];
+      const mergesRevocations = hasFeature(level, "revocations");
+      // A rebuilt cluster starts with its first admin token. Once that is revoked again, only the
+      // admins of the backup can authenticate.
+      const losesTokens = mergesRevocations &&
+        currentUsers.some(({ name, tokens }) =>
+          tokens.some((token) => restorer.revoked.has(revocationOf(name, token)))
+        );
+      // An older backup may have admin tokens whose revocation is not recorded anywhere.
+      const knowsRevocations = mergesRevocations && hasFeature(restorer.level, "revocations");
+      const admins = knowsRevocations && (isEmpty || losesTokens)
+        ? restorer.users.filter(({ allow }) => allow.includes("admin"))
+        : [];
+      const users = missing.filter((one) =>
+        isEmpty || flags.users || usersOnly || admins.some(({ name }) => name === one.name)
+      );
       const currentPolicies = await client.policies.list();
       const hasPolicy = new Set(currentPolicies.map(({ name }) => name));
       const missingPolicies = usersOnly && !flags.policies
@@ -186,15 +201,28 @@ export const restore = clusterCommand({
       }
       // After the queues, so that a failed restore changes nothing.
       for (const policy of dryRun ? [] : policies) await client.policies.set(policy.name, policy);
-      if (!dryRun) await restoreUsers(client, users, existing.size === 0);
+      const saved = {
+        users: [...users, ...admins.filter(({ name }) => existing.has(name))],
+        ...mergesRevocations && { revoked: [...restorer.revoked] },
+      };
+      if (!dryRun) await restoreUsers(client, saved, existing.size === 0, losesTokens);
       const wantsUsers = flags.users || usersOnly;
-      const keptUsers = wantsUsers ? restorer.users.length - missing.length : 0;
+      const keptUsers = wantsUsers
+        ? restorer.users.length - missing.length - (saved.users.length - users.length)
+        : 0;
       const skipped = missing.length - users.length;
       const userNames = users.map(({ name }) => JSON.stringify(name));
       const warnings = [
         ...replacementWarnings(effects),
         ...policyWarnings([...currentPolicies, ...policies], all, plan.queues),
-        ...isEmpty || wantsUsers ? extraTokens(currentUsers, restorer.users) : [],
+        ...(isEmpty || wantsUsers) && !knowsRevocations
+          ? extraTokens(currentUsers, restorer.users)
+          : [],
+        ...losesTokens
+          ? [
+            "the restore revokes the tokens that were revoked before the backup: use a current one",
+          ]
+          : [],
       ];
       const counts = {
         users: users.length,
@@ -280,8 +308,8 @@ export const restore = clusterCommand({
 });
 
 /**
- * Returns a warning for each existing user with tokens that the backup lacks. A rebuilt cluster
- * starts with its initial admin token, even if that was revoked before the backup.
+ * Returns a warning for each existing user with tokens that the backup lacks. Below feature level
+ * 7, a backup does not record whether they were revoked.
  */
 function extraTokens(
   current: readonly Pick<Users[number], "name" | "tokens">[],
@@ -367,12 +395,21 @@ function progressOf({ arrived, messages }: Restorer): string {
   return `${formatCount(Math.min(arrived, messages))} of ${formatMany(messages, "message")}`;
 }
 
-/** @param isOpen The cluster has no users yet. */
-async function restoreUsers(client: Client, users: Users, isOpen: boolean): Promise<void> {
-  if (users.length === 0) return;
+/**
+ * @param isOpen The cluster has no users yet.
+ * @param losesTokens The request revokes existing tokens, which may include that of this client.
+ */
+async function restoreUsers(
+  client: Client,
+  saved: { readonly users: Users; readonly revoked?: readonly string[] },
+  isOpen: boolean,
+  losesTokens: boolean,
+): Promise<void> {
+  if (saved.users.length === 0 && (isOpen || !saved.revoked?.length)) return;
   try {
-    await new Restoration(coreOf(client)).restoreUsers(users);
+    await new Restoration(coreOf(client)).restoreUsers(saved);
   } catch (error) {
+    if (losesTokens && hasCode(error, ErrorCode.loginFailed)) return;
     // The first users enable authentication, so this anonymous client may be rejected although the
     // request succeeded.
     if (!isOpen || !hasCode(error, ErrorCode.loginRequired)) throw error;

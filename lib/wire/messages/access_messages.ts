@@ -79,7 +79,7 @@ export const accessRequests = {
     "userReply",
   ],
   removeUser: [71, { name: text }, "done"],
-  listUsers: [72, {}, "userList", "reads"],
+  listUsers: [72, { "withRevoked?": boolean }, "userList", "reads"],
 } as const;
 
 export const accessReplies = {
@@ -92,6 +92,6 @@ export const accessReplies = {
     isOpen: boolean,
   }],
   userReply: [198, { user }],
-  /** Sorted by name. */
-  userList: [199, { users: [user] }],
+  /** Sorted by name. `withRevoked` adds the revoked credentials, from feature level 7 on. */
+  userList: [199, { users: [user], "revoked?": [text] }],
 } as const;

@@ -89,8 +89,8 @@ export const restoreRequests = {
    * Counts a shard's messages in transit, by source and target. `after` is the `next` of a reply.
    */
   countInTransit: [126, { "after?": text }, "transitCounts", "reads"],
-  /** Adds the users that do not exist yet. */
-  restoreUsers: [98, { users: [storedUser] }, "done"],
+  /** Adds the users that do not exist yet, and from feature level 7 on the revocations. */
+  restoreUsers: [98, { users: [storedUser], "revoked?": [text] }, "done"],
 } as const;
 
 export const restoreReplies = {

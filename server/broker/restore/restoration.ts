@@ -132,6 +132,11 @@ export class Restorer {
     return this.#shards[0]!.machine.access.listWithSecrets();
   }
 
+  /** The credentials that the cluster of the backup had revoked. */
+  get revoked(): ReadonlySet<string> {
+    return this.#shards[0]!.machine.access.revoked;
+  }
+
   /**
    * Runs the restore.
    *

@@ -12,6 +12,13 @@ import { type ModelReply, refused } from "./model_reply.ts";
 export class AccessModel {
   /** Sorted by name. */
   users: readonly UserRecord[] = [];
+  /** The hashes of the tokens that were removed at feature level 7. */
+  readonly #revoked: string[] = [];
+  readonly #level: () => number;
+
+  constructor(level: () => number) {
+    this.#level = level;
+  }
 
   /** Whether a user exists and is an admin. */
   isAdmin(name: string | undefined): boolean {
@@ -26,6 +33,9 @@ export class AccessModel {
     const { name, create, addToken: added, removeToken: removed } = command;
     const before = this.#find(name);
     if (!create && before === undefined) return refused("userNotFound");
+    if (added !== undefined && this.#revoked.includes(added.hash)) {
+      return refused("invalidArgument");
+    }
     const owner = this.users.find(({ tokens }) => tokens.some(({ hash }) => hash === added?.hash));
     if (owner !== undefined) {
       return owner === before ? { kind: "user", user: before } : refused("invalidArgument");
@@ -67,6 +77,9 @@ export class AccessModel {
     for (const { name, allow, tokens } of before) {
       const now = this.#find(name);
       const hashes = now?.tokens.map(({ hash }) => hash) ?? [];
+      for (const { hash } of this.#level() >= 7 ? tokens : []) {
+        if (!hashes.includes(hash)) this.#revoked.push(hash);
+      }
       const isLess = now === undefined ||
         allow.some((permission) => !now.allow.includes(permission)) ||
         tokens.some(({ hash }) => !hashes.includes(hash));

@@ -57,7 +57,7 @@ export class Model implements ModelShard {
     create: (command) => this.partitions.push(new PartitionModel(command, this, true)),
     delete: (partitionId) => this.#deletePartition(partitionId),
   });
-  readonly access = new AccessModel();
+  readonly access = new AccessModel(() => this.level);
   readonly schedules = new ScheduleListModel();
   readonly redrives = new RedriveListModel();
   readonly outbox: OutboxModel;

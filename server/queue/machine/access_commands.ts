@@ -14,7 +14,11 @@ import {
   type StoredUser,
   withoutSecrets,
 } from "../../../format/users.ts";
-import { lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts";
+import { adminTokensOf, lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts";
+import { leakingLinkProblem } from "../tables/leaking_link.ts";
+import { addRevocations, revocationOf } from "../tables/revocations.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
+import { COMMAND_BOUNDS } from "../../../format/limits.ts";
 import type { CommandOf } from "../../../format/commands.ts";
 import { limitReached, OK, refused, type Reply } from "../../../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
@@ -27,7 +31,18 @@ export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Rep
   if (rejection !== undefined) return rejection;
   const before = access.find(name);
   if (before === undefined && !create) return userNotFound(name);
-  if (addToken !== undefined && access.hasToken(addToken.hash)) {
+  if (addToken !== undefined && access.revoked.has(revocationOf(name, addToken))) {
+    const what = isPassword(addToken) ? "This password" : `Token ${addToken.hash.slice(0, 12)}`;
+    return refused(
+      "invalidArgument",
+      `${what} was revoked: remove it, or replace it with a new one`,
+    );
+  }
+  // A backup without secrets restores an SQS key as an ordinary token, which gets its secret here.
+  const lostKey = addToken?.secret !== undefined && hasFeature(tables.level, "revocations")
+    ? before?.tokens.find(({ hash, secret }) => hash === addToken.hash && secret === undefined)
+    : undefined;
+  if (addToken !== undefined && lostKey === undefined && access.hasToken(addToken.hash)) {
     const isRetry = before?.tokens.some(({ hash }) => hash === addToken.hash);
     if (isRetry) return { kind: "user", user: withoutSecrets(before!) };
     return refused("invalidArgument", "This token belongs to another user: create a new one");
@@ -44,8 +59,8 @@ export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Rep
     tokens = tokens.filter((token) => token !== found[0]);
   }
   // A new password replaces the old one. The same one keeps its record, and so its connections.
-  const replaced = addToken && isPassword(addToken) ? tokens.find(isPassword) : undefined;
-  const isSamePassword = replaced !== undefined && replaced.passwordHash === addToken?.passwordHash;
+  const replaced = addToken && isPassword(addToken) ? tokens.find(isPassword) : lostKey;
+  const isSamePassword = replaced !== lostKey && replaced?.passwordHash === addToken?.passwordHash;
   if (addToken !== undefined && !isSamePassword) {
     tokens = [...tokens.filter((token) => token !== replaced), {
       ...addToken,
@@ -54,7 +69,10 @@ export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Rep
     }];
   }
   const user = { name, allow, tokens, ...limitsOf({ ...before, ...limitsOf(command, true) }) };
-  const problem = userProblem(user, tables.level);
+  const problem = userProblem(user, tables.level) ??
+    (before !== undefined && hasFeature(tables.level, "revocations")
+      ? leakingLinkProblem(tables.catalog!, before, user)
+      : undefined);
   if (problem !== undefined) return refused("invalidArgument", problem);
   return applyUserChange(tables, name, user) ?? { kind: "user", user: withoutSecrets(user) };
 }
@@ -66,26 +84,52 @@ export function removeUser(tables: ShardTables, name: string): Reply {
   return applyUserChange(tables, name, undefined) ?? OK;
 }
 
-/** Adds the users of a backup. Existing users and tokens are unchanged. */
+/**
+ * Adds the users and revocations of a backup. Existing users lose the tokens that it has revoked,
+ * and existing admins get their saved tokens, because a rebuilt cluster starts with an old one.
+ */
 export function restoreUsers(tables: ShardTables, command: CommandOf<"restoreUsers">): Reply {
   const rejection = checkShard(tables, true);
   if (rejection !== undefined) return rejection;
   const { access, calendarMs, level, limits: { users: usersMax } } = tables;
-  const missing = command.users.filter(({ name }) => access.find(name) === undefined)
-    .map((user) => ({ ...user, tokens: user.tokens.filter(({ hash }) => !access.hasToken(hash)) }));
-  const problem = missing.map((user) => userProblem(user, level))
+  const savedRevocations = hasFeature(level, "revocations") ? command.revoked : undefined;
+  // The cluster's own revocations come last, so that the limit drops those of the backup first.
+  const revoked = new Set([
+    ...new Set(savedRevocations).difference(access.revoked),
+    ...access.revoked,
+  ]);
+  const validTokensOf = ({ name, tokens }: StoredUser): StoredUser["tokens"] =>
+    tokens.filter((token) => !revoked.has(revocationOf(name, token)));
+  const saved = command.users.map((user) => ({
+    ...user,
+    tokens: validTokensOf(user).filter(({ hash }) => !access.hasToken(hash)),
+  }));
+  const missing = saved.filter(({ name }) => access.find(name) === undefined);
+  const admins = savedRevocations ? saved.filter(({ allow }) => allow.includes("admin")) : [];
+  const existing = access.listWithSecrets().map((user) => {
+    const kept = validTokensOf(user);
+    const same = user.allow.includes("admin")
+      ? admins.filter(({ name }) => name === user.name)
+      : [];
+    const added = adminTokensOf(same).filter(({ endsAtMs = Infinity }) => endsAtMs > calendarMs);
+    if (kept.length === user.tokens.length && added.length === 0) return user;
+    return { ...user, tokens: [...kept, ...added].slice(0, COMMAND_BOUNDS.tokensMax) };
+  });
+  const changed = [...existing.filter((user) => user !== access.find(user.name)), ...missing];
+  const problem = changed.map((user) => userProblem(user, level))
     .find((problem) => problem !== undefined);
   if (problem !== undefined) return refused("invalidArgument", problem);
   if (access.size + missing.length > usersMax) return limitReached("users", usersMax);
-  if (missing.length === 0) return OK;
-  if (lastAdminExpiryMs([...access.list(), ...missing]) <= calendarMs) {
+  if (changed.length > 0 && lastAdminExpiryMs([...existing, ...missing]) <= calendarMs) {
     return refused(
       "invalidArgument",
       "No admin would have a valid token after restoring these users",
     );
   }
+  access.revoked.clear();
+  addRevocations(access.revoked, revoked);
   changeAndRevoke(tables, () => {
-    for (const user of missing) access.put(user);
+    for (const user of changed) access.put(user);
   });
   return OK;
 }
@@ -130,6 +174,11 @@ function applyUserChange(
         ? "The first user must have the admin permission and a token, or no user could create others"
         : `User ${name} is the only admin with a valid token: add another one first`,
     );
+  }
+  if (hasFeature(tables.level, "revocations")) {
+    const removed = access.find(name)?.tokens
+      .filter(({ hash }) => !after?.tokens.some((token) => token.hash === hash));
+    addRevocations(access.revoked, removed?.map((token) => revocationOf(name, token)) ?? []);
   }
   changeAndRevoke(tables, () => after === undefined ? access.remove(name) : access.put(after));
   return undefined;

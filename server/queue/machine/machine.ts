@@ -370,6 +370,7 @@ export class ShardMachine {
     | "findKey"
     | "sees"
     | "revision"
+    | "revoked"
     | "changesSince"
   > {
     return this.#tables.access;

@@ -115,6 +115,7 @@ export class TablesRestorer {
     switch (part.kind) {
       case "users":
         for (const saved of part.users) tables.access.restore(saved);
+        for (const one of part.revoked ?? []) tables.access.revoked.add(one);
         return;
       case "policies":
         invariant(tables.catalog !== undefined, "Only shard 0 has policies");

@@ -51,6 +51,7 @@ import {
   partsOfProducers,
   partsOfQueues,
   partsOfRedrives,
+  partsOfRevocations,
   partsOfSchedules,
   partsOfSessions,
   partsOfSubscriptions,
@@ -338,6 +339,7 @@ export class ShardTables {
     const { numbers } = from.access;
     if (numbers !== undefined) this.access.restoreNumbers(numbers);
     for (const user of from.access.capture()) this.access.restore(user);
+    for (const one of from.access.revoked) this.access.revoked.add(one);
     const shards = from.shardNumbers?.capture();
     if (shards !== undefined) this.shardNumbers!.restore(shards);
     const members = from.members?.list;
@@ -508,6 +510,7 @@ export class ShardTables {
     return new MachineCapture([
       [head],
       partsOfUsers(this.access.capture()),
+      partsOfRevocations([...this.access.revoked]),
       partsOfPolicies(catalog?.policies.list() ?? []),
       partsOfQueues(catalog?.capture() ?? []),
       partsOfSubscriptions(catalog?.topics.capture() ?? []),

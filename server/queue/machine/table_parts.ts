@@ -34,6 +34,10 @@ export function* partsOfUsers(all: readonly UserSnapshot[]): Generator<SnapshotP
   }
 }
 
+export function* partsOfRevocations(all: readonly string[]): Generator<SnapshotPart> {
+  for (const revoked of groups(all)) yield { kind: "users", users: [], revoked };
+}
+
 export function* partsOfPolicies(all: readonly Policy[]): Generator<SnapshotPart> {
   for (const policies of groups(all)) yield { kind: "policies", policies };
 }

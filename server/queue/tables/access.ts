@@ -56,6 +56,8 @@ export function userNameProblem(name: string): string | undefined {
  * Each change has a revision, from which the reconciler determines what a copy lacks.
  */
 export class AccessTable {
+  /** See `revocations.ts`. Copies have none. */
+  readonly revoked: Set<string> = new Set();
   readonly #users = new Map<string, StoredUser>();
   /** By user: the revision of the last change. */
   readonly #changedAt = new Map<string, number>();

@@ -1,0 +1,65 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
+import { hashToken } from "../../../lib/wire/mod.ts";
+import { MemoryTerminal } from "../../terminal/_memory_terminal.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+
+const FIRST = "fmq_first-0123456789abcdefghij";
+const SHOP = "fmq_shop-0123456789abcdefghijk";
+
+/** Applies a file that has the user `admin` and more. */
+function apply(call: Call, more = "", flags = ""): Promise<CommandOutcome> {
+  const stdin =
+    `users:\n- { name: admin, allow: [admin], tokens: [secret: { env: FIRST }] }\n${more}\n...\n`;
+  const terminal = new MemoryTerminal({ stdin, variables: { FIRST, SHOP } });
+  return call(`definitions apply -${flags} FLOWMQ_TOKEN=${FIRST}`, terminal);
+}
+
+for (
+  const [what, credential] of Object.entries({
+    token: "tokens: [secret: { env: SHOP }]",
+    "SQS key": "tokens: [{ secret: { env: SHOP }, sqs: true }]",
+    password: "password: { env: SHOP }",
+  })
+) {
+  Deno.test(`definitions apply does not bring back the ${what} of a removed user`, () =>
+    withNode(async (call) => {
+      const shop = `- { name: shop, allow: [login], ${credential} }`;
+      assertEquals((await apply(call, shop)).code, ExitCode.ok);
+      assertEquals((await call(`user rm shop FLOWMQ_TOKEN=${FIRST}`)).code, ExitCode.ok);
+      assertMatch((await apply(call, shop)).stderr[0]!, /^stdin:3: .* was revoked/);
+      assertEquals((await call(`user ls FLOWMQ_TOKEN=${FIRST}`)).stdout.includes("shop"), false);
+    }));
+}
+
+Deno.test("one apply removes a permission and the subscription that would defeat it", () =>
+  withNode(async (call) => {
+    const file = (allow: string, subscriptions: string) =>
+      `- { name: shop, allow: [${allow}] }\nqueues: [name: own]\ntopics: [name: t]\n` +
+      `subscriptions: [${subscriptions}]`;
+    const subscription = "{ topic: t, target: own }";
+    await apply(call, file('consume=own, "consume=topic:t"', subscription));
+    assertMatch((await apply(call, file("consume=own", subscription))).stderr[0]!, /would still/);
+    assertEquals((await apply(call, file("consume=own", ""), " --prune")).code, ExitCode.ok);
+  }));
+
+for (const hasQueue of [false, true]) {
+  const cluster = `a rebuilt cluster ${hasQueue ? "with" : "without"} queues`;
+  Deno.test(`a restore into ${cluster} replaces its revoked first token`, () =>
+    withDirectory(async (directory) => {
+      let current = "";
+      await withNode(async (call) => {
+        await apply(call, "queues: [name: jobs]");
+        current = (await call(`token add admin FLOWMQ_TOKEN=${FIRST}`)).stdout.trim();
+        await call(`token rm admin ${hashToken(FIRST).slice(0, 12)} FLOWMQ_TOKEN=${current}`);
+        await call(`backup ${directory}/b FLOWMQ_TOKEN=${current}`);
+      });
+      await withNode(async (call) => {
+        await apply(call, hasQueue ? "queues: [name: early]" : "");
+        const { code, stderr } = await call(`restore ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
+        assertEquals(code, ExitCode.ok, stderr.join());
+        assertEquals((await call(`user ls FLOWMQ_TOKEN=${FIRST}`)).code, ExitCode.refused);
+        assertEquals((await call(`user ls FLOWMQ_TOKEN=${current}`)).code, ExitCode.ok);
+      });
+    }));
+}
