@@ -210,9 +210,8 @@ const userRm = clusterCommand({
   summary: "Delete a user and its tokens",
   synonyms: ["user remove", "user delete", "user del"],
   description: [
-    "The user's clients are rejected immediately, even if already connected. Deleting the " +
-    "last user turns authentication off. But if the nodes were started with an initial admin " +
-    "token, as after flowmq secure init, that admin and token are restored instead.",
+    "The user's clients are rejected immediately, even if already connected. The last admin " +
+    "cannot be deleted.",
   ],
   positionals: [userArgument],
   examples: {

@@ -76,7 +76,7 @@ Deno.test("every change that leaves the cluster without a permanent admin causes
     assertEquals(warningCount(await call(`user edit ann --allow monitor ${boss}`)), 1);
     assertEquals(warningCount(await call(`user edit ann --allow admin ${boss}`)), 0);
     assertEquals(warningCount(await call(`user rm ann ${boss}`)), 1);
-    assertMatch((await call(`user rm boss ${boss}`)).stderr.join(), /the last user/);
+    assertMatch((await call(`user rm boss ${boss}`)).stderr.join(), /boss is the only admin/);
   }));
 
 Deno.test("flowmq cluster status warns only admins that their last token expires soon", () =>

@@ -8,12 +8,8 @@ import type { UserRecord } from "../../format/users.ts";
 import { lastAdminExpiryMs } from "../../server/queue/tables/access.ts";
 import { formatTimestamp } from "./schedule_text.ts";
 
-/** Warns if no user remains, or if every admin token expires. */
+/** Warns if every admin token expires. */
 export function adminLockoutWarning(users: readonly UserRecord[]): string | undefined {
-  if (users.length === 0) {
-    return "That was the last user, so authentication is now off. If the nodes were started with " +
-      "an admin token, the initial admin user is recreated with that token instead";
-  }
   const endMs = lastAdminExpiryMs(users);
   if (endMs === Infinity) return undefined;
   return `Every admin token expires: after ${formatTimestamp(endMs)}, users can no longer be ` +

@@ -43,5 +43,4 @@ Deno.test("the lack of a permanent admin causes a warning", () => {
     adminLockoutWarning([user("publish"), user("admin", 86_400_000)])!,
     /after 1970-01-02 .* can no longer be managed/,
   );
-  assertMatch(adminLockoutWarning([])!, /the last user/);
 });

@@ -148,6 +148,7 @@ export class Users {
    * @param name The user.
    * @param options Timeout and abort signal.
    * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
+   * @throws {FlowMQError} with code `invalidArgument` when the user is the last admin.
    */
   async remove(name: string, options: WaitOptions = {}): Promise<void> {
     const request = { kind: "removeUser", name } as const;

@@ -149,7 +149,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   addToken: ["POST /v1/users/root/tokens", 201, { body: { endsAt: "2100-01-01T00:00:00Z" } }],
   editUser: ["PATCH /v1/users/root", 200, { body: { allow: ["admin", "monitor"] } }],
   removeToken: ["DELETE /v1/users/root/tokens/TOKEN", 204],
-  removeUser: ["DELETE /v1/users/root", 204],
+  removeUser: ["DELETE /v1/users/shop", 204],
 };
 
 /** The first event of a stream, or the whole body of any other response. */
@@ -198,6 +198,10 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
     const schema = strict(content[type!]!.schema, api.components.schemas) as Json;
     assertEquals(Errors(schema, value)[1], [], `${name}: ${JSON.stringify(value)}`);
     if (name === "addUser") headers["authorization"] = `Bearer ${value["token"]}`;
+    // The last admin cannot be removed.
+    if (name === "listUsers") {
+      await node.ask("POST /v1/users", { headers, body: { name: "shop", allow: ["publish"] } });
+    }
     if (name === "addToken") known.TOKEN = (value["tokens"] as { id: string }[])[1]!.id;
     if (name === "createBatch") seal.ticket = value["ticket"] as string;
     if (name === "startRedrive") known.REDRIVE = value["id"] as string;

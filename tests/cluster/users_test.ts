@@ -39,6 +39,25 @@ Deno.test("creating the first user turns on authentication without interrupting 
   }
 });
 
+Deno.test("the last admin cannot be removed, demoted or left without a token", async () => {
+  await using cluster = await TestCluster.start(3, size);
+  await using admin = await secure(cluster);
+  const { users } = admin;
+  const [ann] = await users.list();
+  for (
+    const change of [
+      () => users.remove("ann"),
+      () => users.edit("ann", ["monitor"]),
+      () => users.removeToken("ann", ann!.tokens[0]!.hash),
+    ]
+  ) await assertRejects(change, FlowMQError, "ann is the only admin");
+  // The second of two pipelined removals must see the first.
+  await users.add("bob", ["admin"]);
+  const removals = await Promise.allSettled([users.remove("bob"), users.remove("ann")]);
+  assertEquals(removals.map(({ status }) => status), ["fulfilled", "rejected"]);
+  assertEquals(await users.list(), [ann!]);
+});
+
 Deno.test("a removed user can no longer publish or receive on any node", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using admin = await secure(cluster);

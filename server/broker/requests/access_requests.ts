@@ -28,7 +28,7 @@ export const accessDeclarations: Declarations<keyof typeof accessRequests> = {
     isAudited: true,
     serve: setUserWithKey,
   },
-  removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: changeUsers },
+  removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: removeUser },
   listUsers: { permission: ["cluster", "admin"], serve: listUsers },
 };
 
@@ -57,6 +57,18 @@ function setUserWithKey(
     return call.reject("invalidArgument", "The access key's hash does not match its secret");
   }
   setUser(call, request);
+}
+
+/**
+ * Keeps the last user, whose removal would turn authentication off. The state machine keeps an
+ * admin while other users remain. No user change is in flight here (`access_gate.ts`).
+ */
+function removeUser(call: ShardCall, request: RequestOf<"removeUser">): void {
+  const { access } = call.shard.machine;
+  if (access.size !== 1 || access.find(request.name) === undefined) {
+    return changeUsers(call, request);
+  }
+  call.reject("invalidArgument", `User ${request.name} is the only admin: add another one first`);
 }
 
 export function changeUsers(

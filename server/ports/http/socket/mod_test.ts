@@ -91,7 +91,6 @@ Deno.test("authentication and TLS work over WebSocket", async () => {
   await assertRejects(() => connect(url, safe), FlowMQError, "token");
   await using client = await connect(url, { ...safe, token });
   await client.queue("jobs").publish("hello");
-  await client.users.remove("boss").catch(() => {});
   await assertRejects(
     () => connect(url),
     ConnectionLostError,
