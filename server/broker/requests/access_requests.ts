@@ -5,6 +5,8 @@
  */
 
 import { expiredTokenToEvict } from "../../queue/tables/access.ts";
+import { REVOCATIONS_MAX } from "../../queue/tables/revocations.ts";
+import { hasFeature } from "../../../format/feature_level.ts";
 import { hashToken, type RequestOf } from "../../../lib/wire/mod.ts";
 import type { accessRequests } from "../../../lib/wire/messages/access_messages.ts";
 import type { Declarations } from "./declaration.ts";
@@ -84,9 +86,13 @@ export function changeUsers(
   call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
 }
 
-function listUsers(call: ShardCall): void {
+function listUsers(call: ShardCall, { withRevoked }: RequestOf<"listUsers">): void {
   if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
-  call.read(() => call.respond({ kind: "userList", users: call.shard.machine.access.list() }));
+  call.read(() => {
+    const { access, level } = call.shard.machine;
+    const revoked = withRevoked && hasFeature(level, "revocations") && [...access.revoked];
+    call.respond({ kind: "userList", users: access.list(), ...revoked && { revoked } });
+  });
 }
 
 /**
@@ -99,6 +105,12 @@ function rejectUntilAdmin(call: ShardCall): void {
 
 /** Continues once every shard has the current users. */
 function whenCopied(call: ShardCall, next: () => void): void {
+  if (call.shard.machine.access.revoked.size === REVOCATIONS_MAX) {
+    call.host.log.warn(
+      `The cluster keeps only the last ${REVOCATIONS_MAX} revocations, and each new one drops the ` +
+        "oldest: remove revoked tokens from definitions files, and delete backups that have them",
+    );
+  }
   // User changes are accepted only in shard 0, so this reconciler exists.
   call.shard.reconcilers.userCopies!.whenCopied(call.ifStillLeading(next));
 }
