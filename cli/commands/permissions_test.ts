@@ -68,7 +68,8 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "msg promote Q/0/2": ["manage"],
   "msg rm Q/0/2": ["cancel", "manage"],
   "job ls Q": ["consume"],
-  "job get Q/0/2": ["publish", "consume"],
+  // The admin has published this job, so `publish` is not enough.
+  "job get Q/0/2": ["consume"],
   "job cancel Q/0/2": ["cancel", "manage"],
   "batch create Q": ["publish"],
   "batch ls Q": ALL,
