@@ -12,7 +12,7 @@ import { type ModelReply, refused } from "./model_reply.ts";
 export class AccessModel {
   /** Sorted by name. */
   users: readonly UserRecord[] = [];
-  /** The hashes of the tokens that were removed at feature level 7. */
+  /** The hashes of the valid tokens that were removed at feature level 7. */
   readonly #revoked: string[] = [];
   readonly #level: () => number;
 
@@ -77,8 +77,8 @@ export class AccessModel {
     for (const { name, allow, tokens } of before) {
       const now = this.#find(name);
       const hashes = now?.tokens.map(({ hash }) => hash) ?? [];
-      for (const { hash } of this.#level() >= 7 ? tokens : []) {
-        if (!hashes.includes(hash)) this.#revoked.push(hash);
+      for (const { hash, endsAtMs = Infinity } of this.#level() >= 7 ? tokens : []) {
+        if (endsAtMs > dateMs && !hashes.includes(hash)) this.#revoked.push(hash);
       }
       const isLess = now === undefined ||
         allow.some((permission) => !now.allow.includes(permission)) ||

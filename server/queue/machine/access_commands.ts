@@ -176,8 +176,10 @@ function applyUserChange(
     );
   }
   if (hasFeature(tables.level, "revocations")) {
-    const removed = access.find(name)?.tokens
-      .filter(({ hash }) => !after?.tokens.some((token) => token.hash === hash));
+    // Expired tokens are left out, or short-lived ones would soon displace all real revocations.
+    const removed = access.find(name)?.tokens.filter(({ hash, endsAtMs = Infinity }) =>
+      endsAtMs > calendarMs && !after?.tokens.some((token) => token.hash === hash)
+    );
     addRevocations(access.revoked, removed?.map((token) => revocationOf(name, token)) ?? []);
   }
   changeAndRevoke(tables, () => after === undefined ? access.remove(name) : access.put(after));

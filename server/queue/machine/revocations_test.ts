@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertLess, assertMatch } from "@std/assert";
 import type { CommandOf } from "../../../format/commands.ts";
 import { FEATURE_LEVEL, FEATURES } from "../../../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../../../format/settings.ts";
@@ -96,6 +96,31 @@ Deno.test("a full table of revocations accepts another, and drops the oldest", (
   const { revoked } = shard.machine.access;
   assertEquals([revoked.size, revoked.has("0"), revoked.has("1")], [REVOCATIONS_MAX, false, true]);
   assertMatch(shard.set("admin", { addToken: token("a") }), /was revoked/);
+});
+
+Deno.test("the removal of an expired token displaces no revocation", () => {
+  const shard = new Shard();
+  const endsAtMs = shard.machine.timestampMs + 1_000;
+  shard.set("shop", { create: true, addToken: { ...token("b"), endsAtMs } });
+  shard.set("shop", { addToken: { ...token("c"), endsAtMs } });
+  shard.set("shop", { removeToken: "b" });
+  shard.pass(1_000);
+  assertEquals(shard.set("shop", { removeToken: "c" }), "done");
+  assertEquals([...shard.machine.access.revoked], [token("b").hash]);
+});
+
+Deno.test("an edit searches the targets of a forward once, however many queues share it", () => {
+  const shard = new Shard();
+  for (let at = 0; at < 50; at++) {
+    shard.addQueue(`orders.${at}`, { deadLetterForward: "orders.{routingKey}" });
+  }
+  shard.set("partner", { create: true, allow: ["consume=orders.*"] });
+  const catalog = shard.machine.catalog!;
+  const queues = catalog.list();
+  let searches = 0;
+  Object.assign(catalog, { list: () => (searches++, queues) });
+  assertEquals(shard.set("partner", { allow: [] }), "done");
+  assertLess(searches, 10);
 });
 
 const LINKS: Record<string, (shard: Shard) => void> = {

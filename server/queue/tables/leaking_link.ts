@@ -36,9 +36,10 @@ export function leakingLinkProblem(
     const verbs = topic === undefined ? READING_VERBS : ["consume"] as const;
     if (could(name, verbs) && !can(name, verbs)) sources.set(name, name);
   }
+  const forwards = new Set<string>();
   // The iterator also yields the targets that are added meanwhile.
   for (const [name, source] of sources) {
-    for (const target of targetsOf(catalog, catalog.find(name))) {
+    for (const target of targetsOf(catalog, catalog.find(name), forwards)) {
       // An edit that grants the target by its name allows whatever arrives there.
       if (READING_VERBS.some((verb) => added.includes(`${verb}=${target}`))) continue;
       if (!can(target, READING_VERBS)) {
@@ -64,8 +65,17 @@ function readerOf(
   return (name, verbs) => verbs.some((verb) => access.allows(user.name, verb, name));
 }
 
-/** The queues and topics that an entry is configured to deliver to. */
-function* targetsOf(catalog: Catalog, info: QueueInfo | undefined): Generator<string> {
+/**
+ * The queues and topics that an entry is configured to deliver to.
+ *
+ * @param forwards The forwards whose targets were yielded already. Each needs a search of the
+ * catalog, and a policy can give the same one to every queue.
+ */
+function* targetsOf(
+  catalog: Catalog,
+  info: QueueInfo | undefined,
+  forwards: Set<string>,
+): Generator<string> {
   if (info === undefined) return;
   const { name, topic, settings } = info;
   if (topic !== undefined) {
@@ -79,6 +89,8 @@ function* targetsOf(catalog: Catalog, info: QueueInfo | undefined): Generator<st
   const route = routeTargetOf(settings);
   const prefix = forwardPrefixOf(settings.deadLetterForward);
   if (prefix !== undefined) {
+    if (forwards.has(settings.deadLetterForward)) return;
+    forwards.add(settings.deadLetterForward);
     const isLocal = isLocalForward(settings.deadLetterForward);
     for (const { name } of catalog.list()) {
       if (name.startsWith(prefix) && !(isLocal && name.includes("/", prefix.length))) yield name;
