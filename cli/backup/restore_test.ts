@@ -236,6 +236,16 @@ Deno.test("backup --queue rejects a pattern without a match, or one that misses 
     assertEquals(JSON.parse(stdout).queues, ["copy", "copy.dead"]);
   }));
 
+Deno.test("backup --queue rejects a QUEUE.dead that another queue uses, unless it is selected", () =>
+  withBackup(async (call, client, path) => {
+    await client.createQueue("ours");
+    await client.createQueue("ours.dead");
+    await client.createQueue("theirs", { deadLetterQueue: "ours.dead" });
+    const backup = ["backup", `${path}.2`, "--queue", "ours"];
+    assertMatch((await call(backup)).stderr.join(), /dead letters to queue "ours.dead"/);
+    assertEquals((await call([...backup, "--queue", "ours.dead"])).code, ExitCode.ok);
+  }));
+
 Deno.test("import --producer does not skip the lines of another file", () =>
   withNode(async (call) => {
     for (const body of ["a", "b", "b"]) {

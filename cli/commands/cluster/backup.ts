@@ -148,7 +148,7 @@ async function selectQueues(
   notes: string[],
 ): Promise<Omit<BackupJob, "timeoutMs">> {
   if (patterns.length === 0) return { queues: patterns };
-  const { queueSelector, unmatchedPatterns } = await import(
+  const { queueSelector, unmatchedPatterns, unnamedSharedQueue } = await import(
     "../../../server/broker/backup/queue_selection.ts"
   );
   const entries = await coreOf(client).queues.list({}, { withTopics: true });
@@ -163,12 +163,11 @@ async function selectQueues(
     );
   }
   const isChosen = queueSelector(patterns, all);
-  const isNamed = queueSelector(patterns);
   const chosen = all.filter(({ name }) => isChosen(name));
-  const missed = chosen.find(({ name }) => !isNamed(name));
+  const missed = unnamedSharedQueue(patterns, all);
   if (missed !== undefined) {
     throw new UsageError(
-      `the selected queues send dead letters to queue ${JSON.stringify(missed.name)}, which may ` +
+      `the selected queues send dead letters to queue ${JSON.stringify(missed)}, which may ` +
         "also hold those of other queues. Add it with --queue, or give them a dead-letter queue " +
         "of their own with flowmq queue edit",
     );

@@ -55,6 +55,24 @@ export function queueSelector(
   return (queue) => isNamed(queue) || isNamed(sourceQueueOf(queue)) || dead.has(queue);
 }
 
+/**
+ * Finds a dead-letter queue of the selected queues that may hold the dead letters of others, and
+ * that no pattern matches: one that is not called `QUEUE.dead`, or that another queue uses too.
+ */
+export function unnamedSharedQueue(
+  patterns: readonly string[],
+  queues: readonly QueueInfo[],
+): string | undefined {
+  const [isSelected, isUsed] = [queueSelector(patterns), queueSelector(patterns, queues)];
+  const usedByOthers = new Set(
+    queues.filter(({ name }) => !isSelected(name))
+      .map(({ name, settings }) => deadLetterQueueOf(name, settings)),
+  );
+  return queues.map(({ name }) => name)
+    .filter((name) => isSelected(name) ? usedByOthers.has(name) : isUsed(name))
+    .find((name) => !patterns.some((pattern) => matches(pattern, name)));
+}
+
 /** The names and patterns that match none of the queues. */
 export function unmatchedPatterns(
   patterns: readonly string[],
